@@ -26,6 +26,7 @@ pub struct Chain {
     rule: Rule,
     relay: BlockRelay,
     payment_route: PaymentRoute,
+    trusted_block: Option<BlockId>,
     has_finality: bool,
     is_simulated: bool,
 }
@@ -153,6 +154,7 @@ impl Chain {
             has_finality: rule
                 .finalized(&BlockTree::new(first.clone(), U256::ZERO), first)
                 .is_some(),
+            trusted_block: None,
             is_simulated: true,
             genesis,
             block,
@@ -176,6 +178,20 @@ impl Chain {
                 Ok(Arc::new(Self { payment_route, ..Arc::unwrap_or_clone(self) }))
             }
         }
+    }
+
+    /// The same chain for a new peer that follows only branches with this block, however heavy
+    /// others are. A recent block protects it from keys that had stake long ago (Buterin 2014,
+    /// "Proof of stake: how I learned to love weak subjectivity").
+    pub fn with_trusted_block(self: Arc<Self>, block: Option<BlockId>) -> Arc<Self> {
+        match block {
+            None => self,
+            Some(_) => Arc::new(Self { trusted_block: block, ..Arc::unwrap_or_clone(self) }),
+        }
+    }
+
+    pub(crate) const fn trusted_block(&self) -> Option<BlockId> {
+        self.trusted_block
     }
 
     /// How payments reach those who make blocks.

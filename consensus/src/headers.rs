@@ -79,6 +79,28 @@ impl Headers {
         self.violation.is_some()
     }
 
+    /// The trusted block, while it is unknown. Until then, no branch is stored that lacks it.
+    pub(crate) fn awaited_block(&self) -> Option<BlockId> {
+        self.chain.trusted_block().filter(|id| !self.tree.contains(id))
+    }
+
+    /// Whether a new header begins a branch that lacks the trusted block, which is known.
+    pub(crate) fn forsakes_trusted_block(&self, header: &SharedHeader) -> bool {
+        self.chain.trusted_block().is_some_and(|trusted| {
+            self.tree.contains(&trusted)
+                && !self.tree.contains(&header.id())
+                && !self.tree.is_on_chain(&trusted, &header.parent)
+        })
+    }
+
+    /// Whether the trusted block allows a header that a peer has sent on its own.
+    pub(crate) fn is_vouched_for(&self, header: &SharedHeader) -> bool {
+        match self.awaited_block() {
+            Some(_) => self.tree.contains(&header.id()),
+            None => !self.forsakes_trusted_block(header),
+        }
+    }
+
     /// Checks a header by the engine's rule. Its parent must be known. Returns the header's index
     /// if it is known, too.
     pub(crate) fn check(

@@ -304,7 +304,7 @@ impl Light {
         // A peer that sends a header with another block's body is faulty, even if the header is
         // valid.
         check_size_and_root(block, rules)?;
-        if self.tree().contains(&header.parent) {
+        if self.tree().contains(&header.parent) && self.headers.is_vouched_for(header) {
             self.accept_header(now, header, out)?;
         } else {
             // The sender validated the block, so it has the headers below it.

@@ -16,7 +16,7 @@ mod withheld;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{BlockId, Height, NodeIndex, SharedHeader};
+use synod_ledger::{BlockId, Height, NodeIndex, SharedHeader, U256};
 use synod_machine::{Out, PeerId, Protocol, Reject, Time};
 
 pub(crate) use self::announcements::{Announcements, Announcer, claim, claim_of};
@@ -115,6 +115,8 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
                     break;
                 }
                 Err(Reject::Malformed)
+            } else if headers.forsakes_trusted_block(&header) {
+                break;
             } else {
                 self.accept_header(now, &header, out)
             };
@@ -185,10 +187,11 @@ impl<P: Syncing> CatchUp<'_, P> {
     fn claims_heavier_chain(&self, neighbour: &Neighbour) -> bool {
         // If blocks become final, the headers of another chain may prove a safety violation,
         // however light it is.
-        let is_final = self.headers.chain.has_finality();
+        // The chain with the trusted block may be the lighter one, too.
+        let takes_any = self.headers.chain.has_finality() || self.headers.awaited_block().is_some();
         let best_weight =
             || self.state.withheld.best_available(&self.headers.tree).weight().to_be_bytes::<32>();
-        let is_relevant = |claim: &&ChainTip| is_final || claim.work.0 > best_weight();
+        let is_relevant = |claim: &&ChainTip| takes_any || claim.work.0 > best_weight();
         neighbour
             .unknown_tip()
             .filter(is_relevant)
@@ -242,19 +245,28 @@ impl<P: Syncing> CatchUp<'_, P> {
     fn with_enough_work(
         &mut self,
         from: PeerId,
-        answer: Vec<SharedHeader>,
+        mut answer: Vec<SharedHeader>,
     ) -> Option<Vec<SharedHeader>> {
         let headers = self.headers;
         let rule = headers.chain.rule();
         let tree = &headers.tree;
         let presync = self.state.neighbours.get_mut(from)?.rare_mut().presync.take();
         let Some(first) = answer.first() else { return Some(answer) };
-        let weight_min = weight_min(&headers.chain, self.state.withheld.best_available(tree));
+        let awaited = headers.awaited_block();
+        let weight_min = match awaited {
+            Some(_) => U256::MAX,
+            None => weight_min(&headers.chain, self.state.withheld.best_available(tree)),
+        };
         let (mut presync, new) = match presync {
             Some(mut presync) if presync.has_enough_work && presync.start == first.parent => {
                 if !presync.take_repeated(&answer) {
                     self.out.reject(from, Reject::Malformed);
                     return Some(Vec::new());
+                }
+                if awaited.is_some() {
+                    // Headers after the repeated ones are not known to lead to the trusted block.
+                    let repeated = answer.iter().take_while(|it| it.id() != presync.start).count();
+                    answer.truncate(repeated + 1);
                 }
                 if !presync.is_done() {
                     self.state.neighbours.get_mut(from)?.rare_mut().presync = Some(presync);
@@ -281,6 +293,8 @@ impl<P: Syncing> CatchUp<'_, P> {
             self.out.reject(from, reason);
             return Some(Vec::new());
         }
+        // The trusted block vouches for its branch in place of work.
+        presync.has_enough_work |= new.iter().any(|header| Some(header.id()) == awaited);
         let mut locator = tree.locator(&presync.start);
         if !presync.has_enough_work {
             if answer.len() < HEADERS_MAX {

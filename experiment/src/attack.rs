@@ -4,13 +4,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
-use synod_scenario::attack::depth::PartitionGrid;
-use synod_scenario::attack::double_spend::DoubleSpendGrid;
-use synod_scenario::attack::grinding::GrindingGrid;
-use synod_scenario::attack::selfish::SelfishMiningGrid;
-use synod_scenario::attack::stake::{Branches, StakeAttackGrid};
-use synod_scenario::attack::strategy::{Strategy, StrategyGrid};
-use synod_scenario::attack::{GridProgress, theory};
+use synod_consensus::engine;
+use synod_scenario::attack::{COMPARED_BLOCK_TIME, Case, Finding, Measure, Model, Study, theory};
 use synod_scenario::config::Lottery;
 use synod_scenario::private_mining::Wait;
 use synod_scenario::{ScenarioError, Watch};
@@ -41,14 +36,24 @@ pub struct AttackConfig {
     pub span: f64,
     /// The share of the honest hash rate that is on the merchant's side.
     pub merchant_share: f64,
-    /// The share of honest miners that mine on a selfish miner's block in a tie.
-    pub gamma: f64,
+    /// The share of honest miners that mine on the attacker's block in a tie. By default 0, and 1
+    /// for pre-mining.
+    pub gamma: Option<f64>,
     /// Whether stakes that sign two blocks are slashed.
     pub slasher: bool,
     /// From which seed stakes draw.
     pub lottery: Lottery,
     /// The variants of each block that a grinding attacker tries.
     pub variants: u64,
+    /// Whether the new peer of a long-range attack knows a recent block.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub trusted_block: bool,
+    /// The engine whose validators are attacked; by default pBFT.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub engine: Option<String>,
+    /// The number of its validators; by default 10.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub validators: Option<u64>,
 }
 
 /// An attack.
@@ -59,16 +64,24 @@ pub enum AttackKind {
     Eclipse,
     /// A staker chooses among blocks to win later draws.
     Grinding,
+    /// Keys that have sold their stake sign another history.
+    LongRange,
     /// A double spend with a secret branch of work.
     Majority,
+    /// A miner withholds blocks by the best policy.
+    OptimalSelfishMining,
     /// Two sides mine apart, and one loses its blocks.
     Partition,
+    /// A double spend with a secret branch that was begun long before.
+    PreMining,
     /// Two conflicting payments race.
     Race,
     /// A miner withholds blocks.
     SelfishMining,
     /// A double spend with a secret branch of stake.
     Stake,
+    /// The default double spend against an engine with validators.
+    Validators,
     /// A double spend with a block that only the merchant sees.
     Vector76,
 }
@@ -85,16 +98,19 @@ impl Default for AttackConfig {
             delay: 0.0,
             span: 10.0,
             merchant_share: 0.0,
-            gamma: 0.0,
+            gamma: None,
             slasher: true,
             lottery: Lottery::Epoch,
             variants: 1,
+            trusted_block: false,
+            engine: None,
+            validators: None,
         }
     }
 }
 
 /// The metrics of attacks.
-pub(crate) const METRICS: [MetricSpec; 11] = [
+pub(crate) const METRICS: [MetricSpec; 16] = [
     MetricSpec {
         name: "attack_success",
         unit: "",
@@ -121,6 +137,37 @@ pub(crate) const METRICS: [MetricSpec; 11] = [
         about: "its probability by Nakamoto 2008, who lets honest blocks come at fixed times",
     },
     MetricSpec {
+        name: "success_pre_mining",
+        unit: "",
+        better: Better::Neither,
+        about: "its probability for an attacker that mines ahead, wins ties and never gives up",
+    },
+    MetricSpec {
+        name: "attacker_needs",
+        unit: "",
+        better: Better::More,
+        about: "the share of the hash rate, stake or validators from which on success is certain",
+    },
+    MetricSpec {
+        name: "merchant_wait",
+        unit: "s",
+        better: Better::Less,
+        about: "the time from the payment to the delivery, at a block time of 10 s; for work and \
+                stake, its expected value",
+    },
+    MetricSpec {
+        name: "forfeited_blocks",
+        unit: "",
+        better: Better::More,
+        about: "the attacker's blocks that earn no reward, in an attempt",
+    },
+    MetricSpec {
+        name: "culprits",
+        unit: "",
+        better: Better::More,
+        about: "validators whose guilt two certificates prove, in an attempt",
+    },
+    MetricSpec {
         name: "attacker_blocks",
         unit: "",
         better: Better::Neither,
@@ -136,7 +183,7 @@ pub(crate) const METRICS: [MetricSpec; 11] = [
         name: "revenue_theory",
         unit: "",
         better: Better::Neither,
-        about: "that share by Eyal and Sirer 2014, or its bound for a grinding attacker",
+        about: "that share by theory, or its bound for a grinding attacker",
     },
     MetricSpec {
         name: "depth_mean",
@@ -164,150 +211,119 @@ pub(crate) const METRICS: [MetricSpec; 11] = [
     },
 ];
 
-/// A metric's name, and its value if the attack has one.
-type NamedFigure = (&'static str, Option<f64>);
-type AttackResult = Result<Vec<NamedFigure>, Box<dyn std::error::Error>>;
-type Watcher<'a> = &'a mut dyn FnMut(GridProgress) -> Watch;
-
 impl AttackConfig {
-    /// Checks the fields that the attack uses, by starting it.
-    pub(crate) fn check(&self) -> Result<(), ScenarioError> {
+    /// Checks the fields that the attack uses, and fills in the default that depends on its kind.
+    pub(crate) fn checked(self) -> Result<Self, ScenarioError> {
         if !(1..=TRIES_MAX).contains(&self.tries) {
             return Err(field_error("tries", &format!("1 to {TRIES_MAX}"), self.tries));
         }
-        let once =
-            Self { tries: if self.counts_blocks() { self.tries } else { 1 }, ..self.clone() };
-        let checked = once.measure(0, &AtomicBool::new(true));
-        checked.map(|_| ()).map_err(|message| ScenarioError::Syntax { message, place: None })
+        if let Some(name) = self.engine.as_ref().filter(|name| engine::find(name).is_none()) {
+            return Err(field_error("engine", "an engine of this program", name));
+        }
+        if self.engine.is_some() && self.kind != AttackKind::Validators {
+            return Err(field_error(
+                "kind",
+                "`validators`, for an attack with an `engine`",
+                "another",
+            ));
+        }
+        let gamma = self.gamma.unwrap_or(f64::from(self.kind == AttackKind::PreMining));
+        let config = Self { gamma: Some(gamma), ..self };
+        config.study(0).check().map_err(|error| match error.field {
+            "alpha" => field_error("share", &error.expected, error.got),
+            "blocks" => field_error("tries", &format!("twice {}", error.expected), config.tries),
+            field => field_error(&field.replace('_', "-"), &error.expected, error.got),
+        })?;
+        Ok(config)
+    }
+
+    pub(crate) const fn model(&self) -> &'static Model {
+        match self.kind {
+            AttackKind::Eclipse => Model::ECLIPSE,
+            AttackKind::Grinding => Model::GRINDING,
+            AttackKind::LongRange => Model::LONG_RANGE,
+            AttackKind::Majority => Model::MAJORITY,
+            AttackKind::OptimalSelfishMining => Model::OPTIMAL_SELFISH_MINING,
+            AttackKind::Partition => Model::PARTITION,
+            AttackKind::PreMining => Model::PRE_MINING,
+            AttackKind::Race => Model::RACE,
+            AttackKind::SelfishMining => Model::SELFISH_MINING,
+            AttackKind::Stake => Model::STAKE,
+            AttackKind::Validators => Model::VALIDATORS,
+            AttackKind::Vector76 => Model::VECTOR76,
+        }
     }
 
     /// Whether `tries` counts blocks instead of attempts.
-    pub(crate) const fn counts_blocks(&self) -> bool {
-        matches!(self.kind, AttackKind::Grinding | AttackKind::SelfishMining)
+    pub(crate) fn counts_blocks(&self) -> bool {
+        self.model().measure != Measure::Success
+    }
+
+    fn study(&self, seed: u64) -> Study {
+        let mut case = Case::default();
+        case.share = self.share;
+        case.confirmations = self.confirmations;
+        case.give_up = self.give_up;
+        case.delay = self.delay;
+        case.span = self.span;
+        case.merchant_share = self.merchant_share;
+        case.gamma = self.gamma.unwrap_or_default();
+        case.slasher = self.slasher;
+        case.lottery = self.lottery.into();
+        case.variants = self.variants;
+        case.has_trusted_block = self.trusted_block;
+        case.engine = self.engine.as_deref().and_then(engine::find);
+        case.validators = self.validators.unwrap_or(case.validators);
+        // The interval of a revenue needs two chains.
+        case.blocks = self.tries / 2;
+        let runs = if self.counts_blocks() { 2 } else { self.tries };
+        Study::new(self.model(), case, runs..=runs, seed)
     }
 
     /// Runs the attack in the simulator. Returns `None` if `stop` became true.
     pub(crate) fn measure(&self, seed: u64, stop: &AtomicBool) -> Result<Option<Figures>, String> {
         let mut watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
-        let figures = self.figures(seed, &mut watch).map_err(|error| error.to_string())?;
-        let figures =
-            figures.into_iter().filter_map(|(name, figure)| Some((name.to_owned(), figure?)));
-        let tries = (!self.counts_blocks()).then(|| ("attack_tries".to_owned(), self.tries as f64));
-        Ok((!stop.load(Ordering::Relaxed)).then(|| figures.chain(tries).collect()))
+        let findings = self.study(seed).run(1, &mut watch).map_err(|error| error.to_string())?;
+        let figures = self.figures(&findings.cells[0]).into_iter();
+        let figures = figures.filter_map(|(name, figure)| Some((name.to_owned(), figure?)));
+        Ok((!stop.load(Ordering::Relaxed)).then(|| figures.collect()))
     }
 
-    fn figures(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
-        match self.kind {
-            AttackKind::Eclipse => self.run_strategy(Strategy::Eclipse, seed, watch),
-            AttackKind::Grinding => self.run_grinding(seed, watch),
-            AttackKind::Majority => self.run_majority(seed, watch),
-            AttackKind::Partition => self.run_partition(seed, watch),
-            AttackKind::Race => self.run_strategy(Strategy::Race, seed, watch),
-            AttackKind::SelfishMining => self.run_selfish_mining(seed, watch),
-            AttackKind::Stake => self.run_stake(seed, watch),
-            AttackKind::Vector76 => self.run_strategy(Strategy::Vector76, seed, watch),
+    /// The metrics, each with its value if the attack has one.
+    fn figures(&self, found: &Finding) -> Vec<(&'static str, Option<f64>)> {
+        let own = |name| (name, found.figure(name));
+        if self.counts_blocks() {
+            return vec![
+                ("revenue_share", Some(found.value)),
+                ("revenue_theory", found.expected),
+                ("attack_blocks", found.figure("main_blocks")),
+            ];
         }
-    }
-
-    fn run_grinding(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
-        let grid = GrindingGrid {
-            shares: vec![self.share],
-            lotteries: vec![self.lottery.into()],
-            variants: vec![self.variants],
-            runs: 2,
-            blocks: self.tries / 2,
-            seed,
-        };
-        let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![
-            ("revenue_share", Some(cell.revenue)),
-            ("revenue_theory", cell.bound),
-            ("attack_blocks", Some(cell.blocks as f64)),
-        ])
-    }
-
-    fn run_majority(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
-        let grid = DoubleSpendGrid {
-            shares: vec![self.share],
-            confirmations: vec![self.confirmations],
-            delays: vec![self.delay],
-            behind_max: self.give_up,
-            runs_min: self.tries,
-            runs_max: self.tries,
-            seed,
-            ..Default::default()
-        };
-        let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![
-            ("attack_success", Some(cell.success)),
-            ("success_theory", Some(cell.expected)),
-            ("success_rosenfeld", Some(theory::rosenfeld(self.share, self.confirmations))),
-            ("success_nakamoto", Some(theory::nakamoto(self.share, self.confirmations))),
-            ("attacker_blocks", Some(cell.attacker_blocks_mean)),
-        ])
-    }
-
-    fn run_partition(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
-        let grid = PartitionGrid {
-            shares: vec![self.share],
-            spans: vec![self.span],
-            runs: self.tries,
-            seed,
-        };
-        let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![("depth_mean", Some(cell.depth_mean)), ("depth_theory", Some(cell.expected_mean))])
-    }
-
-    fn run_selfish_mining(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
-        let grid = SelfishMiningGrid {
-            alphas: vec![self.share],
-            gammas: vec![self.gamma],
-            runs: 2,
-            blocks: self.tries / 2,
-            seed,
-        };
-        let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![
-            ("revenue_share", Some(cell.revenue)),
-            ("revenue_theory", Some(cell.expected)),
-            ("attack_blocks", Some((cell.pool_main + cell.others_main) as f64)),
-        ])
-    }
-
-    fn run_stake(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
-        let grid = StakeAttackGrid {
-            shares: vec![self.share],
-            confirmations: vec![self.confirmations],
-            branches: vec![Branches::Secret],
-            slashers: vec![self.slasher],
-            behind_max: self.give_up,
-            runs_min: self.tries,
-            runs_max: self.tries,
-            seed,
-        };
-        let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![("attack_success", Some(cell.success)), ("success_theory", Some(cell.expected))])
-    }
-
-    fn run_strategy(&self, strategy: Strategy, seed: u64, watch: Watcher<'_>) -> AttackResult {
-        let span = if strategy == Strategy::Eclipse { self.span } else { 0.0 };
-        let grid = StrategyGrid {
-            strategy,
-            shares: vec![self.share],
-            merchant_shares: vec![self.merchant_share],
-            confirmations: vec![self.confirmations],
-            spans: vec![span],
-            delays: vec![self.delay],
-            runs_min: self.tries,
-            runs_max: self.tries,
-            seed,
-        };
-        let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![
-            ("attack_success", Some(cell.success)),
-            ("success_theory", cell.expected),
-            ("attacker_blocks", Some(cell.attacker_blocks_mean)),
-        ])
+        let tries = ("attack_tries", Some(self.tries as f64));
+        if self.kind == AttackKind::Partition {
+            return vec![tries, own("depth_mean"), own("depth_theory")];
+        }
+        let mut figures = vec![
+            tries,
+            ("attack_success", Some(found.value)),
+            ("success_theory", found.expected),
+            ("success_rosenfeld", found.figure("rosenfeld")),
+            ("success_nakamoto", found.figure("nakamoto")),
+        ];
+        let names =
+            ["attacker_blocks", "attacker_needs", "culprits", "forfeited_blocks", "merchant_wait"];
+        figures.extend(names.map(own));
+        if matches!(self.kind, AttackKind::Majority | AttackKind::PreMining | AttackKind::Stake) {
+            // The attacker's blocks are missing from the merchant's chain.
+            let block_times = self.confirmations as f64 / (1.0 - self.share);
+            let ahead = theory::pre_mining(self.share, self.confirmations, 1.0, None);
+            figures.extend([
+                ("attacker_needs", Some(0.5)),
+                ("merchant_wait", Some(block_times * COMPARED_BLOCK_TIME.as_secs_f64())),
+                ("success_pre_mining", Some(ahead)),
+            ]);
+        }
+        figures
     }
 }
 
@@ -330,7 +346,15 @@ pub fn confirmations_needed(share: f64) -> String {
     let against = format!("Against {} of the hash rate", percent(share));
     match [0.01, 0.001].map(needed) {
         [Some(one), Some(other)] => {
-            format!("{against}, by Rosenfeld, success is {one} and {other}.")
+            let ahead = [0.01, 0.001].map(|it| theory::confirmations_against_pre_mining(share, it));
+            let ahead = match ahead {
+                [Some(one), Some(other)] => format!(
+                    " Against an attacker that mines ahead and wins ties, it takes {one} and \
+                     {other}."
+                ),
+                [_, None] | [None, _] => String::new(),
+            };
+            format!("{against}, by Rosenfeld, success is {one} and {other}.{ahead}")
         }
         [_, None] | [None, _] => {
             format!("{against}, no practical number of confirmations is safe.")

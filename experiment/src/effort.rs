@@ -12,6 +12,7 @@ use synod_scenario::overlay::compare::Mode;
 use synod_sim::model::Topology;
 
 use crate::Experiment;
+use crate::attack::AttackKind;
 use crate::grid::{GridCell, Workload};
 use crate::summary::Platform;
 
@@ -110,6 +111,9 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
             };
             f64::from(search.peers) * per_peer / MESSAGES_PER_SECOND
         }
+        (Workload::Attack(attack), _) if attack.kind == AttackKind::Validators => {
+            attack.tries as f64 * NETWORK_ATTEMPT_SECONDS
+        }
         (Workload::Attack(attack), _) => attack.tries as f64 * ATTEMPT_SECONDS,
     };
     let attempts = if experiment.knee.is_some() { KNEE_ATTEMPTS } else { 1.0 };
@@ -139,6 +143,8 @@ const MESSAGES_PER_SECOND: f64 = 1.5e6;
 const BLOCK_MESSAGES: f64 = 20.0;
 /// Four proposals are in flight, and each takes three delays of 50 ms.
 const PBFT_BLOCKS_PER_SECOND: f64 = 25.0;
+/// The time of one attack on a whole simulated network.
+const NETWORK_ATTEMPT_SECONDS: f64 = 0.05;
 /// The time of one simulated attack.
 const ATTEMPT_SECONDS: f64 = 2e-4;
 /// The time in which a real peer starts and connects.

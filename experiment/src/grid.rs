@@ -147,8 +147,7 @@ fn workload(
         settle: experiment.settle,
     };
     let workload = match section {
-        Section::Attack => read(table)
-            .and_then(|attack: AttackConfig| attack.check().map(|()| Workload::Attack(attack))),
+        Section::Attack => read(table).and_then(AttackConfig::checked).map(Workload::Attack),
         Section::Search => read(table).and_then(|search: SearchConfig| {
             search
                 .comparison(experiment.first_seed)

@@ -1,8 +1,9 @@
 //! The experiments that are built into the program.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use synod_consensus::engine;
+use synod_consensus::engine::{self, About, EngineType, Makers};
 use synod_dht::added;
 use synod_scenario::Scenario;
 use synod_sim::model::Span;
@@ -108,7 +109,11 @@ pub const BITCOIN: Preset = Preset {
     small: &[("relay", &["announce"]), ("block-time", &["10 s"])],
 };
 
-/// Double spends by the attacker's share and the merchant's confirmations.
+/// What a faulty validator does to each engine.
+pub const ADVERSARIES: Preset =
+    Preset { name: "adversaries", text: include_str!("../presets/adversaries.toml"), small: &[] };
+
+/// Double spends by the attacker's share, the merchant's confirmations and the engine.
 pub const DOUBLE_SPEND: Preset =
     Preset { name: "double-spend", text: include_str!("../presets/double-spend.toml"), small: &[] };
 
@@ -120,7 +125,8 @@ pub const SELFISH_MINING: Preset = Preset {
 };
 
 /// All built-in experiments.
-pub const ALL: [Preset; 13] = [
+pub const ALL: [Preset; 14] = [
+    ADVERSARIES,
     BITCOIN,
     CONSENSUS,
     CONSENSUS_REAL,
@@ -139,6 +145,7 @@ pub const ALL: [Preset; 13] = [
 /// Extends a built-in experiment by the engines and overlays that the program has added.
 pub fn add_protocols(experiment: &mut Experiment) {
     add_engines(experiment);
+    add_adversaries(experiment);
     let modes = experiment
         .axes
         .iter_mut()
@@ -149,16 +156,20 @@ pub fn add_protocols(experiment: &mut Experiment) {
 }
 
 /// Gives the axis `engine` of a built-in experiment a case for each engine that the program has
-/// added. It is the case of pBFT if the engine's blocks are final, and otherwise that of proof of
-/// stake.
+/// added. It is that of proof of stake if the engine's blocks are not final at once, unless only
+/// its validators matter. Otherwise it is that of pBFT.
 fn add_engines(experiment: &mut Experiment) {
     let Some(axis) = experiment.axes.iter_mut().find(|axis| axis.name == "engine") else { return };
     for about in engine::added().map(|engine| engine.about()) {
-        let model = if about.is_final() { "pbft" } else { "pos" };
-        let Some(Case { mut set, .. }) = axis.cases.iter().find(|case| case.name == model).cloned()
-        else {
+        let is_attack = !experiment.attack.is_empty();
+        let case_of = |name: &str| axis.cases.iter().find(|case| case.name == name).cloned();
+        let of_stake = case_of("pos").filter(|_| !about.is_final() && !is_attack);
+        let Some(Case { mut set, .. }) = of_stake.or_else(|| case_of("pbft")) else { continue };
+        if is_attack {
+            set.insert("engine".to_owned(), about.name.into());
+            axis.cases.push(Case { name: about.name.to_owned(), set });
             continue;
-        };
+        }
         let table = toml::Table::from_iter([("kind".to_owned(), about.name.into())]);
         put(&mut set, "chain.engine", &table.into())
             .expect("the cases of built-in experiments have a table there");
@@ -179,6 +190,33 @@ fn add_engines(experiment: &mut Experiment) {
         skipped
             .filter(|names| names.contains(&"pbft".into()))
             .for_each(|names| names.push(about.name.into()));
+    }
+}
+
+/// Gives the axis `adversary` a case for each behaviour that an engine tolerates in its first
+/// validator, and skips it for the other engines.
+fn add_adversaries(experiment: &mut Experiment) {
+    let Some(axis) = experiment.axes.iter_mut().find(|axis| axis.name == "adversary") else {
+        return;
+    };
+    let tolerated = |about: &About| match EngineType::named(about.name) {
+        Ok(engine) => engine.tolerated_adversaries(),
+        Err(_) => about.adversaries().to_vec(),
+    };
+    let engines = || engine::all().filter(|about| about.makers() == Makers::Validators);
+    let mut names: BTreeSet<&str> = engines().flat_map(tolerated).collect();
+    // Twins bring partitions with them, which no validator can make.
+    names.retain(|name| !["honest", "twins"].contains(name));
+    for name in names {
+        let set = format!("adversaries = [{{ peers = [0], behaviour = '{name}' }}]");
+        axis.cases.push(Case { name: name.to_owned(), set: set.parse().expect("a name is plain") });
+        let without = engines().filter(|about| !tolerated(about).contains(&name));
+        let without: Vec<toml::Value> = without.map(|about| about.name.into()).collect();
+        if !without.is_empty() {
+            let rule =
+                [("adversary".to_owned(), vec![name.into()]), ("engine".to_owned(), without)];
+            experiment.skip.push(rule.into());
+        }
     }
 }
 

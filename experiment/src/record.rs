@@ -11,7 +11,7 @@ use synod_machine::Time;
 use synod_scenario::config::Arrivals;
 use synod_scenario::measure::{
     CLIENT_METRICS, COUNTS, GOSSIP_REACH, METRICS, MeasureParams, MeasuredPayment, MetricInfo,
-    RECOVERY, THEORY_METRICS, TRAFFIC_METRICS, measure_with_energy,
+    RECOVERY, SAFETY_AGAINST_PRE_MINING, THEORY_METRICS, TRAFFIC_METRICS, measure_with_energy,
 };
 use synod_scenario::{RunPlan, Watch};
 
@@ -138,7 +138,7 @@ impl Runner for SimulationRunner {
                 let knee = experiment.knee.is_some().then(|| Metric::from(KNEE_METRIC));
                 let measured = METRICS
                     .iter()
-                    .chain([&RECOVERY])
+                    .chain([&RECOVERY, &SAFETY_AGAINST_PRE_MINING])
                     .chain(&CLIENT_METRICS)
                     .chain(&COUNTS)
                     .chain([&GOSSIP_REACH])

@@ -9,11 +9,12 @@ pub fn title(metric: &Metric) -> String {
 }
 
 /// The titles of the metrics whose names do not read well.
-const TITLES: [(&str, &str); 40] = [
+const TITLES: [(&str, &str); 44] = [
     ("accept_share", "latency spent on acceptance"),
     ("agree_share", "latency spent on gossip or votes"),
     ("asked", "searches"),
     ("attack_success", "attack's success"),
+    ("attacker_needs", "share that an attacker needs"),
     ("block_delay_p50", "block delay to half of the peers"),
     ("block_delay_p99", "block delay to 99 % of the peers"),
     ("bytes_per_question", "bytes per search"),
@@ -42,6 +43,9 @@ const TITLES: [(&str, &str); 40] = [
     ("payments_per_second", "payments carried"),
     ("revenue_share", "attacker's revenue"),
     ("safety_time", "time until safe"),
+    ("safety_time_pre_mining", "time until safe from pre-mining"),
+    ("success_pre_mining", "success with pre-mining"),
+    ("merchant_wait", "merchant's wait"),
     ("success", "success rate"),
     ("success_nakamoto", "Nakamoto's theory"),
     ("success_rosenfeld", "Rosenfeld's theory"),

@@ -9,26 +9,24 @@ mod attacker;
 mod attacker_node;
 mod double_spend;
 mod equivocation;
+mod far_side;
 mod flood;
 mod grinding;
 mod header_requests;
+mod host;
 mod journal;
+mod network_copy;
 mod nothing_at_stake;
-mod params;
 mod report;
 mod selfish_mining;
 
 pub use attacked_network::{AttackedNetwork, Roles};
 pub use attacker_node::running_attacker;
-pub use double_spend::double_spend;
+pub use double_spend::{DoubleSpendOptions, DoubleSpendProgress, double_spend};
 pub use equivocation::{EquivocationReport, equivocate};
 pub use flood::{FloodAnswers, FloodKind, FloodParams, FloodReport, flood};
 pub use grinding::{GrindingReport, grind};
 pub use journal::{AttackStep, journal_path};
 pub use nothing_at_stake::{NothingAtStakeReport, mint_on_every_branch};
-pub use params::{DoubleSpendParams, Strategy};
-pub use report::{
-    AttackCosts, DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun,
-    PairStatus, PaymentStatus, TimelineEntry,
-};
+pub use report::{AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun, PairStatus};
 pub use selfish_mining::{BLOCKS_MAX, SelfishMiningParams, SelfishMiningReport, mine_selfishly};

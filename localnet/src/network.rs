@@ -11,9 +11,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Child;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
+use synod_consensus::Chain;
 use synod_node::api::client::Client;
 use synod_node::config::{Config, RunFile, load_genesis};
 use synod_scenario::config::{Action, Tail};
@@ -178,6 +180,12 @@ impl Network {
     /// The genesis file.
     pub fn genesis_path(&self) -> PathBuf {
         self.dir.join(GENESIS)
+    }
+
+    /// The chain that its genesis begins.
+    pub fn chain(&self) -> Result<Arc<Chain>, LocalnetError> {
+        Chain::real(load_genesis(&self.genesis_path())?)
+            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })
     }
 
     /// The last lines of a peer's log. If this process started the peer, earlier lines are left

@@ -30,7 +30,9 @@ use crate::files;
 use crate::manifest::Manifest;
 
 /// The scenario in the directory of a network that was made from one.
-const SCENARIO: &str = "scenario.toml";
+pub(crate) const SCENARIO: &str = "scenario.toml";
+/// The folder with the files that it names.
+pub(crate) const INPUTS: &str = "inputs";
 
 /// What a scenario says about the configurations of its peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -185,7 +185,7 @@ impl Network {
             logs.extend(log_paths(&data.join(STORE)).into_iter().zip(copies));
             sources.extend(faults.exists().then(|| (faults, faults_name(entry))));
         }
-        self.while_suspended(|| {
+        self.while_suspended(&self.indices(), || {
             for (source, name) in &sources {
                 copy_file(source, &folder.join(name))?;
             }
@@ -223,12 +223,13 @@ impl Network {
         }
     }
 
-    /// Runs `work` while no peer writes to its disk.
+    /// Runs `work` while none of these peers writes to its disk.
     async fn while_suspended(
         &self,
+        indices: &[usize],
         work: impl FnOnce() -> Result<(), LocalnetError>,
     ) -> Result<(), LocalnetError> {
-        let mut indices = self.indices();
+        let mut indices = indices.to_vec();
         indices.retain(|index| self.state(*index).is_active());
         let suspended = Suspended { network: self, indices };
         for &index in &suspended.indices {

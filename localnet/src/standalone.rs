@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::time::{Duration, Instant};
 
+use synod_consensus::PaymentRoute;
 use synod_ledger::VersionedGenesis;
 use synod_node::config::{
     Config, GossipKind, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile,
@@ -36,6 +37,8 @@ pub(crate) struct NodeOptions {
     pub(crate) mining: Option<MiningConfig>,
     /// The minimum number of neighbours. Numbers below the default have no effect.
     pub(crate) neighbours: usize,
+    /// The route of payments, if it is not the engine's own.
+    pub(crate) payments: Option<PaymentRoute>,
     /// The transport of its connections.
     pub(crate) transport: Transport,
 }
@@ -69,6 +72,7 @@ pub(crate) fn write_config(
         network: NetworkConfig {
             discover: !options.bootstrap_only,
             gossip: options.gossip,
+            payments: options.payments,
             neighbours_min: defaults.neighbours_min.max(options.neighbours),
             connections_max: defaults.connections_max.max(2 * options.neighbours),
             ..defaults
@@ -95,6 +99,12 @@ impl StandaloneNode {
         let child = process::spawn(program, &["node"], config, &log, Some(std::process::id()));
         let child = child.map_err(|error| LocalnetError::io(program, error))?;
         Ok(Self { child, data: folder.join("data"), log })
+    }
+
+    /// For a node whose data folder is not beside its configuration.
+    pub(crate) fn with_data(mut self, data: PathBuf) -> Self {
+        self.data = data;
+        self
     }
 
     /// Waits until the node is ready and returns its run file. Fails as soon as the process has

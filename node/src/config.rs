@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use libp2p::Multiaddr;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
-use synod_ledger::Address;
+use synod_ledger::{Address, BlockId};
 
 pub use hash_rate::{ParseHashRateError, format_hash_rate, parse_hash_rate};
 pub(crate) use overlays::by_name;
@@ -200,6 +200,9 @@ pub struct NetworkConfig {
     /// has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
+    /// The id of a block. A new node follows no chain that lacks it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trusted_block: Option<BlockId>,
 }
 
 impl Default for NetworkConfig {
@@ -219,6 +222,7 @@ impl Default for NetworkConfig {
             gossip_signed: true,
             kad_public: true, // Lets other libp2p clients query the DHT.
             payments: None,
+            trusted_block: None,
         }
     }
 }

@@ -248,7 +248,8 @@ async fn serve(
     let genesis = load_genesis(&config.genesis)?;
     let chain = Chain::real(genesis)
         .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?
-        .with_payment_route(config.network.payments)?;
+        .with_payment_route(config.network.payments)?
+        .with_trusted_block(config.network.trusted_block);
     check_adversary(&config, &chain)?;
     play::check(&config, &chain)?;
     let data_error = |source| StartError::Data { path: config.data.clone(), source };

@@ -1,20 +1,41 @@
-//! Simulated attacks on replicas, each repeated many times, and the success probabilities that
-//! theory predicts.
+//! Attacks, and what theory expects of them.
+//!
+//! An attack has two forms. Its [`script`] plays it once against a whole network, real or
+//! simulated, and tells what happens. Its [`Model`] plays it thousands of times between a few
+//! replicas, and a [`Study`] holds the results against [`theory`].
+//!
+//! The grids of [`double_spend`], [`strategy`], [`depth`], [`stake`], [`selfish`] and [`grinding`]
+//! are typed wrappers around a study.
 
+mod case;
 mod delay;
 pub mod depth;
 pub mod double_spend;
+mod findings;
 pub mod grinding;
+mod long_range;
+pub mod merchant;
+mod model;
+mod optimal_selfish;
 mod parallel;
+mod pre_mining;
+pub mod script;
 pub mod selfish;
 pub mod stake;
 pub mod strategy;
+mod study;
 mod tally;
 pub mod theory;
+mod validators;
 
 use serde::Serialize;
 
+pub use self::case::{Case, Parameter, Value};
+pub use self::findings::{Finding, Findings};
+pub use self::model::{Measure, Model};
+pub use self::study::{Study, StudyError};
 pub use self::tally::SUCCESSES_MIN;
+pub use self::validators::COMPARED_BLOCK_TIME;
 
 /// The progress of a grid of simulations. A cell of the grid is one combination of parameters,
 /// which is run many times.

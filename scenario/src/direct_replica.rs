@@ -87,6 +87,11 @@ impl DirectReplica {
         Self::start(chain, own, None, Time::ZERO)
     }
 
+    /// Creates a replica without stake that starts at `now`.
+    pub(crate) fn joining(chain: &Arc<Chain>, own: PeerId, now: Time) -> Self {
+        Self::start(chain, own, None, now)
+    }
+
     /// Creates a replica that produces blocks by proof of stake, from `now` on. Several replicas
     /// may have the same key.
     pub(crate) fn new_staker(
@@ -144,6 +149,23 @@ impl DirectReplica {
         let Self { host, outbox, depth, published, .. } = self;
         host.fire(now, |effect| handle(effect, outbox, depth, published));
         published.take()
+    }
+
+    /// Lets a staker mint alone until its chain has this height. Returns the time of the last block
+    /// that it made.
+    pub(crate) fn mint_up_to(&mut self, height: u64) -> Time {
+        let mut now = Time::ZERO;
+        while self.height() < height {
+            now = self.next_deadline().expect("a wallet with a stake always has a deadline");
+            self.fire(now);
+        }
+        now
+    }
+
+    /// Ends the connection that [`exchange_chains`] has made.
+    pub(crate) fn disconnect(&mut self, now: Time, other: PeerId) {
+        self.step(now, Input::PeerDown(other));
+        self.outbox.clear();
     }
 
     pub(crate) fn submit(&mut self, now: Time, tx: &Tx) {

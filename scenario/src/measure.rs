@@ -23,6 +23,7 @@ use synod_sim::{RunStatus, World};
 pub use self::client::CLIENT_METRICS;
 pub use self::theory::{THEORY_METRICS, block_messages, gossip_messages};
 pub use self::traffic::{TRAFFIC_METRICS, traffic_figures};
+use crate::attack;
 use crate::config::Action;
 use crate::energy::{EnergyModel, Usage};
 use crate::outcome::{main_chain_blocks, stakes};
@@ -74,8 +75,16 @@ pub struct Measured {
 /// neither direction is), and its meaning.
 pub type MetricInfo = (&'static str, &'static str, Option<bool>, &'static str);
 
+/// Like the figure `safety_time`, against a stronger attacker.
+pub const SAFETY_AGAINST_PRE_MINING: MetricInfo = (
+    "safety_time_pre_mining",
+    "s",
+    Some(false),
+    "time until a payment is as safe from an attacker that mines ahead and wins ties",
+);
+
 /// All figures except [`CLIENT_METRICS`], [`COUNTS`], [`GOSSIP_REACH`], [`RECOVERY`],
-/// [`THEORY_METRICS`] and [`TRAFFIC_METRICS`].
+/// [`SAFETY_AGAINST_PRE_MINING`], [`THEORY_METRICS`] and [`TRAFFIC_METRICS`].
 pub const METRICS: [MetricInfo; 26] = [
     (
         "payments_per_second",
@@ -445,10 +454,19 @@ fn set_block_figures(
     let deepest = observed.reorganisations.keys().next_back().copied().unwrap_or_default();
     figures.set("reorganisation_depth", Some(deepest as f64));
     let latency = figures.0.get("latency_p50").copied();
-    figures.set(
-        "safety_time",
-        safety_time(trial.plan(), params, ratio(params.span(), count), latency),
-    );
+    let MeasureParams { attacker_share, risk, .. } = *params;
+    let needed = [
+        ("safety_time", attack::theory::confirmations(Wait::Raced, attacker_share, risk)),
+        (
+            SAFETY_AGAINST_PRE_MINING.0,
+            attack::theory::confirmations_against_pre_mining(attacker_share, risk),
+        ),
+    ];
+    for (name, confirmations) in needed {
+        let blocks_time = confirmations.zip(ratio(params.span(), count));
+        let blocks_time = blocks_time.map(|(count, interval)| count as f64 * interval);
+        figures.set(name, safety_time(trial.plan(), params, blocks_time, latency));
+    }
 }
 
 impl MeasureParams {
@@ -544,13 +562,13 @@ fn mean_block_delay(blocks: &[&&Found], index: usize) -> Option<f64> {
 
 /// The time until a payment is safe, in seconds. If blocks become final, this is the time until it
 /// is committed, provided that the engine tolerates lies and fewer than a third of the validators
-/// are faulty. Otherwise, it is the time that the chain takes for the number of confirmations that
-/// Rosenfeld's formula requires. For proof of stake, the formula assumes that the attacker produces
+/// are faulty. Otherwise, it is `blocks_time`, which the chain takes for the confirmations that a
+/// formula requires. For proof of stake, the formulas assume that the attacker produces
 /// blocks like all other stakers.
 fn safety_time(
     plan: &Plan,
     params: &MeasureParams,
-    block_interval: Option<f64>,
+    blocks_time: Option<f64>,
     latency: Option<f64>,
 ) -> Option<f64> {
     let about = plan.chain.about();
@@ -558,9 +576,7 @@ fn safety_time(
         return latency
             .filter(|_| about.faults != Faults::Crashes && params.attacker_share < 1.0 / 3.0);
     }
-    let confirmations =
-        crate::attack::theory::confirmations(Wait::Raced, params.attacker_share, params.risk)?;
-    block_interval.map(|interval| confirmations as f64 * interval)
+    blocks_time
 }
 
 /// Half the sum, over all peers, of the absolute difference between a peer's share of the blocks
@@ -761,7 +777,7 @@ mod tests {
                 .iter()
                 .chain(&CLIENT_METRICS)
                 .chain(&COUNTS)
-                .chain([&GOSSIP_REACH])
+                .chain([&GOSSIP_REACH, &SAFETY_AGAINST_PRE_MINING])
                 .chain(&THEORY_METRICS)
                 .chain(&TRAFFIC_METRICS)
         };

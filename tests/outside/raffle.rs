@@ -27,6 +27,14 @@ fn real_nodes_confirm_a_payment() {
 }
 
 #[test]
+fn a_partition_takes_a_payment_back() {
+    let program = Program::new(RAFFLE, "attacked");
+    program.run("up --consensus raffle --nodes 5 --block-time 1s --detach");
+    let told = program.run("attack double-spend --timeout 1m");
+    assert_has(&told, &["needs no validator", "The merchant has lost 1 coin."]);
+}
+
+#[test]
 fn a_scenario_takes_the_engine_and_checks_its_parameters() {
     let program = Program::new(RAFFLE, "simulated");
     let run = "sim run pow-small --set chain.engine.kind=raffle";

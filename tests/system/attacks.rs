@@ -136,9 +136,10 @@ async fn eclipse_and_partition_attacks_undo_confirmed_payments() {
     // which has more hash power than all five.
     let report = double_spend(
         &net,
-        &["--strategy", "partition", "--share", "0.6", "-z", "1", "--give-up", "30"],
+        &["--strategy", "partition", "--share", "0.6", "-z", "1", "--give-up", "30", "--runs", "3"],
     );
-    assert_eq!(u64_field(&report, "undone"), 1, "{report:#}");
+    // The merchant's side may catch up again before the peers have reconnected.
+    assert!(u64_field(&report, "undone") >= 1, "{report:#}");
     let after = net.wait_same_tip(1).await;
     assert_eq!(after.supply, Some(after.supply_scheduled), "the supply must follow the schedule");
 }
@@ -319,7 +320,9 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
     check_refused(&net, &[], "/ip4/0.0.0.0/", 4);
 
     let voters = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
-    check_refused(&voters, &[], "needs proof of work", 2);
+    check_refused(&voters, &["--strategy", "majority"], "against pbft, use `--strategy twins`", 2);
+    check_refused(&voters, &["--share", "0.5"], "use `--colluders`", 2);
+    check_refused(&voters, &["--colluders", "3"], "use at most `--colluders 2`", 2);
 }
 
 /// One colluder of four validators cannot fork the chain. Two can, and the report shows both
@@ -355,8 +358,10 @@ async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders(
         "{tolerated:#}"
     );
     assert!(
-        u64_field(&tolerated, "pairs") >= 2,
-        "payments must be decided during the attack: {tolerated:#}"
+        tolerated["fates"]
+            .as_array()
+            .is_some_and(|it| it.iter().all(|it| it["payment"] == "confirmed")),
+        "the payment must be decided during the attack: {tolerated:#}"
     );
     net.wait_same_tip(1).await;
 
@@ -375,13 +380,11 @@ async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders(
         blocks.iter().all(|block| block["votes"].as_array().is_some_and(|votes| votes.len() >= 3)),
         "{forked:#}"
     );
-    for index in 0..5 {
-        assert_eq!(
-            net.status(index).await.adversary,
-            None,
-            "the colluders must be honest again after the attack"
-        );
+    let fates = forked["fates"].as_array().expect("a list of payment statuses");
+    for spend in ["payment", "rival"] {
+        assert!(fates.iter().any(|fate| fate[spend] == "confirmed"), "{forked:#}");
     }
+    assert_eq!(net.network.running_count(), 5, "all peers must be back in their places");
 }
 
 /// A minter that signs blocks on several branches loses its stake.

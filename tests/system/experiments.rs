@@ -193,8 +193,8 @@ fn an_interrupted_experiment_can_be_resumed() {
 fn every_command_refuses_an_edited_experiment_and_accepts_a_larger_one() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let latest = "runs/double-spend/latest";
-    let first =
-        "compare double-spend --only share=0.1 --only confirmations=2 --only attack.tries=20";
+    let first = "compare double-spend --only share=0.1 --only confirmations=2 --only engine=pow \
+                 --only attack.tries=20";
     let first: Vec<&str> = first.split(' ').chain(["--repetitions", "2"]).collect();
     let output = synod(folder.path(), &first);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));

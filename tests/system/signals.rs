@@ -121,8 +121,7 @@ const ON_STAKE: [Case; 4] = [
 ];
 
 const ON_VOTES: [Case; 1] =
-    [Case::new("attack equivocation --colluders 1 --for 1h", &[Restarted, Blocks(1)])
-        .prints(ATTACK)];
+    [Case::new("attack equivocation --colluders 1 --for 1h", &[Blocks(1)]).prints(ATTACK)];
 
 #[test]
 fn every_command_is_either_signalled_here_or_short() {

@@ -65,6 +65,15 @@ function curve({ model }, results, confirmations) {
 export function attacks(page) {
   const { model } = page;
   const value = (/** @type {string} */ id) => Number(field(id).value);
+  const hasValidators = model.header.nodes.some((node) => node.role === "validator");
+  const showFields = () => {
+    field("share").disabled = hasValidators;
+    field("confirmations").disabled = field("strategy").value === "twins";
+  };
+  const options = (model.header.strategies ?? []).map(([name, about]) => html("option", { title: about }, name));
+  part("strategy").replaceChildren(...options);
+  part("strategy").onchange = showFields;
+  showFields();
   part("confirmations").oninput = () => page.choose({});
   onSubmit("attack", () =>
     page.command?.({
@@ -86,11 +95,10 @@ export function attacks(page) {
         step.is_undone !== undefined && step.confirmations === confirmations && step.strategy === last?.strategy,
     );
     const caption = `Share of tries that succeed at ${count(confirmations, "confirmation")}. The line is Rosenfeld's theory of the majority attack; each try adds a point.`;
-    fill("curve", [results.length, confirmations], () => [
-      curve(page, results, confirmations),
-      html("figcaption", {}, caption),
-    ]);
-    const branches = last ? race(page, steps) : [];
+    fill("curve", [results.length, confirmations], () =>
+      hasValidators ? [] : [curve(page, results, confirmations), html("figcaption", {}, caption)],
+    );
+    const branches = last && !hasValidators ? race(page, steps) : [];
     fill(
       "race",
       branches.map((branch) => branch.map((block) => block.id)),
@@ -114,16 +122,21 @@ export function attacks(page) {
     );
     fill("steps", steps, () => steps.map((step) => html("li", {}, step.text)));
     if (!last) return terms("merchant", [["Attacks", "none up to this time"]]);
+    if (last.is_on_copy) {
+      return terms("merchant", [
+        ["Attacker", `${model.names(last.attackers)}; strategy: ${last.strategy}`],
+        ["Target", "a copy of this network, because two conflicting final blocks halt a network for good"],
+      ]);
+    }
     const [paid, taken] = [last.payment, last.rival].map((id) => moment.confirmations(id, moment.tips[last.merchant]));
     const sees =
       taken > 0
         ? "its payment is gone: the coin went to the attacker"
         : `its payment with ${count(paid, "confirmation")}; it delivers at ${last.confirmations}`;
+    const power = `${percent(last.share)} of the ${model.header.engine === "pos" ? "stake" : "hash rate"}`;
+    const means = hasValidators ? "no validator" : `${model.names(last.attackers) || "a node of its own"}, with ${power}`;
     terms("merchant", [
-      [
-        "Attacker",
-        `${model.names(last.attackers) || "a node of its own"}, with ${percent(last.share)} of the ${model.header.engine === "pos" ? "stake" : "hash rate"}; strategy: ${last.strategy}`,
-      ],
+      ["Attacker", `${means}; strategy: ${last.strategy}`],
       ["Merchant", `${model.name(last.merchant)} sees ${sees}`],
     ]);
   };

@@ -171,7 +171,9 @@ export class Model {
 
   /** The nodes that attack. @param {AttackStep} step */
   attackers(step) {
-    return step.attackers.length > 0 ? step.attackers : [this.nodes.length - 1];
+    if (step.is_on_copy) return [];
+    const hasOwnNode = step.attackers.length === 0 && this.header.nodes.at(-1)?.role === "attacker";
+    return hasOwnNode ? [this.nodes.length - 1] : step.attackers;
   }
 }
 

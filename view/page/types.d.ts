@@ -16,6 +16,7 @@ interface Header {
   wallets: string[];
   modes: string[];
   behaviours: [string, string][];
+  strategies?: [string, string][];
   scenario?: string;
   theory: number[][];
 }
@@ -66,6 +67,7 @@ interface AttackStep {
   rival: string;
   text: string;
   is_undone?: boolean;
+  is_on_copy?: boolean;
 }
 
 interface Search extends At {

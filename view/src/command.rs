@@ -144,9 +144,7 @@ impl Command {
         };
         let percent = |share: &f64| (share * 1_000.0).round() / 10.0;
         match self {
-            Self::Attack { strategy, share, .. } => {
-                format!("Start a double spend: {strategy}, {} %", percent(share))
-            }
+            Self::Attack { strategy, .. } => format!("Start a double spend: {strategy}"),
             Self::Behave { behaviour, .. } => {
                 format!("Give {who} the behaviour “{}”", behaviour_name(*behaviour))
             }

@@ -20,8 +20,9 @@ use synod_node::api::types::FindMode;
 
 use crate::Feed;
 use crate::paths::Path;
-use crate::record::{FORMAT, Header, NodeFacts, Note, success_by_theory};
+use crate::record::{FORMAT, Header, NodeFacts, Note, strategies, success_by_theory};
 use crate::sim::behaviours;
+use synod_scenario::attack::script::Target;
 
 /// How long the nodes are still followed after the last page has closed. A page that is loaded
 /// again misses nothing.
@@ -191,6 +192,9 @@ fn header(network: &Network) -> Header {
         wallets: payers,
         modes: modes(network).map(FindMode::name).collect(),
         behaviours: behaviours(),
+        strategies: network
+            .chain()
+            .map_or_else(|_| Vec::new(), |chain| strategies(&Target::new(chain, Vec::new(), 0))),
         theory: success_by_theory(),
     }
 }

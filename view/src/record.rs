@@ -7,6 +7,7 @@ use serde::Serialize;
 use synod_ledger::Address;
 use synod_localnet::attack::AttackStep;
 use synod_peer::observation::ShortId;
+use synod_scenario::attack::script::{Attack, Params, Strategy, Target};
 use synod_scenario::attack::theory;
 use synod_scenario::private_mining::{DuelParams, Wait};
 
@@ -41,6 +42,8 @@ pub(crate) struct Header {
     pub(crate) modes: Vec<&'static str>,
     /// The behaviours that a node can be given, each with a description.
     pub(crate) behaviours: Vec<(&'static str, &'static str)>,
+    /// The strategies of double spends that apply, the default first, each with a description.
+    pub(crate) strategies: Vec<(&'static str, &'static str)>,
     /// See [`success_by_theory`].
     pub(crate) theory: Vec<Vec<f64>>,
 }
@@ -123,6 +126,15 @@ pub(crate) struct Search {
     pub(crate) messages: u64,
     pub(crate) latency_ms: f64,
     pub(crate) path: Vec<Hop>,
+}
+
+/// See [`Header::strategies`].
+pub(crate) fn strategies(target: &Target) -> Vec<(&'static str, &'static str)> {
+    let params = Params::of(&target.chain);
+    let mut all = Strategy::ALL.to_vec();
+    all.retain(|strategy| Attack::new(strategy, target.clone(), params).is_ok());
+    all.sort_by_key(|strategy| strategy.name != Strategy::default_for(&target.chain).name);
+    all.iter().map(|strategy| (strategy.name, strategy.about)).collect()
 }
 
 /// The probability that a majority attack succeeds, for 1 to [`CONFIRMATIONS_MAX`] confirmations

@@ -14,6 +14,7 @@ use synod_peer::observation::{
     MessageFacts, Observation, Observed, ShortId, short_id, stored_block,
 };
 use synod_peer::{Behaviour, Command, Peer};
+use synod_scenario::attack::script::Target;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::{RunPlan, Scenario, Trial};
 use synod_sim::{CutId, LinkShape, NetEvent, NetOf};
@@ -21,7 +22,7 @@ use synod_sim::{CutId, LinkShape, NetEvent, NetOf};
 pub use self::live::LiveRun;
 use self::searches::SearchWatch;
 use self::tables::TableWatch;
-use crate::record::{FORMAT, Header, NodeFacts, Note, success_by_theory};
+use crate::record::{FORMAT, Header, NodeFacts, Note, strategies, success_by_theory};
 use crate::{Feed, ViewError};
 
 /// The maximum number of peers of a simulation that is shown.
@@ -270,6 +271,10 @@ const fn index(peer: PeerId) -> usize {
     peer.0 as usize
 }
 
+const fn peer(node: usize) -> PeerId {
+    PeerId(node as u32)
+}
+
 /// The name of a peer, as in traces.
 fn name(node: usize) -> String {
     format!("p{node}")
@@ -318,6 +323,7 @@ fn header(scenario: &Scenario, plan: &RunPlan) -> Header {
         wallets: Vec::new(),
         modes: modes(plan).iter().map(|mode| searches::find_mode(*mode).name()).collect(),
         behaviours: behaviours(),
+        strategies: strategies(&Target::new(plan.chain.clone(), Vec::new(), 0)),
         theory: success_by_theory(),
     }
 }

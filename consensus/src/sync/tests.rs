@@ -465,3 +465,25 @@ fn a_gossiped_block_more_than_a_hundred_blocks_below_the_tip_is_ignored() {
     ignores_old_blocks::<Replica>();
     ignores_old_blocks::<Light>();
 }
+
+fn stores_only_the_trusted_branch<P: Tested>() {
+    let honest = Branch::new(&chain()).append_empty(4);
+    let forged = Branch::new(&chain()).fork(7).append_empty(9);
+    let trusting = chain().with_trusted_block(Some(honest[2].id()));
+    let (mut node, _) = TestPeer::<P>::with_blocks(&trusting, 0, &[P1, P2, P3]);
+    let mut offer = |from, blocks: &[Block]| {
+        node.gossip_block(from, &blocks[0]);
+        node.receive(from, claim(&blocks[blocks.len() - 1]));
+        node.receive(from, headers(blocks));
+        node.headers().tree.len() - 1
+    };
+    assert_eq!(offer(P1, &forged), 0);
+    assert_eq!(offer(P2, &honest), 4);
+    assert_eq!(offer(P3, &forged), 4, "a heavier branch must be ignored afterwards, too");
+}
+
+#[test]
+fn a_peer_that_trusts_a_block_stores_no_branch_without_it() {
+    stores_only_the_trusted_branch::<Replica>();
+    stores_only_the_trusted_branch::<Light>();
+}

@@ -452,7 +452,11 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
 }
 
 fn of_attack(attack: &AttackConfig) -> Topics {
-    let AttackConfig { tries, give_up, delay, span, gamma, .. } = *attack;
+    let AttackConfig { tries, give_up, delay, span, .. } = *attack;
+    let ties = format!(
+        "{} of the honest miners join it in a tie",
+        percent(attack.gamma.unwrap_or_default())
+    );
     let text = match attack.kind {
         AttackKind::Eclipse => {
             format!("the merchant is cut off from the honest miners for {span} block times")
@@ -471,11 +475,14 @@ fn of_attack(attack: &AttackConfig) -> Topics {
         AttackKind::Race => {
             format!("two conflicting payments race; blocks are delayed by {delay} block times")
         }
-        AttackKind::SelfishMining => {
-            format!(
-                "withheld blocks; {} of the honest miners join the pool's block in a tie",
-                percent(gamma)
-            )
+        AttackKind::LongRange => "keys that have sold their stake sign another history".to_owned(),
+        AttackKind::OptimalSelfishMining => format!("a pool follows the best policy; {ties}"),
+        AttackKind::PreMining => format!("a secret branch, begun long before the payment; {ties}"),
+        AttackKind::SelfishMining => format!("a pool withholds its blocks; {ties}"),
+        AttackKind::Validators => {
+            "a partition of validators that are 50 ms apart; where blocks are final at once, the \
+             attacker's run on both sides"
+                .to_owned()
         }
         AttackKind::Stake => format!("a secret branch of stake, given up {give_up} blocks behind"),
         AttackKind::Vector76 => "a block that only the merchant sees".to_owned(),

@@ -14,8 +14,10 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
-use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles, TimelineEntry};
+use synod_experiment::escape;
+use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles};
 use synod_localnet::files;
+use synod_scenario::attack::script::TimelineEntry;
 
 use super::context::Context;
 use crate::error::CommandError;
@@ -30,7 +32,7 @@ pub(super) enum AttackCommand {
     /// Pay a merchant and reverse the payment with a conflicting one
     #[command(name = "double-spend")]
     DoubleSpend(Box<double_spend::DoubleSpendArgs>),
-    /// Make colluding validators vote for two blocks at the same height (needs pbft)
+    /// Make colluding validators vote for two blocks at the same height, in the network itself
     Equivocation(equivocation::EquivocationArgs),
     /// Flood a peer with payments, requests or connections, and measure the service for an honest
     /// client
@@ -136,12 +138,11 @@ fn share(text: &str) -> Result<f64, String> {
 /// of the machine.
 const SHARE_MAX: f64 = 0.95;
 
-fn timeline_table(shell: Shell, timeline: &[TimelineEntry]) -> String {
-    let mut table = shell.table(&["#MS", "EVENT"]);
-    for entry in timeline {
-        table.add_row([entry.at_ms.to_string(), entry.what.clone()]);
-    }
-    render(&table)
+fn timeline_text(timeline: &[TimelineEntry]) -> String {
+    let line = |entry: &TimelineEntry| {
+        format!("{:5.1} s  {}", entry.at_ms as f64 / 1_000.0, escape::line(&entry.what))
+    };
+    timeline.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
 fn status_table(shell: Shell, statuses: &[PairStatus]) -> String {

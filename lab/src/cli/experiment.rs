@@ -149,12 +149,14 @@ pub(super) struct RunArgs {
 /// The built-in experiments.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Comparison {
+    /// What one faulty validator of four does to the latency and throughput of each engine
+    Adversaries,
     /// Stale blocks in Bitcoin's network of 2015, as Gervais et al. simulated it
     Bitcoin,
     /// The cost of each consensus engine
     #[value(help = consensus_help())]
     Consensus,
-    /// How many confirmations are safe against a share of the hash rate
+    /// What a double spend takes under each engine, and how many confirmations are safe
     DoubleSpend,
     /// The consensus engines under a crash of the busiest peer, a partition, and the loss of three
     /// of ten peers
@@ -271,6 +273,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
     let what =
         args.what.to_possible_value().expect("no comparison is hidden").get_name().to_owned();
     let Preset { name, text, small } = match (args.what, args.grid.real) {
+        (Comparison::Adversaries, false) => presets::ADVERSARIES,
         (Comparison::Bitcoin, false) => presets::BITCOIN,
         (Comparison::Consensus, false) => presets::CONSENSUS,
         (Comparison::Consensus, true) => presets::CONSENSUS_REAL,

@@ -90,8 +90,9 @@ shown with their defaults:
   discover = true                      # whether it searches for peers that are not in `bootstrap`
   gossip = \"gossipsub\"                 # gossip protocol, the same for all peers: gossipsub, \
                          mesh, flood, chord, kadcast or plumtree
-  # payments = \"gossip\"                # or leader, the same for all peers; default: the \
-                         engine's own route
+  # payments = \"gossip\"                # or batches or leader, the same for all peers; \
+                         default: the engine's own route
+  # trusted_block = \"ID\"               # a new node follows no chain that lacks this block
   gossip_signed = true                 # whether it signs its gossip messages
   kad_public = true                    # whether it answers the public Kademlia protocol \
                          /ipfs/kad/1.0.0

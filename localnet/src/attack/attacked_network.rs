@@ -9,16 +9,15 @@ use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use synod_ledger::{Address, BlockId, Tx, TxId, U256, VersionedGenesis};
-use synod_node::api::client::{ApiError, Client, ClientError, ErrorCode};
-use synod_node::api::types::{
-    AddressQuery, ChainQuery, Faults, MempoolQuery, StakeInfo, Status, TransactionStatus,
-};
+use synod_ledger::{Address, BlockId, U256, VersionedGenesis};
+use synod_node::api::client::{Client, ClientError};
+use synod_node::api::types::{AddressQuery, Faults, StakeInfo, Status};
 use synod_node::config::load_genesis;
+use synod_scenario::attack::script::Target;
 
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
-use super::report::{DoubleSpendEvidence, PairStatus, PaymentStatus};
 use crate::error::LocalnetError;
+use crate::lock::NetworkLock;
 use crate::network::{Network, PeerState};
 use crate::settings::peer_name;
 use crate::wallets::UnlockedWallet;
@@ -31,10 +30,6 @@ const LOCK_FILE: &str = "attack.lock";
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time limit for restarting peers with another behaviour.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
-/// The maximum number of double spends to request from a peer.
-const CONFLICTS_MAX: u32 = 10_000;
-/// The maximum number of blocks to request from a peer, from its tip downwards.
-const BRANCH_DEPTH_MAX: u32 = 200;
 
 /// The wallets and the peer that take part in an attack.
 #[derive(Clone, Debug)]
@@ -112,6 +107,26 @@ impl AttackedNetwork {
         Ok(target)
     }
 
+    /// The network as an attack's script sees it.
+    pub fn target(&self) -> Result<Target, LocalnetError> {
+        let names = self.full_peers.iter().map(|index| self.name(*index).to_owned()).collect();
+        let mut target = Target::new(self.network.chain()?, names, self.merchant_peer);
+        target.has_equal_miners = self.paused_miners.is_empty();
+        Ok(target)
+    }
+
+    /// The same roles in a copy of the network.
+    pub(super) fn with_network(&self, network: Network) -> Self {
+        Self {
+            network,
+            full_peers: self.full_peers.clone(),
+            merchant_peer: self.merchant_peer,
+            paused_miners: self.paused_miners.clone(),
+            roles: self.roles.clone(),
+            genesis: self.genesis.clone(),
+        }
+    }
+
     /// The number of honest mining peers.
     pub fn miner_count(&self) -> usize {
         self.full_peers.iter().filter(|index| !self.paused_miners.contains(index)).count()
@@ -133,6 +148,19 @@ impl AttackedNetwork {
         }
     }
 
+    /// Locks the network for an attack that restarts peers. A `synod up` in the foreground holds
+    /// this lock, and would end when they stop.
+    pub(super) fn lock_against_up(&self) -> Result<NetworkLock, LocalnetError> {
+        self.network.lock().map_err(|error| match error {
+            LocalnetError::AlreadyRunning { .. } => {
+                let message = "a `synod up` in the foreground supervises this network; start it \
+                               with `--detach`";
+                LocalnetError::InvalidRequest { message: message.to_owned() }
+            }
+            error => error,
+        })
+    }
+
     /// Restarts peers with a dishonest behaviour, runs `work`, and restarts the peers as honest
     /// ones, even if `work` failed. `work` gets `stop`, and ends with its results so far when that
     /// completes.
@@ -143,16 +171,7 @@ impl AttackedNetwork {
         work: impl AsyncFnOnce(&mut Self, Pin<&mut S>) -> Result<T, LocalnetError>,
         stop: S,
     ) -> Result<T, LocalnetError> {
-        // A `synod up` in the foreground holds this lock. It would end when the peers stop for
-        // their restart.
-        let _lock = self.network.lock().map_err(|error| match error {
-            LocalnetError::AlreadyRunning { .. } => {
-                let message = "a `synod up` in the foreground supervises this network; start it \
-                               with `--detach`";
-                LocalnetError::InvalidRequest { message: message.to_owned() }
-            }
-            error => error,
-        })?;
+        let _lock = self.lock_against_up()?;
         let honest_settings = self.network.manifest().settings.clone();
         let mut dishonest_settings = honest_settings.clone();
         dishonest_settings
@@ -215,64 +234,6 @@ impl AttackedNetwork {
             .map_err(|error| LocalnetError::api(self.name(index), error))
     }
 
-    /// Submits a payment to a peer.
-    pub async fn submit(&self, index: usize, tx: &Tx) -> Result<(), LocalnetError> {
-        let submitted = self.client(index).submit(tx).await;
-        submitted.map(|_| ()).map_err(|error| LocalnetError::api(self.name(index), error))
-    }
-
-    /// Submits a payment to several peers at once and returns how many accepted it. A peer that
-    /// already has a conflicting payment refuses it.
-    pub async fn submit_everywhere(
-        &self,
-        indices: &[usize],
-        tx: &Tx,
-    ) -> Result<usize, LocalnetError> {
-        let results = join_all(indices.iter().map(|&index| self.submit(index, tx))).await;
-        let mut accepted = 0;
-        for result in results {
-            match result {
-                Ok(()) => accepted += 1,
-                Err(LocalnetError::Api { source: ClientError::Api(error), .. })
-                    if is_temporary(&error) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(accepted)
-    }
-
-    /// The status of both payments at each of `full_peers`.
-    pub async fn pair_statuses(
-        &self,
-        pair: &ConflictingPayments,
-    ) -> Result<Vec<PairStatus>, LocalnetError> {
-        let payment = pair.payment.id();
-        let rival = pair.rival.id();
-        let statuses = join_all(self.full_peers.iter().map(|&index| async move {
-            let peer = self.name(index).to_owned();
-            let payment = self.payment_status(index, payment).await?;
-            Ok(PairStatus { peer, payment, rival: self.payment_status(index, rival).await? })
-        }));
-        statuses.await.into_iter().collect()
-    }
-
-    async fn payment_status(&self, index: usize, id: TxId) -> Result<PaymentStatus, LocalnetError> {
-        match self.client(index).transaction(id).await {
-            Ok(info) => Ok(match info.status {
-                TransactionStatus::Confirmed => PaymentStatus::Confirmed,
-                TransactionStatus::Conflicted => PaymentStatus::Conflicted,
-                TransactionStatus::Pending => PaymentStatus::Pending,
-            }),
-            // The peer does not know the payment, or is reorganising.
-            Err(ClientError::Api(error))
-                if error.is(ErrorCode::UnknownTransaction) || error.is(ErrorCode::Unsettled) =>
-            {
-                Ok(PaymentStatus::Unknown)
-            }
-            Err(error) => Err(LocalnetError::api(self.name(index), error)),
-        }
-    }
-
     /// Waits until all `full_peers` and the nodes in `others` have the same tip.
     pub async fn wait_for_common_tip(
         &self,
@@ -292,38 +253,6 @@ impl AttackedNetwork {
         })
         .await?;
         Ok(common.expect("the wait ends only when there is a common tip"))
-    }
-
-    /// The number of blocks of a peer's chain that are not on the chain of `other`: the depth of
-    /// the peer's reorganisation if it switches to that chain.
-    pub async fn reorganisation_depth(
-        &self,
-        index: usize,
-        other: &Client,
-    ) -> Result<u64, LocalnetError> {
-        let query = ChainQuery { before: None, limit: Some(BRANCH_DEPTH_MAX) };
-        let own = self.client(index).chain(query).await;
-        let own = own.map_err(|error| LocalnetError::api(self.name(index), error))?;
-        let other_chain =
-            other.chain(query).await.map_err(|error| LocalnetError::api(other.base(), error))?;
-        let other_chain: BTreeSet<BlockId> =
-            other_chain.into_iter().map(|block| block.id).collect();
-        Ok(own.iter().take_while(|block| !other_chain.contains(&block.id)).count() as u64)
-    }
-
-    /// Counts the blocks on a node's chain that are higher than `above` and whose reward goes to an
-    /// address in `payees`.
-    pub async fn count_blocks_paying(
-        &self,
-        node: &Client,
-        above: u64,
-        payees: &BTreeSet<Address>,
-    ) -> Result<u64, LocalnetError> {
-        let blocks = node.chain(ChainQuery { before: None, limit: Some(BRANCH_DEPTH_MAX) }).await;
-        let blocks = blocks.map_err(|error| LocalnetError::api("the attacker's node", error))?;
-        let higher = blocks.iter().filter(|block| block.height.0 > above);
-        Ok(higher.filter(|block| block.miner.is_some_and(|miner| payees.contains(&miner))).count()
-            as u64)
     }
 
     /// Selects peers other than the merchant's, in order, until together they have at least `share`
@@ -374,32 +303,6 @@ impl AttackedNetwork {
         Ok(info.map_err(|error| LocalnetError::api(self.name(witness), error))?.stake)
     }
 
-    /// The evidence of the double spend at each of `full_peers` that has seen both payments.
-    pub async fn evidence(
-        &self,
-        pair: &ConflictingPayments,
-    ) -> Result<Vec<DoubleSpendEvidence>, LocalnetError> {
-        let ids = [pair.payment.id(), pair.rival.id()];
-        let evidence = join_all(self.full_peers.iter().map(|&index| async move {
-            let query = MempoolQuery { limit: Some(CONFLICTS_MAX) };
-            let pool = self.client(index).mempool(query).await;
-            let pool = pool.map_err(|error| LocalnetError::api(self.name(index), error))?;
-            let conflicts = pool.conflicts.into_iter();
-            let ours = conflicts
-                .filter(|conflict| ids.contains(&conflict.kept) && ids.contains(&conflict.seen));
-            let peer = self.name(index);
-            Ok(ours
-                .map(|conflict| DoubleSpendEvidence {
-                    peer: peer.to_owned(),
-                    kept: conflict.kept,
-                    seen: conflict.seen,
-                })
-                .collect::<Vec<_>>())
-        }));
-        let evidence: Result<Vec<_>, LocalnetError> = evidence.await.into_iter().collect();
-        Ok(evidence?.concat())
-    }
-
     /// Waits until a node is connected to all peers and has their tip.
     pub async fn wait_until_synced(&self, name: &str, node: &Client) -> Result<(), LocalnetError> {
         self.wait_until_connected(name, node).await?;
@@ -422,34 +325,16 @@ impl AttackedNetwork {
         .await
     }
 
-    /// Partitions the network. `cut_from` maps the index of each of `full_peers` to the ids of the
-    /// peers that it can no longer communicate with.
-    pub async fn cut(&self, cut_from: impl Fn(usize) -> Vec<String>) -> Result<(), LocalnetError> {
-        self.set_cuts(&self.full_peers, cut_from).await
-    }
-
     /// Ends all partitions, including those at the attacker's peers.
     pub async fn heal(&self) -> Result<(), LocalnetError> {
-        let all: Vec<usize> = (0..self.network.manifest().settings.full_count()).collect();
-        self.set_cuts(&all, |_| Vec::new()).await
-    }
-
-    async fn set_cuts(
-        &self,
-        indices: &[usize],
-        cut_from: impl Fn(usize) -> Vec<String>,
-    ) -> Result<(), LocalnetError> {
-        let set = join_all(indices.iter().map(|&index| {
-            let cut = cut_from(index);
-            async move {
-                let client = self.client(index);
-                let failed = |error| LocalnetError::api(self.name(index), error);
-                // Keep the delays and losses that the network had before the attack.
-                let faults = client.faults().await.map_err(failed)?;
-                client.set_faults(&Faults { cut, ..faults }).await.map(|_| ()).map_err(failed)
-            }
-        }));
-        set.await.into_iter().collect()
+        let heal = async |index| {
+            let set = set_faults(self.client(index), |faults| faults.cut.clear());
+            set.await.map_err(|error| LocalnetError::api(self.name(index), error))
+        };
+        join_all((0..self.network.manifest().settings.full_count()).map(heal))
+            .await
+            .into_iter()
+            .collect()
     }
 
     /// The libp2p peer id of a peer.
@@ -463,13 +348,15 @@ pub(super) fn work(status: &Status) -> U256 {
     U256::from_str_radix(&status.work, 16).unwrap_or(U256::ZERO)
 }
 
-/// Whether an API error means that a peer refuses a payment only for now: it has a conflicting
-/// payment (in its mempool or on its chain), or is reorganising.
-pub(super) fn is_temporary(error: &ApiError) -> bool {
-    matches!(
-        error.known_code(),
-        Some(ErrorCode::TxConflict | ErrorCode::TxMissingCoin | ErrorCode::Unsettled)
-    )
+/// Changes some of a node's faults, and keeps those that it had before the attack.
+pub(super) async fn set_faults(
+    client: Client,
+    change: impl FnOnce(&mut Faults),
+) -> Result<(), ClientError> {
+    let old = client.faults().await?;
+    let mut new = old.clone();
+    change(&mut new);
+    if new == old { Ok(()) } else { client.set_faults(&new).await.map(drop) }
 }
 
 /// Polls until `is_met` returns true. `what` completes the error message "waiting for …".

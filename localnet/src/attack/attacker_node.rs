@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use synod_ledger::Address;
 use synod_machine::MessageCount;
 use synod_node::api::client::{Client, ClientError};
-use synod_node::api::types::{Faults, Status};
+use synod_node::api::types::Status;
 use synod_node::config::{MiningConfig, RunFile};
 
-use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
+use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT, set_faults};
 use crate::create::DATA;
 use crate::error::LocalnetError;
 use crate::process::ResourceUsage;
@@ -35,8 +35,19 @@ pub(super) struct AttackerNode {
     folder: NodeFolder,
 }
 
-/// The folder with the node's key, store and log. Dropping it removes the files.
-struct NodeFolder(PathBuf);
+/// A folder for the nodes of an attack. Dropping it removes the files.
+pub(super) struct NodeFolder(PathBuf);
+
+impl NodeFolder {
+    /// This process's folder for a purpose, in the network in `dir`.
+    pub(super) fn of(dir: &Path, purpose: &str) -> Self {
+        Self(dir.join(FOLDER).join(format!("{}-{purpose}", std::process::id())))
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.0
+    }
+}
 
 impl Drop for NodeFolder {
     fn drop(&mut self) {
@@ -77,8 +88,7 @@ impl AttackerNode {
             .saturating_mul(target.miner_count() as u64);
         let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
         let mining = Some(MiningConfig { address, hash_rate, threads: 1 });
-        let folder =
-            NodeFolder(target.network.dir().join(FOLDER).join(std::process::id().to_string()));
+        let folder = NodeFolder::of(target.network.dir(), "miner");
         let (process, client) = launch(&folder.0, target, program, mining, adversary).await?;
         let miner = Self { client, process: Some(process), folder };
         target.wait_until_connected(NAME, &miner.client).await?;
@@ -122,12 +132,8 @@ impl AttackerNode {
 
     /// Pauses or resumes mining.
     pub(super) async fn pause_mining(&self, paused: bool) -> Result<(), LocalnetError> {
-        let faults = self.client.faults().await.map_err(Self::api_error)?;
-        self.client
-            .set_faults(&Faults { resting: paused, ..faults })
-            .await
-            .map(|_| ())
-            .map_err(Self::api_error)
+        let set = set_faults(self.client.clone(), |faults| faults.resting = paused);
+        set.await.map_err(Self::api_error)
     }
 
     /// The messages that the node has sent.
@@ -159,6 +165,7 @@ async fn launch(
         faults: true,
         gossip: settings.gossip,
         mining,
+        payments: settings.payments,
         neighbours: target.full_peers.len(),
         transport: match settings.transport {
             Transport::Quic => Transport::Quic,

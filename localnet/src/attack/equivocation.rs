@@ -1,20 +1,18 @@
-//! Equivocation: colluding validators vote for two blocks at the same height. PBFT tolerates f
-//! faulty validators out of 3f + 1 (Castro and Liskov 1999, section 3). With f colluders the chain
-//! cannot fork. With f + 1 it can, and then the certificates of the two blocks prove it.
+//! Equivocation: colluding validators vote for two blocks at the same height. It is the double
+//! spend of twins, played against the network itself until it forks.
 
-use std::pin::Pin;
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::time::Duration;
 
 use serde::Serialize;
-use synod_consensus::adversary::Behaviour;
-use synod_node::api::client::{ClientError, ErrorCode};
+use synod_consensus::engine::Faults;
 use synod_node::api::types::ViolationInfo;
+use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy};
 
-use super::attacked_network::{AttackedNetwork, POLL};
+use super::attacked_network::AttackedNetwork;
+use super::double_spend::{DoubleSpendOptions, DoubleSpendProgress, Series};
 use super::report::{PairStatus, Timeline, TimelineEntry};
 use crate::error::LocalnetError;
-use crate::settings::peer_name;
-use crate::status::SafetyViolation;
 
 /// The result of an equivocation attack.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -27,7 +25,7 @@ pub struct EquivocationReport {
     pub chain_id: String,
     /// The number of validators.
     pub validators: usize,
-    /// The number of faulty validators that the protocol tolerates: f.
+    /// The number of lying validators that the protocol tolerates.
     pub faulty_max: usize,
     /// The names of the colluding validators.
     pub colluders: Vec<String>,
@@ -49,154 +47,97 @@ pub struct EquivocationReport {
     pub timeline: Vec<TimelineEntry>,
 }
 
-/// Makes the first `colluders` validators collude, and submits conflicting payments until the chain
-/// forks, `duration` has passed or `stop` completes. Then makes the validators honest again. With
-/// `None`, f + 1 validators collude, one more than the protocol tolerates.
+/// How long too few colluders try with one pair of payments.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// Runs `colluders` validators twice, and submits conflicting payments until the chain forks,
+/// `duration` has passed or `stop` completes. With `None`, as many collude as a fork takes.
 pub async fn equivocate(
-    mut target: AttackedNetwork,
+    network: AttackedNetwork,
+    program: &Path,
     colluders: Option<usize>,
     duration: Duration,
     stop: impl Future<Output = ()>,
 ) -> Result<EquivocationReport, LocalnetError> {
-    let settings = target.network.manifest().settings.clone();
-    let validators = settings.validator_count();
-    if !settings.consensus.about().adversaries().contains(&Behaviour::Colluder.name()) {
-        let message = "equivocation needs validators that can collude; create them with `synod up \
-                       --consensus pbft`"
-            .to_owned();
-        return Err(LocalnetError::InvalidRequest { message });
-    }
-    let faulty_max = (validators - 1) / 3;
-    let count = colluders.unwrap_or(faulty_max + 1);
-    if count == 0 || count >= validators {
-        let message = format!(
-            "--colluders: expected 1 to {} of {validators} validators, because at least one must \
-             stay honest",
-            validators - 1
-        );
-        return Err(LocalnetError::InvalidRequest { message });
-    }
-    let corrupted_peers: Vec<usize> = (0..count).collect();
-    if corrupted_peers.contains(&target.merchant_peer) {
-        let message = format!(
-            "{} is one of the colluders; choose another --peer for the merchant",
-            target.name(target.merchant_peer)
-        );
-        return Err(LocalnetError::InvalidRequest { message });
-    }
-    let _lock = target.lock()?;
+    let attack = attack(&network, colluders, duration)?;
+    let options = DoubleSpendOptions { tries: 1, joules_per_hash: 0.0, is_in_place: true };
+    let mut series = Series::new(network, attack, options).await?;
     let mut timeline = Timeline::start();
-    let mut attempt = ForkAttempt::default();
-    let attack = async |target: &mut AttackedNetwork, stop: Pin<&mut _>| {
-        timeline.record(format!(
-            "{count} of {validators} validators collude; the protocol tolerates {faulty_max}"
-        ));
-        let forking = fork_chain(target, &mut attempt, &mut timeline, duration);
-        tokio::select! {
-            ended = forking => ended.map(|()| true),
-            () = stop => Ok(false),
+    timeline.record(&series.attack.needs.text);
+    let started_at = std::time::Instant::now();
+    let mut stop = std::pin::pin!(stop);
+    let mut violation = series.network.network.status().await.violation();
+    let mut is_complete = true;
+    let is_forked =
+        |series: &Series| series.runs.last().is_some_and(|it| it.outcome == Outcome::Undone);
+    while is_complete
+        && violation.is_none()
+        && !is_forked(&series)
+        && started_at.elapsed() < duration
+    {
+        let mut on_progress = |progress: DoubleSpendProgress<'_>| {
+            if let DoubleSpendProgress::Step(text) = progress {
+                timeline.record(text);
+            }
+        };
+        match series.play(program, stop.as_mut(), &mut on_progress).await? {
+            Err(LocalnetError::Interrupted) => is_complete = false,
+            Err(LocalnetError::Funds { .. }) if !series.runs.is_empty() => {
+                timeline.record("the attacker has no coin left that no other payment spends");
+                break;
+            }
+            played => played?,
         }
-    };
-    let is_complete =
-        target.with_adversaries(&corrupted_peers, Behaviour::Colluder.name(), attack, stop).await?;
-    let ForkAttempt { pairs, pair_statuses, violation } = attempt;
-    if let Some(violation) = &violation {
-        timeline.record(format!("two blocks of height {} were decided", violation.proof.height));
+        violation = series.network.network.status().await.violation();
     }
+    let forked = violation.is_some() || is_forked(&series);
+    let Series { network, attack, mut runs, .. } = series;
+    let pairs = runs.len() as u64;
+    let validators = attack.target.validators();
     Ok(EquivocationReport {
         attack: "equivocation",
-        dir: target.network.dir().display().to_string(),
-        chain_id: target.network.manifest().chain_id.clone(),
+        dir: network.network.dir().display().to_string(),
+        chain_id: network.network.manifest().chain_id.clone(),
         validators,
-        faulty_max,
-        colluders: corrupted_peers.into_iter().map(peer_name).collect(),
-        forked: violation.is_some(),
-        stopped: violation.as_ref().map_or_else(Vec::new, |violation| violation.peers.clone()),
-        violation: violation.map(|violation| violation.proof),
+        faulty_max: match attack.target.chain.about().faults {
+            Faults::Crashes => 0,
+            faults @ (Faults::Byzantine | Faults::Minority) => faults.faulty_max(validators),
+        },
+        colluders: attack.needs.colluders.iter().map(|it| network.name(*it).to_owned()).collect(),
+        forked,
+        stopped: violation.as_ref().map_or_else(Vec::new, |it| it.peers.clone()),
+        violation: violation.map(|it| it.proof),
         pairs,
-        pair_statuses,
+        pair_statuses: runs.pop().map_or_else(Vec::new, |run| run.pair_statuses),
         is_complete,
         timeline: timeline.entries,
     })
 }
 
-/// The result of submitting conflicting payments.
-#[derive(Default)]
-struct ForkAttempt {
-    /// The number of submitted pairs.
-    pairs: u64,
-    /// The status of the last pair at each peer.
-    pair_statuses: Vec<PairStatus>,
-    violation: Option<SafetyViolation>,
-}
-
-/// Submits pairs of conflicting payments until the chain forks or `duration` has passed. One pair
-/// may not be enough: which validators receive which of the two blocks varies, and not every
-/// division lets both blocks be decided.
-async fn fork_chain(
-    target: &mut AttackedNetwork,
-    attempt: &mut ForkAttempt,
-    timeline: &mut Timeline,
+fn attack(
+    network: &AttackedNetwork,
+    colluders: Option<usize>,
     duration: Duration,
-) -> Result<(), LocalnetError> {
-    let started_at = Instant::now();
-    let ForkAttempt { pairs, pair_statuses, violation } = attempt;
-    loop {
-        let pair = match target
-            .conflicting_payments(duration.saturating_sub(started_at.elapsed()))
-            .await
-        {
-            Ok(pair) => pair,
-            Err(LocalnetError::Funds { .. }) if *pairs > 0 => {
-                timeline.record("the attacker has no coin left that no other payment spends");
-                return Ok(());
-            }
-            Err(error) => return Err(error),
-        };
-        let others: Vec<usize> = target
-            .full_peers
-            .iter()
-            .copied()
-            .filter(|index| *index != target.merchant_peer)
-            .collect();
-        let merchant_peer = [target.merchant_peer];
-        let to_merchant = target.submit_everywhere(&merchant_peer, &pair.payment);
-        let (merchant_result, _) =
-            tokio::join!(to_merchant, target.submit_everywhere(&others, &pair.rival));
-        match merchant_result {
-            // The last pair has forked the chain meanwhile.
-            Err(LocalnetError::Api { source: ClientError::Api(error), .. })
-                if error.is(ErrorCode::Halted) => {}
-            result => _ = result?,
-        }
-        *pairs += 1;
-        let submitted_at = Instant::now();
-        loop {
-            *violation = target.network.status().await.violation();
-            *pair_statuses = target.pair_statuses(&pair).await?;
-            if let Some(violation) = violation {
-                timeline.record(format!(
-                    "{} stopped after {pairs} pairs of payments",
-                    violation.peers.join(", ")
-                ));
-                return Ok(());
-            }
-            if started_at.elapsed() > duration {
-                timeline.record(format!("the chain did not fork after {pairs} pairs of payments"));
-                return Ok(());
-            }
-            let is_decided = pair_statuses.iter().any(|status| {
-                use super::report::PaymentStatus::Confirmed;
-                status.payment == Confirmed || status.rival == Confirmed
-            });
-            if is_decided || submitted_at.elapsed() > PAIR_TIMEOUT {
-                break;
-            }
-            tokio::time::sleep(POLL).await;
-        }
+) -> Result<Attack, LocalnetError> {
+    let invalid = |message: String| LocalnetError::InvalidRequest { message };
+    let target = network.target()?;
+    if !target.chain.has_finality() {
+        let message = "equivocation needs validators that make blocks final; create them with \
+                       `synod up --consensus pbft`";
+        return Err(invalid(message.to_owned()));
     }
+    if colluders == Some(0) {
+        return Err(invalid("`--colluders 0`: it takes a validator to equivocate".to_owned()));
+    }
+    let mut params = Params::of(&target.chain);
+    // If all but the merchant's peer collude, one of them is the other side and needs no copy.
+    let validators = target.validators();
+    let is_merchant_alone = |count| count + 1 == validators && target.merchant < validators;
+    params.colluders = colluders.map(|count| count - usize::from(is_merchant_alone(count)));
+    params.patience = Some(PATIENCE);
+    // A pair that was begun in time gets the time that it needs.
+    params.limit = duration.max(LIMIT_MIN);
+    Attack::new(Strategy::TWINS, target, params).map_err(invalid)
 }
 
-/// The maximum time to wait until one payment of a pair is confirmed, before the next pair is
-/// submitted.
-const PAIR_TIMEOUT: Duration = Duration::from_secs(5);
+const LIMIT_MIN: Duration = Duration::from_secs(30);

@@ -6,7 +6,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use synod_peer::observation::ShortId;
+use synod_peer::observation::{ShortId, short_id};
+use synod_scenario::attack::script::{Attack, Outcome, Payments};
 
 /// The journal's path in a network's directory. Each command that attacks begins it anew.
 pub fn journal_path(dir: &Path) -> PathBuf {
@@ -35,14 +36,77 @@ pub struct AttackStep {
     /// At the last step: whether the merchant has lost both the goods and the payment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_undone: Option<bool>,
+    /// Whether the step happens in a copy of the network, whose blocks the page does not show.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_on_copy: bool,
 }
 
 impl AttackStep {
-    /// Adds the step to the journal of the network in `dir`. An attack goes on without its journal,
-    /// so errors are ignored.
-    pub(super) fn write(&self, dir: &Path) {
-        let line = serde_json::to_string(self).expect("a step can be written as JSON") + "\n";
-        let file = OpenOptions::new().create(true).append(true).open(journal_path(dir));
+    /// What all steps of an attack have in common. `attackers` are the peers that make its blocks.
+    pub fn of(attack: &Attack, attackers: &[usize], is_on_copy: bool) -> Self {
+        Self {
+            strategy: attack.strategy.name.to_owned(),
+            share: attack.share(),
+            confirmations: attack.params.confirmations,
+            merchant: attack.target.merchant,
+            attackers: [attackers, &attack.needs.colluders].concat(),
+            payment: ShortId::ZERO,
+            rival: ShortId::ZERO,
+            text: String::new(),
+            is_undone: None,
+            is_on_copy,
+        }
+    }
+
+    /// The following steps are about these payments.
+    pub fn set_payments(&mut self, payments: Payments) {
+        self.payment = short_id(payments.payment.0);
+        self.rival = short_id(payments.rival.0);
+    }
+
+    /// A step within a try.
+    pub fn telling(&self, text: String) -> Self {
+        Self { text, ..self.clone() }
+    }
+
+    /// The last step of a try.
+    pub fn ending(&self, outcome: Outcome) -> Self {
+        Self {
+            is_undone: Some(outcome == Outcome::Undone),
+            ..self.telling(outcome.text().to_owned())
+        }
+    }
+}
+
+/// Writes the journal. An attack goes on without it, so errors are ignored.
+pub(super) struct Journal {
+    path: PathBuf,
+    pub(super) step: AttackStep,
+}
+
+impl Journal {
+    pub(super) fn begin(
+        dir: &Path,
+        attack: &Attack,
+        attackers: &[usize],
+        is_on_copy: bool,
+    ) -> Self {
+        let path = journal_path(dir);
+        let _ = std::fs::write(&path, "");
+        Self { path, step: AttackStep::of(attack, attackers, is_on_copy) }
+    }
+
+    pub(super) fn tell(&self, text: String) {
+        self.write(&self.step.telling(text));
+    }
+
+    pub(super) fn end(&self, outcome: Outcome) {
+        self.write(&self.step.ending(outcome));
+    }
+
+    fn write(&self, step: &AttackStep) {
+        let line = serde_json::to_string(step).expect("a step can be written as JSON") + "\n";
+        let file = OpenOptions::new().create(true).append(true).open(&self.path);
         let _ = file.and_then(|mut file| file.write_all(line.as_bytes()));
     }
 }

@@ -1,46 +1,19 @@
 //! The report of a double spend: its events, its costs and the success probability that theory
 //! predicts.
 
-use std::collections::BTreeMap;
 use std::time::Instant;
 
 use serde::Serialize;
 use synod_ledger::{Amount, TxId};
-use synod_scenario::attack::theory;
-use synod_scenario::private_mining::{self, Wait};
+use synod_node::api::types::ViolationInfo;
+pub(super) use synod_scenario::attack::script::TimelineEntry;
+use synod_scenario::attack::script::{Attack, Ended, Outcome, PaymentStatus, Sight};
 use synod_scenario::stats;
 
-use super::attacked_network::{AttackedNetwork, PRICE};
-use super::params::{DoubleSpendParams, Strategy};
+use super::double_spend::DoubleSpendOptions;
 
 /// The significance level of the confidence interval.
 const SIGNIFICANCE: f64 = 0.05;
-
-/// The status of a payment at a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum PaymentStatus {
-    /// In a block of the active chain.
-    Confirmed,
-    /// Another payment has spent its coin.
-    Conflicted,
-    /// In the mempool.
-    Pending,
-    /// The peer does not have it.
-    Unknown,
-}
-
-impl PaymentStatus {
-    /// Its name.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Confirmed => "confirmed",
-            Self::Conflicted => "conflicted",
-            Self::Pending => "pending",
-            Self::Unknown => "unknown",
-        }
-    }
-}
 
 /// The status of the two payments at a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -64,15 +37,6 @@ pub struct DoubleSpendEvidence {
     pub seen: TxId,
 }
 
-/// An event of an attack.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct TimelineEntry {
-    /// Milliseconds since the attack began.
-    pub at_ms: u64,
-    /// The description.
-    pub what: String,
-}
-
 /// Records the events of an attack.
 pub(super) struct Timeline {
     started_at: Instant,
@@ -85,34 +49,7 @@ impl Timeline {
     }
 
     pub(super) fn record(&mut self, what: impl Into<String>) {
-        let at_ms = u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX);
-        self.entries.push(TimelineEntry { at_ms, what: what.into() });
-    }
-}
-
-/// The outcome of an attack.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum DoubleSpendOutcome {
-    /// The merchant delivered, the attacker gave up, and the payment is confirmed.
-    GaveUp,
-    /// The merchant delivered, the attacker did not give up, and the payment is still confirmed.
-    Kept,
-    /// The merchant delivered, and the payment was reverted at every honest full peer.
-    Undone,
-    /// The merchant did not deliver.
-    Undelivered,
-}
-
-impl DoubleSpendOutcome {
-    /// Its name in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::GaveUp => "gave up",
-            Self::Kept => "kept",
-            Self::Undone => "undone",
-            Self::Undelivered => "not delivered",
-        }
+        self.entries.push(TimelineEntry::new(self.started_at.elapsed(), what.into()));
     }
 }
 
@@ -143,7 +80,9 @@ pub struct DoubleSpendRun {
     /// The conflicting payment, back to the attacker.
     pub rival: TxId,
     /// The outcome.
-    pub outcome: DoubleSpendOutcome,
+    pub outcome: Outcome,
+    /// What the merchant has lost.
+    pub lost: Amount,
     /// The depth of the reorganisation that reverts the payment, in blocks.
     pub reorganisation: u64,
     /// The attacker's costs.
@@ -153,8 +92,43 @@ pub struct DoubleSpendRun {
     pub pair_statuses: Vec<PairStatus>,
     /// The evidence that honest peers have stored.
     pub evidence: Vec<DoubleSpendEvidence>,
+    /// The peers that have halted, because they know two conflicting final blocks.
+    pub halted: Vec<String>,
+    /// The validators whose guilt the certificates of those blocks prove.
+    pub culprits: Vec<String>,
+    /// Those blocks with their certificates, as a real peer reports them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub violation: Option<ViolationInfo>,
     /// The events of the attack.
     pub timeline: Vec<TimelineEntry>,
+}
+
+impl DoubleSpendRun {
+    /// What a try's script has found out. Real nodes add costs, evidence and certificates.
+    pub fn new(number: u64, attack: &Attack, ended: Ended) -> Self {
+        let name = |node: usize| attack.target.names[node].clone();
+        let status = |sight: &Sight| PairStatus {
+            peer: name(sight.node),
+            payment: sight.payment.status,
+            rival: sight.rival.status,
+        };
+        let halted = ended.sights.iter().filter(|sight| sight.conflict.is_some());
+        Self {
+            number,
+            payment: ended.payments.payment,
+            rival: ended.payments.rival,
+            outcome: ended.outcome,
+            lost: ended.loss(),
+            reorganisation: ended.reorganisation,
+            costs: AttackCosts { blocks: ended.blocks, ..AttackCosts::default() },
+            pair_statuses: ended.sights.iter().map(status).collect(),
+            evidence: Vec::new(),
+            halted: halted.map(|sight| name(sight.node)).collect(),
+            culprits: ended.culprits.iter().copied().map(name).collect(),
+            violation: None,
+            timeline: ended.timeline,
+        }
+    }
 }
 
 /// The results of all attacks of one command.
@@ -163,8 +137,12 @@ pub struct DoubleSpendReport {
     /// The attack's name.
     pub attack: &'static str,
     /// The strategy.
-    pub strategy: Strategy,
-    /// The network's directory.
+    pub strategy: &'static str,
+    /// What an attacker needs for it, in words.
+    pub needs: String,
+    /// Whether each try had a copy of the network.
+    pub is_on_copy: bool,
+    /// The network's directory; empty in the simulator.
     pub dir: String,
     /// The chain's id.
     pub chain_id: String,
@@ -173,9 +151,16 @@ pub struct DoubleSpendReport {
     /// The names of the peers that the attacker controls; empty if it uses an additional node.
     #[serde(rename = "turned")]
     pub corrupted_peers: Vec<String>,
-    /// The parameters.
-    #[serde(flatten)]
-    pub params: DoubleSpendParams,
+    /// The attacker's share of the hash rate, the stake or the validators.
+    pub share: f64,
+    /// The number of confirmations after which the merchant delivers.
+    pub confirmations: u64,
+    /// The attacker gives up when its branch is this many blocks behind the honest chain.
+    pub give_up: u64,
+    /// The number of attacks that were asked for.
+    pub tries: u64,
+    /// The assumed energy of a hash, in joules.
+    pub joules_per_hash: f64,
     /// Whether all requested attacks were completed; false if the command was stopped or an attack
     /// exceeded its time limit.
     pub is_complete: bool,
@@ -197,105 +182,46 @@ pub struct DoubleSpendReport {
     pub runs: Vec<DoubleSpendRun>,
 }
 
-/// The success probability that theory predicts; `None` if there is no closed formula. There is one
-/// for [`Strategy::Majority`] and, if all honest full peers mine, for [`Strategy::Vector76`].
-fn expected(
-    strategy: Strategy,
-    params: &DoubleSpendParams,
-    target: &AttackedNetwork,
-) -> Option<f64> {
-    let attacker = (params.share * SHARE_PARTS).round() as u64;
-    let race = private_mining::DuelParams {
-        honest: SHARE_PARTS as u64 - attacker,
-        attacker,
-        confirmations: params.confirmations,
-        in_hand: 0,
-        wait: Wait::Raced,
-        behind_max: params.give_up,
-    };
-    match strategy {
-        // The formula needs at least one confirmation.
-        Strategy::Majority if params.confirmations > 0 => Some(theory::success(&race)),
-        Strategy::Vector76 if target.miner_count() == target.full_peers.len() => {
-            Some(vector76_success(params.share, target.full_peers.len(), params.confirmations))
-        }
-        Strategy::Eclipse
-        | Strategy::Finney
-        | Strategy::Majority
-        | Strategy::Partition
-        | Strategy::Race
-        | Strategy::Vector76 => None,
-    }
-}
-
-/// The success probability of [`Strategy::Vector76`] against `peers` honest peers of equal hash
-/// rate. The attacker stops mining once it has its blocks, so an honest peer finds the block that
-/// decides between the branches.
-fn vector76_success(share: f64, peers: usize, confirmations: u64) -> f64 {
-    let merchant = (1.0 - share) / peers as f64;
-    // The theory lets the attacker mine the deciding block too: it has the factor `1 - merchant`
-    // for that block.
-    let correction = (1.0 - 1.0 / peers as f64) / (1.0 - merchant);
-    theory::vector76(share, merchant, confirmations) * correction
-}
-
-/// The total hash power in [`private_mining::DuelParams`], which has integers: shares are rounded
-/// to a millionth.
-const SHARE_PARTS: f64 = 1e6;
-
 impl DoubleSpendReport {
-    /// Summarises completed attacks.
-    pub(super) fn of(
-        target: &AttackedNetwork,
-        corrupted_peers: Vec<String>,
-        strategy: Strategy,
-        params: DoubleSpendParams,
+    /// Summarises completed tries. `attackers` are the peers whose stake the attacker has.
+    pub fn new(
+        attack: &Attack,
+        options: DoubleSpendOptions,
+        attackers: &[usize],
         runs: Vec<DoubleSpendRun>,
     ) -> Self {
-        let undone =
-            runs.iter().filter(|run| run.outcome == DoubleSpendOutcome::Undone).count() as u64;
+        let undone = runs.iter().filter(|run| run.outcome == Outcome::Undone).count() as u64;
         let tried = runs.len() as u64;
         let interval = stats::probability(undone, tried, SIGNIFICANCE);
+        let names = &attack.target.names;
+        let turned = attackers.iter().chain(&attack.needs.colluders);
+        let corrupted_peers: Vec<String> = turned.map(|peer| names[*peer].clone()).collect();
         Self {
             attack: "double-spend",
-            strategy,
-            dir: target.network.dir().display().to_string(),
-            chain_id: target.network.manifest().chain_id.clone(),
-            peers: target.full_peers.len(),
+            strategy: attack.strategy.name,
+            needs: attack.needs.text.clone(),
+            is_on_copy: options.is_on_copy(attack),
+            dir: String::new(),
+            chain_id: attack.target.chain.genesis().chain_id().to_string(),
+            peers: names.len() - corrupted_peers.len(),
             corrupted_peers,
-            is_complete: tried == params.tries,
-            params,
+            share: attack.share(),
+            confirmations: if attack.forks_final_blocks() {
+                1
+            } else {
+                attack.params.confirmations
+            },
+            give_up: attack.params.give_up,
+            tries: options.tries,
+            joules_per_hash: options.joules_per_hash,
+            is_complete: tried == options.tries,
             tried,
             undone,
             probability_low: interval.low,
             probability_high: interval.high,
-            expected: expected(strategy, &params, target),
-            lost: Amount(undone * PRICE.0),
+            expected: attack.expected(),
+            lost: Amount::checked_sum(runs.iter().map(|run| run.lost)).unwrap_or(Amount::MAX),
             runs,
-        }
-    }
-
-    /// The number of attacks by outcome.
-    pub fn outcomes(&self) -> BTreeMap<&'static str, u64> {
-        let mut outcomes = BTreeMap::new();
-        for run in &self.runs {
-            *outcomes.entry(run.outcome.name()).or_default() += 1;
-        }
-        outcomes
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn vector76_with_one_confirmation_needs_one_block_of_the_attacker_and_then_two_of_the_others() {
-        // The attacker has the share q of the hash power, and there are n honest peers. The
-        // probability is q (1 - 1/n)^2: neither of the two blocks is found by the merchant's peer.
-        for (share, peers) in [(0.4, 5), (0.6, 5), (0.1, 2)] {
-            let others = 1.0 - 1.0 / peers as f64;
-            assert!((vector76_success(share, peers, 1) - share * others * others).abs() < 1e-12);
         }
     }
 }

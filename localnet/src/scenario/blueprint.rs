@@ -11,7 +11,7 @@ use synod_scenario::overlay::Overlay;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{RunPlan, Scenario, real};
 
-use super::{Layout, SCENARIO};
+use super::{INPUTS, Layout, SCENARIO};
 use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::files;
@@ -19,8 +19,6 @@ use crate::settings::{Consensus, Gossip, LedgerSettings, Settings, WalletSetting
 
 /// The mean hashes per second of a peer. A hundred such peers use a sixth of a core.
 const HASH_RATE: u64 = 20_000;
-/// The folder in a network's directory with the files that its scenario names.
-const INPUTS: &str = "inputs";
 
 /// A scenario that real nodes can run, for one seed.
 #[derive(Clone, Debug)]

@@ -5,8 +5,9 @@ use std::fs;
 use std::path::Path;
 
 use synod_node::fault_files::RESTORED_FILE;
+use synod_node::store::log_paths;
 
-use super::folder::{ABOUT, remove, sync};
+use super::folder::{ABOUT, Draft, remove, sync};
 use super::revert::install;
 use super::{FOLDER, STORE};
 use crate::connectivity::CONNECTIONS_MIN;
@@ -16,6 +17,7 @@ use crate::lock::NetworkLock;
 use crate::manifest::{MANIFEST, Manifest};
 use crate::network::Network;
 use crate::reservations::Reservations;
+use crate::scenario::{INPUTS, SCENARIO};
 use crate::{faults, files, ports, wallets};
 
 impl Network {
@@ -57,11 +59,37 @@ impl Network {
         create::create_with(&absolute, |draft| origin.fill_copy(state.path(), draft))
     }
 
+    /// Creates a network in `dir` from the present state of this one, which need not be one to play
+    /// with. `scratch` is a folder that may be overwritten.
+    pub(crate) async fn copy_running(
+        &self,
+        scratch: &Path,
+        dir: &Path,
+    ) -> Result<(), LocalnetError> {
+        let state = Draft::create(scratch.to_owned())?;
+        self.copy_state(state.path()).await?;
+        create::create_with(dir, |draft| self.fill_copy(state.path(), draft)).map(drop)
+    }
+
+    /// Copies a peer's key and store into a new data folder.
+    pub(crate) async fn copy_peer(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
+        files::create_dir(data)?;
+        let [from, to] = [&self.data_path(index), data].map(|data| {
+            let store = data.join(STORE);
+            log_paths(&store).into_iter().chain([store, data.join(IDENTITY_FILE)])
+        });
+        let mut files = from.zip(to).filter(|(from, _)| from.exists());
+        self.while_suspended(&[index], || files.try_for_each(|(from, to)| copy(&from, &to))).await
+    }
+
     /// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
     fn fill_copy(&self, state: &Path, draft: &Path) -> Result<(), LocalnetError> {
         copy(&self.genesis_path(), &draft.join(GENESIS))?;
         copy(&self.dir().join(wallets::FOLDER), &draft.join(wallets::FOLDER))?;
         remove(Reservations::of(draft).path())?;
+        for name in [SCENARIO, INPUTS].into_iter().filter(|name| self.dir().join(name).exists()) {
+            copy(&self.dir().join(name), &draft.join(name))?;
+        }
         // The copy may be on another file system.
         let own_state = draft.join(FOLDER);
         copy(state, &own_state)?;

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use synod_consensus::{Chain, Record as ReplicaRecord};
+use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::{Block, BlockId, Height, Tx, TxId};
 use synod_machine::{Bytes, Key, wire};
 use synod_node::api::DROPPED;
@@ -29,8 +29,7 @@ impl Network {
         &self,
         folder: &Path,
     ) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
-        let chain = Chain::real(load_genesis(&self.genesis_path())?)
-            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        let chain = self.chain()?;
         let mut blocks = BTreeSet::from([(chain.id(), Height::GENESIS)]);
         for (index, entry) in self.peers().iter().enumerate() {
             let store = self.open_store(index, folder.join(store_name(entry)), Store::verify)?;
@@ -94,7 +93,7 @@ impl Network {
 
     /// Removes the addresses of other peers from a copy of a peer's store. They lead to the
     /// original network, whose peers have the same keys as those that the copy looks for.
-    pub(super) fn forget_contacts(&self, index: usize, copy: PathBuf) -> Result<(), LocalnetError> {
+    pub(crate) fn forget_contacts(&self, index: usize, copy: PathBuf) -> Result<(), LocalnetError> {
         let copy = self.open_store(index, copy, Store::open)?;
         let writes: Vec<Write> = copy.contacts.iter().map(|&key| Write::Delete { key }).collect();
         copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))

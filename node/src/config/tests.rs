@@ -94,6 +94,7 @@ fn all_values_are_read_and_paths_are_relative_to_the_file() {
             gossip_signed: false,
             kad_public: false,
             payments: None,
+            trusted_block: None,
         },
         overlays: OverlaysConfig {
             capacity: 50,
@@ -134,6 +135,7 @@ fn only_name_and_genesis_are_required() {
             gossip_signed: true,
             kad_public: true,
             payments: None,
+            trusted_block: None,
         },
         overlays: OverlaysConfig {
             capacity: 1_000,

@@ -82,7 +82,9 @@ fn records_are_read_as_they_were_written_and_survive_reopening() {
     assert_eq!(store.get(&key(0x80, 3)).expect("read"), Some(vec![30]));
     let sizes = store.sizes().expect("read");
     assert_eq!((sizes.records, sizes.index_entries), (2, 0));
-    assert_eq!(sizes.file_bytes, fs::metadata(&path).expect("a file").len());
+    let files = log_paths(&path).into_iter().chain([path]);
+    let lengths = files.map(|file| fs::metadata(file).expect("a file").len());
+    assert_eq!(sizes.file_bytes, lengths.sum::<u64>());
 }
 
 #[test]

@@ -12,19 +12,71 @@
 //! The seed of a run is derived from the grid's seed, the cell's share and the run's index. Cells
 //! that differ only in the duration therefore use the same block times.
 
-use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
 use serde::Serialize;
 use synod_consensus::Chain;
 use synod_machine::{PeerId, Rng, Time};
 
-use super::tally::{SUCCESSES_MIN, Sum};
-use super::{GridProgress, SIGNIFICANCE, tally, theory};
+use super::case::{Case, PARTS, Parameter};
+use super::model::{Measure, Model, Prepared};
+use super::tally::{SUCCESSES_MIN, Tally};
+use super::{Finding, Findings, GridProgress, SIGNIFICANCE, Study, theory};
 use crate::Watch;
 use crate::direct_replica::{BLOCK_TIME, DirectReplica, chain, exchange_chains, race};
 use crate::stats::{Interval, probability};
+
+pub(super) const MODEL: Model = Model {
+    name: "partition",
+    about: "Two sides mine apart, and the one with less work loses its blocks.",
+    // Every run counts, by its depth. A report compares each depth with theory.
+    measure: Measure::Success,
+    parameters: &[Parameter::SPAN.within(0.0, SPAN_MAX), Parameter::SHARE.within(0.0, 1.0)],
+    figures: &[
+        ("depth_mean", |_, tally| tally.depth_mean()),
+        ("depth_theory", |case, _| Some(expected_mean(case))),
+    ],
+    prepare: |&case| {
+        let chain = chain("depth");
+        Prepared::new(None, move |run| {
+            // The seed takes 20 bits of share and 44 bits of the run's number.
+            let seed = Rng::new(run.seed, case.attacker() << 44 | run.number, "depth").next_u64();
+            Some(Tally::of_race(Some(play(&chain, &case, seed)), 0))
+        })
+    },
+};
+
+/// Simulates one partition and returns the depth of the reorganisation.
+fn play(chain: &Arc<Chain>, case: &Case, seed: u64) -> u64 {
+    let mut sides = [PeerId(0), PeerId(1)].map(|own| DirectReplica::new(chain, own));
+    let mut race = race(chain, seed, &[case.attacker(), PARTS - case.attacker()]);
+    let end = Time::ZERO + BLOCK_TIME.mul_f64(case.span);
+    let mut now = Time::ZERO;
+    loop {
+        let next_block_at = now + race.wait();
+        let [one, other] = &sides;
+        // If both branches are equally long at the end, the next block decides, unless both are
+        // empty.
+        if next_block_at > end && (one.height() != other.height() || one.height() == 0) {
+            break;
+        }
+        now = next_block_at;
+        let draw = race.draw_nonce();
+        sides[race.winner().0 as usize].mine(now, draw);
+    }
+    let [one, other] = &mut sides;
+    exchange_chains(now.max(end), one, other);
+    assert_eq!(one.tip(), other.tip(), "both parts must follow the branch with more work");
+    one.depth.max(other.depth)
+}
+
+fn expected(case: &Case, depth: u64) -> f64 {
+    theory::partition_depth(case.rounded_share(), case.span, depth)
+}
+
+fn expected_mean(case: &Case) -> f64 {
+    (1..).map(|depth| expected(case, depth)).take_while(|chance| *chance > MEAN_TERM_MIN).sum()
+}
 
 /// The parameters of the simulation: each share is combined with each duration.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -156,40 +208,35 @@ impl PartitionGrid {
         threads: usize,
         mut watch: impl FnMut(GridProgress) -> Watch,
     ) -> Result<PartitionGridReport, PartitionGridError> {
-        self.run_watched(threads, &mut watch)
+        Ok(self.report(&self.study()?.run_checked(threads, &mut watch)))
     }
 
-    /// Like [`run`](Self::run), but compiled once, in this crate.
-    fn run_watched(
-        &self,
-        threads: usize,
-        watch: &mut dyn FnMut(GridProgress) -> Watch,
-    ) -> Result<PartitionGridReport, PartitionGridError> {
+    /// The grid as a study, if it is valid.
+    pub fn study(&self) -> Result<Study, PartitionGridError> {
         self.check()?;
-        let with_each_span = |share: &f64| {
-            self.spans
-                .iter()
-                .map(|span| Partition { share_parts: parts(*share), span: *span })
-                .collect()
-        };
-        let partitions: Vec<Partition> = self
-            .shares
-            .iter()
-            .flat_map(|share: &f64| -> Vec<Partition> { with_each_span(share) })
-            .collect();
-        let chain = chain("depth");
-        let simulate = |cell: usize, runs: Range<u64>| {
-            let mut sums = Sums::default();
-            for run_index in runs {
-                let depth =
-                    partitions[cell].run(&chain, partitions[cell].seed_of(self.seed, run_index));
-                *sums.depths.entry(depth).or_default() += 1;
-            }
-            sums
-        };
-        let runs = vec![self.runs; partitions.len()];
-        let (sums, is_complete) = tally::run_cells(&runs, threads, simulate, watch);
-        Ok(self.report(&partitions, &sums, is_complete))
+        Ok(Study::new(&MODEL, Case::default(), self.runs..=self.runs, self.seed)
+            .over(&self.shares, |case, share| case.share = share)
+            .over(&self.spans, |case, span| case.span = span))
+    }
+
+    /// The findings of [`study`](Self::study) as a report.
+    pub fn report(&self, findings: &Findings) -> PartitionGridReport {
+        let tests = |found: &Finding| (1..).take_while(|it| self.tests(&found.case, *it)).count();
+        let tests: usize = findings.cells.iter().map(tests).sum();
+        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
+        let cells: Vec<PartitionCell> =
+            findings.cells.iter().map(|found| self.cell(found, joint_significance)).collect();
+        let tested =
+            || cells.iter().flat_map(|cell| &cell.depths).filter(|depth| !depth.is_untested);
+        let depths_tested = tested().count() as u64;
+        PartitionGridReport {
+            grid: self.clone(),
+            runs: findings.runs(),
+            is_complete: findings.is_complete,
+            depths_tested,
+            is_as_expected: depths_tested > 0 && tested().all(ReorgDepth::is_as_expected),
+            cells,
+        }
     }
 
     fn check(&self) -> Result<(), PartitionGridError> {
@@ -208,128 +255,38 @@ impl PartitionGrid {
         Ok(())
     }
 
-    fn report(
-        &self,
-        partitions: &[Partition],
-        sums: &[Sums],
-        is_complete: bool,
-    ) -> PartitionGridReport {
-        let is_tested = |partition: &Partition, depth: u64| {
-            partition.expected(depth) * self.runs as f64 >= SUCCESSES_MIN
-        };
-        let tested_count: usize = partitions
-            .iter()
-            .map(|partition| (1..).take_while(|depth| is_tested(partition, *depth)).count())
-            .sum();
-        let joint_significance = SIGNIFICANCE / tested_count.max(1) as f64;
-        let cell = |(partition, sums): (&Partition, &Sums)| {
-            partition.cell(sums, joint_significance, |depth| is_tested(partition, depth))
-        };
-        let cells: Vec<PartitionCell> = partitions.iter().zip(sums).map(cell).collect();
-        let tested =
-            || cells.iter().flat_map(|cell| &cell.depths).filter(|depth| !depth.is_untested);
-        let depths_tested = tested().count() as u64;
-        let is_as_expected = depths_tested > 0 && tested().all(ReorgDepth::is_as_expected);
-        let runs = cells.iter().map(|cell| cell.runs).sum();
-        PartitionGridReport {
-            grid: self.clone(),
-            cells,
-            runs,
-            is_complete,
-            depths_tested,
-            is_as_expected,
-        }
-    }
-}
-
-/// Shares are stored as integers, in units of 1 / [`PARTS`].
-const PARTS: u64 = 1_000_000;
-
-fn parts(share: f64) -> u64 {
-    (share * PARTS as f64).round() as u64
-}
-
-/// The parameters of a cell.
-struct Partition {
-    /// The share of the total hash power in one of the two parts of the network, in units of
-    /// 1 / [`PARTS`].
-    share_parts: u64,
-    span: f64,
-}
-
-impl Partition {
-    fn share(&self) -> f64 {
-        self.share_parts as f64 / PARTS as f64
+    /// Whether a depth is expected often enough to be compared with theory.
+    fn tests(&self, case: &Case, depth: u64) -> bool {
+        expected(case, depth) * self.runs as f64 >= SUCCESSES_MIN
     }
 
-    fn expected(&self, depth: u64) -> f64 {
-        theory::partition_depth(self.share(), self.span, depth)
-    }
-
-    /// Derives the seed of a run from the grid's seed, 20 bits of share and 44 bits of run index.
-    fn seed_of(&self, grid_seed: u64, run_index: u64) -> u64 {
-        Rng::new(grid_seed, self.share_parts << 44 | run_index, "depth").next_u64()
-    }
-
-    /// Simulates one partition and returns the depth of the reorganisation.
-    fn run(&self, chain: &Arc<Chain>, seed: u64) -> u64 {
-        let mut sides = [PeerId(0), PeerId(1)].map(|own| DirectReplica::new(chain, own));
-        let mut race = race(chain, seed, &[self.share_parts, PARTS - self.share_parts]);
-        let end = Time::ZERO + BLOCK_TIME.mul_f64(self.span);
-        let mut now = Time::ZERO;
-        loop {
-            let next_block_at = now + race.wait();
-            let [one, other] = &sides;
-            // If both branches are equally long at the end, the next block decides, unless both are
-            // empty.
-            if next_block_at > end && (one.height() != other.height() || one.height() == 0) {
-                break;
-            }
-            now = next_block_at;
-            let draw = race.draw_nonce();
-            sides[race.winner().0 as usize].mine(now, draw);
-        }
-        let [one, other] = &mut sides;
-        exchange_chains(now.max(end), one, other);
-        assert_eq!(one.tip(), other.tip(), "both parts must follow the branch with more work");
-        one.depth.max(other.depth)
-    }
-
-    fn cell(
-        &self,
-        sums: &Sums,
-        joint_significance: f64,
-        is_tested: impl Fn(u64) -> bool,
-    ) -> PartitionCell {
-        let runs: u64 = sums.depths.values().sum();
-        let depth_max = sums.depths.keys().next_back().copied().unwrap_or_default();
+    fn cell(&self, found: &Finding, joint_significance: f64) -> PartitionCell {
+        let Finding { ref case, ref tally, runs, .. } = *found;
+        let depth_max = tally.depths.keys().next_back().copied().unwrap_or_default();
         let reorg_depth = |depth: u64| {
-            let count = sums.depths.range(depth..).map(|(_, count)| count).sum();
+            let count = tally.depths.range(depth..).map(|(_, count)| count).sum();
             let interval_together = probability(count, runs, joint_significance);
-            let expected = self.expected(depth);
+            let expected = expected(case, depth);
             ReorgDepth {
                 depth,
                 runs: count,
-                probability: count as f64 / runs.max(1) as f64,
+                probability: tally.mean(count),
                 interval: probability(count, runs, SIGNIFICANCE),
                 interval_together,
                 expected,
-                is_untested: !is_tested(depth) || interval_together.is_too_wide_to_test(expected),
+                is_untested: !self.tests(case, depth)
+                    || interval_together.is_too_wide_to_test(expected),
             }
         };
         let is_relevant =
-            |depth: &u64| *depth <= depth_max || self.expected(*depth) >= EXPECTED_MIN;
-        let depth_sum: u64 = sums.depths.iter().map(|(depth, count)| depth * count).sum();
+            |depth: &u64| *depth <= depth_max || expected(case, *depth) >= EXPECTED_MIN;
         PartitionCell {
-            share: self.share(),
-            span: self.span,
+            share: case.rounded_share(),
+            span: case.span,
             runs,
             depths: (1..).take_while(is_relevant).map(reorg_depth).collect(),
-            depth_mean: depth_sum as f64 / runs.max(1) as f64,
-            expected_mean: (1..)
-                .map(|depth| self.expected(depth))
-                .take_while(|chance| *chance > MEAN_TERM_MIN)
-                .sum(),
+            depth_mean: tally.depth_mean().unwrap_or_default(),
+            expected_mean: expected_mean(case),
             depth_max,
         }
     }
@@ -339,20 +296,6 @@ impl Partition {
 pub const EXPECTED_MIN: f64 = 1e-3;
 /// The probability below which terms of the theoretical mean are omitted.
 const MEAN_TERM_MIN: f64 = 1e-12;
-
-/// The number of runs by the depth of the reorganisation.
-#[derive(Clone, Default)]
-struct Sums {
-    depths: BTreeMap<u64, u64>,
-}
-
-impl Sum for Sums {
-    fn add(&mut self, other: &Self) {
-        for (depth, count) in &other.depths {
-            *self.depths.entry(*depth).or_default() += count;
-        }
-    }
-}
 
 /// The old name of [`PartitionGrid`].
 #[deprecated(note = "renamed to `PartitionGrid`")]

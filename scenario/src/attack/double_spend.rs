@@ -8,19 +8,73 @@
 //! only in the delay use the same block times, so their results differ only because of the delay.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
-use std::time::Duration;
 
 use serde::Serialize;
 use synod_machine::{Rng, Time};
 
+use super::case::{Case, PARTS, Parameter, parts};
 use super::delay::{self, DelayedOutcome};
 use super::depth::{EXPECTED_MIN, ReorgDepth};
-use super::tally::{SUCCESSES_MIN, SampleSize, Sum};
-use super::{GridProgress, SIGNIFICANCE, tally, theory};
+use super::model::{ATTACKER_BLOCKS, FORFEITED_BLOCKS, Measure, Model, Prepared, Run};
+use super::tally::{SUCCESSES_MIN, Tally};
+use super::{Finding, Findings, GridProgress, SIGNIFICANCE, Study, theory};
 use crate::Watch;
-use crate::private_mining::{DuelParams, DuelSetup, Wait};
+use crate::private_mining::{DuelSetup, Wait};
 use crate::stats::{Interval, probability};
+
+pub(super) const MODEL: Model = Model {
+    name: "majority",
+    about: "The attacker mines a secret branch, and publishes it when it is longer. THEORY is \
+            Rosenfeld's model for this attacker, who may give up. With blocks at fixed times it is \
+            Nakamoto's, which understates the risk.",
+    measure: Measure::Success,
+    parameters: &[
+        Parameter::CONFIRMATIONS.within(1.0, BLOCKS_MAX as f64),
+        Parameter::SHARE,
+        Parameter::DELAY.within(0.0, DELAY_MAX),
+        Parameter::IN_HAND.within(0.0, BLOCKS_MAX as f64),
+        Parameter::GIVE_UP.within(1.0, BEHIND_MAX as f64),
+    ],
+    figures: &[
+        ("rosenfeld", |case, _| Some(theory::rosenfeld(case.share, case.confirmations))),
+        ("nakamoto", |case, _| Some(theory::nakamoto(case.share, case.confirmations))),
+        ATTACKER_BLOCKS,
+        FORFEITED_BLOCKS,
+    ],
+    prepare,
+};
+
+fn prepare(&case: &Case) -> Prepared {
+    let setup = DuelSetup::new();
+    let params = case.duel();
+    let expected = if case.delay > 0.0 {
+        theory::success_with_delay(&params, case.delay)
+    } else {
+        theory::success(&params)
+    };
+    Prepared::new(Some(expected), move |run| {
+        let seed = seed_of(&case, run, "double-spend");
+        let DelayedOutcome { outcome, stale } = if case.delay > 0.0 {
+            delay::run_double_spend(&setup, seed, &params, case.delay)
+        } else {
+            DelayedOutcome { outcome: setup.run(seed, &params), stale: 0 }
+        };
+        Some(Tally {
+            honest_blocks: outcome.honest,
+            honest_blocks_stale: stale,
+            duration: outcome.at.since(Time::ZERO),
+            ..Tally::of_race(outcome.is_reversed.then_some(outcome.depth), outcome.attacker)
+        })
+    })
+}
+
+/// Derives the seed of a run from the study's seed, 20 bits of share, 10 bits of confirmations and
+/// 34 bits of the run's number.
+pub(super) fn seed_of(case: &Case, run: Run<'_>, strategy: &'static str) -> u64 {
+    assert!(run.number < 1 << 34, "a run's number must fit in 34 bits");
+    let name = case.attacker() << 44 | case.confirmations << 34 | run.number;
+    Rng::new(run.seed, name, strategy).next_u64()
+}
 
 /// The parameters of the simulation: each share is combined with each number of confirmations and
 /// each delay.
@@ -230,8 +284,9 @@ impl DoubleSpendGridReport {
         if cell.delay > 0.0 {
             return Vec::new();
         }
-        let params = self.grid.duel_params(cell.share, cell.confirmations);
-        let expected = theory::depths(&params, EXPECTED_MIN);
+        let case =
+            Case { share: cell.share, confirmations: cell.confirmations, ..self.grid.case() };
+        let expected = theory::depths(&case.duel(), EXPECTED_MIN);
         let is_tested = |expected: f64| expected * cell.runs as f64 >= SUCCESSES_MIN;
         let tested_count = expected.iter().filter(|expected| is_tested(**expected)).count();
         let depths = (cell.confirmations..).zip(expected).map(|(depth, expected)| {
@@ -262,23 +317,36 @@ impl DoubleSpendGrid {
         threads: usize,
         mut watch: impl FnMut(GridProgress) -> Watch,
     ) -> Result<DoubleSpendGridReport, DoubleSpendGridError> {
-        self.run_watched(threads, &mut watch)
+        Ok(self.report(&self.study()?.run_checked(threads, &mut watch)))
     }
 
-    /// Like [`run`](Self::run), but compiled once, in this crate.
-    fn run_watched(
-        &self,
-        threads: usize,
-        watch: &mut dyn FnMut(GridProgress) -> Watch,
-    ) -> Result<DoubleSpendGridReport, DoubleSpendGridError> {
+    /// The grid as a study, if it is valid.
+    pub fn study(&self) -> Result<Study, DoubleSpendGridError> {
         self.check()?;
-        let plans = self.plans();
-        let setup = DuelSetup::new();
-        let runs: Vec<u64> = plans.iter().map(|plan| plan.sample_size.runs).collect();
-        let simulate =
-            |cell: usize, runs: Range<u64>| plans[cell].run_many(&setup, self.seed, runs);
-        let (sums, is_complete) = tally::run_cells(&runs, threads, simulate, watch);
-        Ok(self.report(&plans, &sums, is_complete))
+        Ok(Study::new(&MODEL, self.case(), self.runs_min..=self.runs_max, self.seed)
+            .over(&self.shares, |case, share| case.share = share)
+            .over(&self.confirmations, |case, count| case.confirmations = count)
+            .over(&self.delays, |case, delay| case.delay = delay))
+    }
+
+    /// The findings of [`study`](Self::study) as a report.
+    pub fn report(&self, findings: &Findings) -> DoubleSpendGridReport {
+        let cells: Vec<DoubleSpendCell> = findings.cells.iter().map(cell).collect();
+        let tested = || cells.iter().filter(|cell| !cell.is_untested);
+        let cells_tested = tested().count() as u64;
+        DoubleSpendGridReport {
+            grid: self.clone(),
+            runs: findings.runs(),
+            is_complete: findings.is_complete,
+            cells_tested,
+            is_as_expected: cells_tested > 0 && tested().all(DoubleSpendCell::is_as_expected),
+            cells,
+        }
+    }
+
+    /// What all cells have in common.
+    fn case(&self) -> Case {
+        Case { in_hand: self.in_hand, wait: self.wait, give_up: self.behind_max, ..Case::default() }
     }
 
     fn check(&self) -> Result<(), DoubleSpendGridError> {
@@ -312,167 +380,30 @@ impl DoubleSpendGrid {
         }
         Ok(())
     }
-
-    fn plans(&self) -> Vec<CellPlan> {
-        let pairs = self
-            .shares
-            .iter()
-            .flat_map(|share| self.confirmations.iter().map(move |count| (*share, *count)));
-        let cells = pairs
-            .flat_map(|(share, count)| self.delays.iter().map(move |delay| (share, count, *delay)));
-        cells.map(|(share, confirmations, delay)| self.plan(share, confirmations, delay)).collect()
-    }
-
-    fn plan(&self, share: f64, confirmations: u64, delay: f64) -> CellPlan {
-        let params = self.duel_params(share, confirmations);
-        let expected = if delay > 0.0 {
-            theory::success_with_delay(&params, delay)
-        } else {
-            theory::success(&params)
-        };
-        let sample_size = SampleSize::of(expected, self.runs_min, self.runs_max);
-        CellPlan { params, delay, sample_size, expected }
-    }
-
-    fn duel_params(&self, share: f64, confirmations: u64) -> DuelParams {
-        let Self { in_hand, wait, behind_max, .. } = *self;
-        let attacker = parts(share);
-        DuelParams { honest: PARTS - attacker, attacker, confirmations, in_hand, wait, behind_max }
-    }
-
-    fn report(
-        &self,
-        plans: &[CellPlan],
-        sums: &[Sums],
-        is_complete: bool,
-    ) -> DoubleSpendGridReport {
-        let tests = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
-        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
-        let cells: Vec<DoubleSpendCell> = plans
-            .iter()
-            .zip(sums)
-            .map(|(plan, sums)| plan.cell(sums, joint_significance))
-            .collect();
-        let tested = || cells.iter().filter(|cell| !cell.is_untested);
-        let cells_tested = tested().count() as u64;
-        let is_as_expected = cells_tested > 0 && tested().all(DoubleSpendCell::is_as_expected);
-        let runs = sums.iter().map(|sums| sums.runs).sum();
-        DoubleSpendGridReport {
-            grid: self.clone(),
-            cells,
-            runs,
-            is_complete,
-            cells_tested,
-            is_as_expected,
-        }
-    }
 }
 
-/// Shares are stored as integers, in units of 1 / [`PARTS`].
-const PARTS: u64 = 1_000_000;
-
-fn parts(share: f64) -> u64 {
-    (share * PARTS as f64).round() as u64
-}
-
-/// The parameters of a cell and its number of runs.
-struct CellPlan {
-    params: DuelParams,
-    delay: f64,
-    sample_size: SampleSize,
-    expected: f64,
-}
-
-impl CellPlan {
-    fn run_many(&self, setup: &DuelSetup, grid_seed: u64, runs: Range<u64>) -> Sums {
-        let mut sums = Sums::default();
-        for run_index in runs {
-            let seed = self.seed_of(grid_seed, run_index);
-            sums.record(&if self.delay > 0.0 {
-                delay::run_double_spend(setup, seed, &self.params, self.delay)
-            } else {
-                DelayedOutcome { outcome: setup.run(seed, &self.params), stale: 0 }
-            });
-        }
-        sums
-    }
-
-    /// Derives the seed of a run from the grid's seed, 20 bits of share, 10 bits of confirmations
-    /// and 34 bits of run index.
-    fn seed_of(&self, grid_seed: u64, run_index: u64) -> u64 {
-        assert!(run_index < 1 << 34, "a run index must fit in 34 bits");
-        let name = self.params.attacker << 44 | self.params.confirmations << 34 | run_index;
-        Rng::new(grid_seed, name, "double-spend").next_u64()
-    }
-
-    fn cell(&self, sums: &Sums, joint_significance: f64) -> DoubleSpendCell {
-        let Self { params, delay, expected, sample_size } = *self;
-        let Sums { runs, ref depths, .. } = *sums;
-        let mean = |sum: u64| sum as f64 / runs.max(1) as f64;
-        let successes: u64 = depths.values().sum();
-        let depth_sum: u64 = depths.iter().map(|(depth, count)| depth * count).sum();
-        let interval_together = probability(successes, runs, joint_significance);
-        DoubleSpendCell {
-            share: params.attacker as f64 / PARTS as f64,
-            confirmations: params.confirmations,
-            delay,
-            runs,
-            successes,
-            success: mean(successes),
-            interval: probability(successes, runs, SIGNIFICANCE),
-            interval_together,
-            expected,
-            expected_without_end: theory::success_without_end(&params),
-            is_untested: sample_size.is_untested || interval_together.is_too_wide_to_test(expected),
-            depths: depths.clone(),
-            depth_mean: (successes > 0).then(|| depth_sum as f64 / successes as f64),
-            attacker_blocks_mean: mean(sums.attacker_blocks),
-            attacker_blocks_lost_mean: mean(sums.attacker_blocks_lost),
-            honest_blocks_mean: mean(sums.honest_blocks),
-            honest_blocks_stale_mean: mean(sums.honest_blocks_stale),
-            seconds_mean: sums.span.as_secs_f64() / runs.max(1) as f64,
-        }
-    }
-}
-
-/// The sums over several runs.
-#[derive(Clone, Default)]
-struct Sums {
-    runs: u64,
-    depths: BTreeMap<u64, u64>,
-    attacker_blocks: u64,
-    attacker_blocks_lost: u64,
-    honest_blocks: u64,
-    honest_blocks_stale: u64,
-    span: Duration,
-}
-
-impl Sums {
-    fn record(&mut self, DelayedOutcome { outcome, stale }: &DelayedOutcome) {
-        self.runs += 1;
-        self.honest_blocks_stale += stale;
-        self.attacker_blocks += outcome.attacker;
-        self.honest_blocks += outcome.honest;
-        self.span += outcome.at.since(Time::ZERO);
-        if outcome.is_reversed {
-            *self.depths.entry(outcome.depth).or_default() += 1;
-        } else {
-            self.attacker_blocks_lost += outcome.attacker;
-        }
-    }
-}
-
-impl Sum for Sums {
-    fn add(&mut self, other: &Self) {
-        self.runs += other.runs;
-        for (depth, count) in &other.depths {
-            *self.depths.entry(*depth).or_default() += count;
-        }
-        self.attacker_blocks += other.attacker_blocks;
-        self.attacker_blocks_lost += other.attacker_blocks_lost;
-        self.honest_blocks += other.honest_blocks;
-        self.honest_blocks_stale += other.honest_blocks_stale;
-        self.span += other.span;
+fn cell(found: &Finding) -> DoubleSpendCell {
+    let Finding { case, tally, .. } = found;
+    let expected = found.expected.expect("a race always has a theory");
+    DoubleSpendCell {
+        share: case.rounded_share(),
+        confirmations: case.confirmations,
+        delay: case.delay,
+        runs: found.runs,
+        successes: tally.successes(),
+        success: found.value,
+        interval: found.interval,
+        interval_together: found.interval_together,
+        expected,
+        expected_without_end: theory::success_without_end(&case.duel()),
+        is_untested: found.is_untested || expected == 0.0,
+        depths: tally.depths.clone(),
+        depth_mean: tally.depth_mean(),
+        attacker_blocks_mean: tally.mean(tally.attacker_blocks),
+        attacker_blocks_lost_mean: tally.mean(tally.attacker_blocks_lost),
+        honest_blocks_mean: tally.mean(tally.honest_blocks),
+        honest_blocks_stale_mean: tally.mean(tally.honest_blocks_stale),
+        seconds_mean: tally.duration.as_secs_f64() / found.runs.max(1) as f64,
     }
 }
 

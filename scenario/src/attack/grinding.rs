@@ -27,11 +27,39 @@ use synod_ledger::{
 };
 use synod_machine::{Bytes, PeerId, Rng, Time};
 
-use super::{GridProgress, SIGNIFICANCE, parallel};
+use super::case::{Case, PARTS, Parameter};
+use super::model::{Measure, Model, Prepared};
+use super::selfish::{MAIN_BLOCKS, main_blocks};
+use super::tally::Tally;
+use super::{Finding, Findings, GridProgress, Study};
 use crate::Watch;
 use crate::direct_replica::chain;
 use crate::payer::signer;
-use crate::stats::{self, Counts, Interval};
+use crate::stats::{Counts, Interval};
+
+pub(super) const MODEL: Model = Model {
+    name: "grinding",
+    about: "A staker extends all its branches, and tries VARIANTS of each block. With a seed for \
+            each epoch, THEORY is the bound q/(1 − q) on its share of the blocks.",
+    measure: Measure::BoundedRevenue,
+    parameters: &[
+        Parameter::SHARE.within(0.0, SHARE_MAX),
+        Parameter::LOTTERY,
+        Parameter::VARIANTS.within(1.0, VARIANTS_MAX as f64),
+        Parameter::BLOCKS.within(1.0, BLOCKS_MAX as f64),
+    ],
+    figures: &[MAIN_BLOCKS],
+    prepare: |&case| {
+        let share = case.rounded_share();
+        let bound = (case.lottery == Lottery::Epoch).then(|| share / (1.0 - share));
+        Prepared::new(bound, move |run| {
+            let rng = Rng::new(run.seed, run.number, "grinding");
+            let own = Race::new(case, rng).run(case.blocks, run.is_over)?;
+            let chains = vec![Counts::new(own, case.blocks)];
+            Some(Tally { attacker_blocks_paid: own, chains, ..Tally::default() })
+        })
+    },
+};
 
 /// The parameters of the simulation. All combinations of the lists are simulated.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -157,18 +185,6 @@ impl GrindingCell {
     }
 }
 
-/// The parameters of a cell.
-#[derive(Clone, Copy, Debug)]
-struct Setup {
-    lottery: Lottery,
-    variants: u64,
-    /// The attacker's stake, of [`STAKE`].
-    stake: u64,
-}
-
-/// The total stake.
-const STAKE: u64 = 1_000_000;
-
 impl GrindingGrid {
     /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
     /// stop the simulation.
@@ -177,48 +193,28 @@ impl GrindingGrid {
         threads: usize,
         watch: &mut dyn FnMut(GridProgress) -> Watch,
     ) -> Result<GrindingGridReport, GrindingGridError> {
+        Ok(self.report(&self.study()?.run_checked(threads, watch)))
+    }
+
+    /// The grid as a study, if it is valid.
+    pub fn study(&self) -> Result<Study, GrindingGridError> {
         self.check()?;
-        let mut setups = Vec::new();
-        for &lottery in &self.lotteries {
-            for &variants in &self.variants {
-                let stakes = self.shares.iter().map(|share| (share * STAKE as f64).round() as u64);
-                setups.extend(stakes.map(|stake| Setup { lottery, variants, stake }));
-            }
-        }
-        let runs = (0..setups.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run)));
-        let mut own_blocks: Vec<Vec<u64>> = vec![Vec::new(); setups.len()];
-        let mut progress = GridProgress {
-            cells_done: 0,
-            cells: setups.len() as u64,
-            runs_done: 0,
-            runs: setups.len() as u64 * self.runs,
-        };
-        let race = |(cell, run): &(usize, u64), is_over: &AtomicBool| {
-            let rng = Rng::new(self.seed, *run, "grinding");
-            Race::new(setups[*cell], rng).run(self.blocks, is_over)
-        };
-        let ended = parallel::run_in_order(runs, threads, race, |result| {
-            if let Some(((cell, run), own)) = result {
-                own_blocks[cell].push(own);
-                progress.runs_done += 1;
-                progress.cells_done += u64::from(run + 1 == self.runs);
-            }
-            watch(progress)
-        });
-        let cells: Vec<GrindingCell> = setups
-            .iter()
-            .zip(&own_blocks)
-            .map(|(setup, own)| cell(*setup, own, self.blocks))
-            .collect();
-        let mut bounded = cells.iter().filter(|cell| cell.bound.is_some()).peekable();
-        let is_as_expected = bounded.peek().is_some()
-            && bounded.all(|cell| cell.is_as_expected() && !cell.is_untested());
-        Ok(GrindingGridReport {
+        let case = Case { blocks: self.blocks, ..Case::default() };
+        Ok(Study::new(&MODEL, case, self.runs..=self.runs, self.seed)
+            .over(&self.lotteries, |case, lottery| case.lottery = lottery)
+            .over(&self.variants, |case, variants| case.variants = variants)
+            .over(&self.shares, |case, share| case.share = share))
+    }
+
+    /// The findings of [`study`](Self::study) as a report.
+    pub fn report(&self, findings: &Findings) -> GrindingGridReport {
+        let bounded = findings.cells.iter().filter(|found| found.expected.is_some()).count();
+        GrindingGridReport {
             grid: self.clone(),
-            is_complete: ended == Watch::GoOn || progress.runs_done == progress.runs,
-            is_as_expected,
-            cells,
-        })
+            cells: findings.cells.iter().map(cell).collect(),
+            is_complete: findings.is_complete,
+            is_as_expected: findings.is_as_expected() && findings.cells_tested() == bounded as u64,
+        }
     }
 
     fn check(&self) -> Result<(), GrindingGridError> {
@@ -243,24 +239,22 @@ impl GrindingGrid {
     }
 }
 
-fn cell(setup: Setup, own_blocks: &[u64], blocks: u64) -> GrindingCell {
-    let own = own_blocks.iter().sum::<u64>();
-    let all = own_blocks.len() as u64 * blocks;
-    let counts: Vec<Counts> = own_blocks.iter().map(|own| Counts::new(*own, blocks)).collect();
-    let share = setup.stake as f64 / STAKE as f64;
+fn cell(found: &Finding) -> GrindingCell {
     GrindingCell {
-        lottery: setup.lottery,
-        variants: setup.variants,
-        share,
-        runs: own_blocks.len() as u64,
-        own,
-        blocks: all,
-        revenue: own as f64 / all.max(1) as f64,
-        interval: stats::share(&counts, SIGNIFICANCE),
-        bound: (setup.lottery == Lottery::Epoch).then(|| share / (1.0 - share)),
+        lottery: found.case.lottery,
+        variants: found.case.variants,
+        share: found.case.rounded_share(),
+        runs: found.runs,
+        own: found.tally.attacker_blocks_paid,
+        blocks: main_blocks(&found.tally),
+        revenue: found.value,
+        interval: found.interval,
+        bound: found.expected,
     }
 }
 
+/// The total stake.
+const STAKE: u64 = PARTS;
 /// The number of honest wallets. They share the rest of the stake equally.
 const HONEST: u32 = 10;
 /// The mean number of seconds from one honest network's block to the next.
@@ -285,7 +279,7 @@ struct Tip {
 
 /// One run: a public chain that the attacker competes with.
 struct Race {
-    setup: Setup,
+    case: Case,
     pos: PosRule,
     tree: BlockTree,
     attacker: Wallet,
@@ -298,7 +292,7 @@ struct Race {
 }
 
 impl Race {
-    fn new(setup: Setup, mut rng: Rng) -> Self {
+    fn new(case: Case, mut rng: Rng) -> Self {
         let params = PosParams {
             difficulty: STAKE * BLOCK_SECS,
             block_time_ms: BLOCK_SECS * 1_000,
@@ -315,16 +309,16 @@ impl Race {
         let genesis =
             SharedHeader::from(Header { root, ..chain("grinding").block().header().clone() });
         let tree = BlockTree::new(genesis.clone(), U256::ZERO);
-        let pos = PosRule::with_version(params, RulesVersion::NEWEST).with_lottery(setup.lottery);
+        let pos = PosRule::with_version(params, RulesVersion::NEWEST).with_lottery(case.lottery);
         let wallet = |secret: SecretKey, stake| Wallet {
             key: secret.public(),
             address: secret.address(),
             stake,
         };
-        let honest_stake = Amount((STAKE - setup.stake) / u64::from(HONEST));
+        let honest_stake = Amount((STAKE - case.attacker()) / u64::from(HONEST));
         let mut race = Self {
-            setup,
-            attacker: wallet(signer(PeerId(0)), Amount(setup.stake)),
+            case,
+            attacker: wallet(signer(PeerId(0)), Amount(case.attacker())),
             honest: (1..=HONEST).map(|user| wallet(signer(PeerId(user)), honest_stake)).collect(),
             public: genesis.clone(),
             tips: Vec::new(),
@@ -400,7 +394,7 @@ impl Race {
     /// Adds a block that the attacker may extend. Most variants are never extended, so the tree
     /// gets them only if it is needed for the seed.
     fn add_tip(&mut self, header: SharedHeader) {
-        let seed = match self.setup.lottery {
+        let seed = match self.case.lottery {
             Lottery::Parent => header.id().0,
             Lottery::Epoch => {
                 self.insert(&header);
@@ -425,9 +419,9 @@ impl Race {
                 break;
             }
             self.insert(&parent);
-            let mut variants = (0..self.setup.variants)
+            let mut variants = (0..self.case.variants)
                 .map(|variant| self.child(&parent, self.attacker.key, second, variant));
-            let useful: Vec<SharedHeader> = match self.setup.lottery {
+            let useful: Vec<SharedHeader> = match self.case.lottery {
                 Lottery::Parent => variants.collect(),
                 // Two variants that add the same bit to the seed have the same future.
                 Lottery::Epoch => {
@@ -461,7 +455,7 @@ impl Race {
     /// draw from its seed.
     fn wins_in_decided_epoch(&self, header: &SharedHeader, second: u64) -> usize {
         let epoch_blocks = self.pos.epoch_blocks();
-        if self.setup.lottery == Lottery::Parent || !header.height.0.is_multiple_of(epoch_blocks) {
+        if self.case.lottery == Lottery::Parent || !header.height.0.is_multiple_of(epoch_blocks) {
             return 0;
         }
         let seed = self.pos.seed_of_epoch(&self.tree, header);

@@ -25,17 +25,67 @@
 
 mod pool;
 
-use std::sync::atomic::AtomicBool;
-
 use serde::Serialize;
-use synod_machine::Rng;
+use synod_machine::{PeerId, Rng};
 
-use self::pool::{Mined, PARTS, Power};
+use super::case::{Case, PARTS, Parameter, parts};
+use super::model::{Figure, Measure, Model, Prepared, Run};
+use super::tally::Tally;
 use super::theory::{selfish_revenue, selfish_threshold};
-use super::{GridProgress, SIGNIFICANCE, parallel};
+use super::{Finding, Findings, GridProgress, Study};
 use crate::Watch;
-use crate::direct_replica::chain;
-use crate::stats::{Counts, Interval, share};
+use crate::direct_replica::{DirectReplica, chain};
+use crate::payer::unspendable_reward_address;
+use crate::stats::{Counts, Interval};
+
+pub(super) const MODEL: Model = Model {
+    name: "eyal-sirer",
+    about: "The pool follows Algorithm 1 of Eyal and Sirer 2014, and THEORY is their equation 8. \
+            In a tie, the share GAMMA of the honest miners joins it. It earns more than its share \
+            ALPHA of the hash rate from the THRESHOLD on.",
+    measure: Measure::Revenue,
+    parameters: &[
+        Parameter::ALPHA.within(0.0, ALPHA_MAX),
+        Parameter::GAMMA,
+        Parameter::BLOCKS.within(1.0, BLOCKS_MAX as f64),
+    ],
+    figures: &[MAIN_BLOCKS, ("threshold", |case, _| Some(selfish_threshold(case.gamma)))],
+    prepare: |&case| {
+        let chain = chain("selfish");
+        let expected = selfish_revenue(case.rounded_share(), rounded_gamma(&case));
+        Prepared::new(Some(expected), move |run| {
+            pool::mine(&chain, &case, seed_of(&case, run), run.is_over)
+        })
+    },
+};
+
+/// The number of blocks in the main chains of all runs.
+pub(super) const MAIN_BLOCKS: Figure = ("main_blocks", |_, tally| Some(main_blocks(tally) as f64));
+
+pub(super) const POOL: PeerId = PeerId(0);
+
+pub(super) fn main_blocks(tally: &Tally) -> u64 {
+    tally.chains.iter().map(|chain| chain.trials()).sum()
+}
+
+/// Completes the tally of a run by whom the blocks of an honest replica's chain pay.
+pub(super) fn with_rewards(tally: Tally, honest: &DirectReplica) -> Tally {
+    let pool = unspendable_reward_address(POOL.0);
+    let paid = honest.miners().filter(|miner| *miner == pool).count() as u64;
+    Tally { attacker_blocks_paid: paid, chains: vec![Counts::new(paid, honest.height())], ..tally }
+}
+
+/// Derives the seed of a run from the study's seed, 20 bits of α, 20 bits of γ and 24 bits of the
+/// run's number.
+pub(super) fn seed_of(case: &Case, run: Run<'_>) -> u64 {
+    assert!(run.number < 1 << 24, "a run's number must fit in 24 bits");
+    let name = case.attacker() << 44 | parts(case.gamma) << 24 | run.number;
+    Rng::new(run.seed, name, "selfish").next_u64()
+}
+
+fn rounded_gamma(case: &Case) -> f64 {
+    parts(case.gamma) as f64 / PARTS as f64
+}
 
 /// The parameters of the simulation: each α is combined with each γ.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -202,52 +252,27 @@ impl SelfishMiningGrid {
         threads: usize,
         mut watch: impl FnMut(GridProgress) -> Watch,
     ) -> Result<SelfishMiningGridReport, SelfishMiningGridError> {
-        self.run_watched(threads, &mut watch)
+        Ok(self.report(&self.study()?.run_checked(threads, &mut watch)))
     }
 
-    /// Like [`run`](Self::run), but compiled once, in this crate.
-    fn run_watched(
-        &self,
-        threads: usize,
-        watch: &mut dyn FnMut(GridProgress) -> Watch,
-    ) -> Result<SelfishMiningGridReport, SelfishMiningGridError> {
+    /// The grid as a study, if it is valid.
+    pub fn study(&self) -> Result<Study, SelfishMiningGridError> {
         self.check()?;
-        let gammas = self.gammas.iter().map(|gamma| parts(*gamma));
-        let powers: Vec<Power> = gammas
-            .flat_map(|gamma| {
-                self.alphas.iter().map(move |alpha| Power { pool: parts(*alpha), gamma })
-            })
-            .collect();
-        let runs = (0..powers.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run)));
-        let chain = chain("selfish");
-        let mut mined: Vec<Vec<Mined>> = vec![Vec::new(); powers.len()];
-        let mut progress = GridProgress {
-            cells_done: 0,
-            cells: powers.len() as u64,
-            runs_done: 0,
-            runs: powers.len() as u64 * self.runs,
-        };
-        let mine = |(cell, run): &(usize, u64), is_over: &AtomicBool| {
-            let power = powers[*cell];
-            pool::mine(&chain, power, self.blocks, seed_of(self.seed, power, *run), is_over)
-        };
-        let ended = parallel::run_in_order(runs, threads, mine, |result| {
-            if let Some(((cell, run), blocks)) = result {
-                mined[cell].push(blocks);
-                progress.runs_done += 1;
-                progress.cells_done += u64::from(run + 1 == self.runs);
-            }
-            watch(progress)
-        });
-        let is_complete = ended == Watch::GoOn || progress.runs_done == progress.runs;
-        let joint_significance = SIGNIFICANCE / powers.len() as f64;
-        let cells: Vec<SelfishMiningCell> = powers
-            .iter()
-            .zip(&mined)
-            .map(|(power, mined)| cell(*power, mined, joint_significance))
-            .collect();
-        let is_as_expected = cells.iter().all(|cell| cell.is_as_expected() && !cell.is_untested());
-        Ok(SelfishMiningGridReport { grid: self.clone(), cells, is_complete, is_as_expected })
+        let case = Case { blocks: self.blocks, ..Case::default() };
+        Ok(Study::new(&MODEL, case, self.runs..=self.runs, self.seed)
+            .over(&self.gammas, |case, gamma| case.gamma = gamma)
+            .over(&self.alphas, |case, alpha| case.share = alpha))
+    }
+
+    /// The findings of [`study`](Self::study) as a report.
+    pub fn report(&self, findings: &Findings) -> SelfishMiningGridReport {
+        let cells: Vec<SelfishMiningCell> = findings.cells.iter().map(cell).collect();
+        SelfishMiningGridReport {
+            grid: self.clone(),
+            is_complete: findings.is_complete,
+            is_as_expected: cells.iter().all(|cell| cell.is_as_expected() && !cell.is_untested()),
+            cells,
+        }
     }
 
     fn check(&self) -> Result<(), SelfishMiningGridError> {
@@ -270,54 +295,24 @@ impl SelfishMiningGrid {
     }
 }
 
-fn parts(share: f64) -> u64 {
-    (share * PARTS as f64).round() as u64
-}
-
-/// Derives the seed of a run from the grid's seed, 20 bits of α, 20 bits of γ and 24 bits of run
-/// index, so that a cell does not depend on the rest of the grid.
-fn seed_of(grid_seed: u64, power: Power, run_index: u64) -> u64 {
-    assert!(run_index < 1 << 24, "a run index must fit in 24 bits");
-    Rng::new(grid_seed, power.pool << 44 | power.gamma << 24 | run_index, "selfish").next_u64()
-}
-
-fn cell(power: Power, mined: &[Mined], joint_significance: f64) -> SelfishMiningCell {
-    let alpha = power.pool as f64 / PARTS as f64;
-    let gamma = power.gamma as f64 / PARTS as f64;
-    let sum = |of: fn(&Mined) -> u64| mined.iter().map(of).sum::<u64>();
-    let pool_main = sum(|mined| mined.pool_main);
-    let others_main = sum(|mined| mined.others_main);
-    let interval_together = interval(power, mined, joint_significance);
+fn cell(found: &Finding) -> SelfishMiningCell {
+    let Finding { case, tally, .. } = found;
     SelfishMiningCell {
-        alpha,
-        gamma,
-        runs: mined.len() as u64,
-        pool_found: sum(|mined| mined.pool_found),
-        others_found: sum(|mined| mined.others_found),
-        pool_main,
-        others_main,
-        ties: Ties {
-            others_on_others: sum(|mined| mined.ties.others_on_others),
-            others_on_pool: sum(|mined| mined.ties.others_on_pool),
-            pool: sum(|mined| mined.ties.pool),
-        },
-        revenue: pool_main as f64 / (pool_main + others_main).max(1) as f64,
-        interval: interval(power, mined, SIGNIFICANCE),
-        interval_together,
-        expected: selfish_revenue(alpha, gamma),
-        threshold: selfish_threshold(gamma),
-        gain: gain(interval_together, alpha),
+        alpha: case.rounded_share(),
+        gamma: rounded_gamma(case),
+        runs: found.runs,
+        pool_found: tally.attacker_blocks,
+        others_found: tally.honest_blocks,
+        pool_main: tally.attacker_blocks_paid,
+        others_main: main_blocks(tally) - tally.attacker_blocks_paid,
+        ties: tally.ties,
+        revenue: found.value,
+        interval: found.interval,
+        interval_together: found.interval_together,
+        expected: found.expected.expect("equation 8 covers all cases"),
+        threshold: selfish_threshold(rounded_gamma(case)),
+        gain: gain(found.interval_together, case.rounded_share()),
     }
-}
-
-/// Returns the confidence interval of the pool's share, or 0 to 1 for fewer than two runs.
-fn interval(power: Power, mined: &[Mined], significance: f64) -> Interval {
-    // Without hash power, the pool has no chance that further blocks could reveal.
-    if power.pool == 0 && mined.len() >= 2 {
-        return Interval { low: 0.0, high: 0.0 };
-    }
-    let counts = |mined: &Mined| Counts::new(mined.pool_main, mined.pool_main + mined.others_main);
-    share(&mined.iter().map(counts).collect::<Vec<_>>(), significance)
 }
 
 fn gain(revenue: Interval, alpha: f64) -> Gain {

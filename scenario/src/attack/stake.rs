@@ -21,23 +21,53 @@
 //! After the attacker publishes, the merchant's wallet mints the next block, which includes any
 //! evidence, and the run ends.
 
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
 use synod_consensus::Chain;
 use synod_ledger::{Amount, Balance, Block, Engine, Genesis, PosParams, Retarget};
-use synod_machine::{PeerId, Rng, Time};
+use synod_machine::{PeerId, Time};
 
-use super::tally::{SampleSize, Sum};
-use super::{GridProgress, SIGNIFICANCE, tally, theory};
+use super::case::{Case, PARTS, Parameter};
+use super::double_spend::seed_of;
+use super::model::{FORFEITED_BLOCKS, Measure, Model, Prepared};
+use super::tally::Tally;
+use super::{Finding, Findings, GridProgress, Study, theory};
 use crate::Watch;
 pub use crate::compat::attack_stake::*;
 use crate::direct_replica::{BLOCKS_MAX, DirectReplica, LEDGER};
 use crate::payer::{balances, signer};
-use crate::private_mining::{DuelParams, DuelSetup, Wait};
-use crate::stats::{Interval, probability};
+use crate::private_mining::{DuelParams, DuelSetup};
+use crate::stats::Interval;
+
+pub(super) const MODEL: Model = Model {
+    name: "stake",
+    about: "The attacker mints a secret branch, or on both BRANCHES. THEORY is Rosenfeld's model \
+            for the rates at which the two branches grow. SLASHED is the share of the runs after \
+            which its stake is gone.",
+    measure: Measure::Success,
+    parameters: &[
+        Parameter::CONFIRMATIONS.within(1.0, CONFIRMATIONS_MAX as f64),
+        Parameter::SHARE.within(SHARE_MIN, 1.0 - SHARE_MIN),
+        Parameter::BRANCHES,
+        Parameter::SLASHER,
+        Parameter::GIVE_UP.within(1.0, BEHIND_MAX as f64),
+    ],
+    figures: &[
+        ("slashed", |_, tally| Some(tally.mean(tally.culprits))),
+        ("paid_blocks", |_, tally| Some(tally.mean(tally.attacker_blocks_paid))),
+        FORFEITED_BLOCKS,
+    ],
+    prepare: |&case| {
+        let honest = match case.branches {
+            Branches::Both => PARTS,
+            Branches::Secret => PARTS - case.attacker(),
+        };
+        let expected = theory::success(&DuelParams { honest, ..case.duel() });
+        Prepared::new(Some(expected), move |run| Some(play(&case, seed_of(&case, run, "stake"))))
+    },
+};
 
 /// The branches on which the attacker mints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -87,7 +117,7 @@ pub struct StakeAttackGrid {
 
 /// The minimum share of either side. A wallet computes a hash for every second of virtual time, so
 /// smaller shares would take too long.
-const SHARE_MIN: f64 = 0.01;
+pub(super) const SHARE_MIN: f64 = 0.01;
 
 impl Default for StakeAttackGrid {
     fn default() -> Self {
@@ -231,45 +261,30 @@ impl StakeAttackGrid {
         threads: usize,
         mut watch: impl FnMut(GridProgress) -> Watch,
     ) -> Result<StakeAttackGridReport, StakeAttackGridError> {
-        self.run_watched(threads, &mut watch)
+        Ok(self.report(&self.study()?.run_checked(threads, &mut watch)))
     }
 
-    /// Like [`run`](Self::run), but compiled once, in this crate.
-    fn run_watched(
-        &self,
-        threads: usize,
-        watch: &mut dyn FnMut(GridProgress) -> Watch,
-    ) -> Result<StakeAttackGridReport, StakeAttackGridError> {
+    /// The grid as a study, if it is valid.
+    pub fn study(&self) -> Result<Study, StakeAttackGridError> {
         self.check()?;
-        let plans = self.plans();
-        let runs: Vec<u64> = plans.iter().map(|plan| plan.sample_size.runs).collect();
-        let simulate = |cell: usize, runs: Range<u64>| {
-            let mut sums = Sums::default();
-            runs.for_each(|run_index| {
-                sums.record(&plans[cell].run_once(plans[cell].seed_of(self.seed, run_index)))
-            });
-            sums
-        };
-        let (sums, is_complete) = tally::run_cells(&runs, threads, simulate, watch);
-        let tests = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
-        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
-        let cells: Vec<StakeAttackCell> = plans
-            .iter()
-            .zip(&sums)
-            .map(|(plan, sums)| plan.cell(sums, joint_significance))
-            .collect();
-        let tested = || cells.iter().filter(|cell| !cell.is_untested);
-        let cells_tested = tested().count() as u64;
-        let is_as_expected = cells_tested > 0 && tested().all(StakeAttackCell::is_as_expected);
-        let runs = sums.iter().map(|sums| sums.runs).sum();
-        Ok(StakeAttackGridReport {
+        let case = Case { give_up: self.behind_max, ..Case::default() };
+        Ok(Study::new(&MODEL, case, self.runs_min..=self.runs_max, self.seed)
+            .over(&self.shares, |case, share| case.share = share)
+            .over(&self.confirmations, |case, count| case.confirmations = count)
+            .over(&self.branches, |case, branches| case.branches = branches)
+            .over(&self.slashers, |case, slasher| case.slasher = slasher))
+    }
+
+    /// The findings of [`study`](Self::study) as a report.
+    pub fn report(&self, findings: &Findings) -> StakeAttackGridReport {
+        StakeAttackGridReport {
             grid: self.clone(),
-            cells,
-            runs,
-            is_complete,
-            cells_tested,
-            is_as_expected,
-        })
+            cells: findings.cells.iter().map(cell).collect(),
+            runs: findings.runs(),
+            is_complete: findings.is_complete,
+            cells_tested: findings.cells_tested(),
+            is_as_expected: findings.is_as_expected(),
+        }
     }
 
     fn check(&self) -> Result<(), StakeAttackGridError> {
@@ -299,190 +314,119 @@ impl StakeAttackGrid {
         }
         Ok(())
     }
+}
 
-    fn plans(&self) -> Vec<CellPlan> {
-        let mut plans = Vec::new();
-        for share in &self.shares {
-            for &confirmations in &self.confirmations {
-                for &branches in &self.branches {
-                    plans.extend(
-                        self.slashers
-                            .iter()
-                            .map(|slasher| self.plan(*share, confirmations, branches, *slasher)),
-                    );
-                }
-            }
-        }
-        plans
-    }
-
-    fn plan(&self, share: f64, confirmations: u64, branches: Branches, slasher: bool) -> CellPlan {
-        let attacker = parts(share);
-        let honest = match branches {
-            Branches::Both => PARTS,
-            Branches::Secret => PARTS - attacker,
-        };
-        // Rosenfeld 2014, section 4: one block is mined before the attack begins.
-        let params = DuelParams {
-            honest,
-            attacker,
-            confirmations,
-            in_hand: 1,
-            wait: Wait::Raced,
-            behind_max: self.behind_max,
-        };
-        let expected = theory::success(&params);
-        let sample_size = SampleSize::of(expected, self.runs_min, self.runs_max);
-        CellPlan { attacker, branches, slasher, params, expected, sample_size }
+fn cell(found: &Finding) -> StakeAttackCell {
+    let Finding { case, tally, .. } = found;
+    StakeAttackCell {
+        share: case.rounded_share(),
+        confirmations: case.confirmations,
+        branches: case.branches,
+        slasher: case.slasher,
+        runs: found.runs,
+        successes: tally.successes(),
+        success: found.value,
+        interval: found.interval,
+        interval_together: found.interval_together,
+        expected: found.expected.expect("a race always has a theory"),
+        is_untested: found.is_untested,
+        stakes_lost: tally.culprits,
+        blocks_paid_mean: tally.mean(tally.attacker_blocks_paid),
     }
 }
 
-/// Shares are stored as integers, in units of 1 / [`PARTS`].
-const PARTS: u64 = 1_000_000;
-
-fn parts(share: f64) -> u64 {
-    (share * PARTS as f64).round() as u64
-}
-
-/// The parameters of a cell and its number of runs.
-struct CellPlan {
-    /// The attacker's share of the total stake, in units of 1 / [`PARTS`].
-    attacker: u64,
-    branches: Branches,
-    slasher: bool,
-    /// The equivalent proof-of-work race.
-    params: DuelParams,
-    expected: f64,
-    sample_size: SampleSize,
-}
-
-const MERCHANT: PeerId = PeerId(0);
+pub(super) const MERCHANT: PeerId = PeerId(0);
 /// The attacker's replica with the private branch.
-const SECRET: PeerId = PeerId(1);
+pub(super) const SECRET: PeerId = PeerId(1);
 /// The attacker's replica that mints on the public branch, with the same wallet.
 const PUBLIC: PeerId = PeerId(2);
+/// The default of a scenario.
+const UNBONDING: u64 = 100;
 
-impl CellPlan {
-    /// Derives the seed of a run from the grid's seed, 20 bits of share, 10 bits of confirmations
-    /// and 34 bits of run index.
-    fn seed_of(&self, grid_seed: u64, run_index: u64) -> u64 {
-        assert!(run_index < 1 << 34, "a run index must fit in 34 bits");
-        let name = self.attacker << 44 | self.params.confirmations << 34 | run_index;
-        Rng::new(grid_seed, name, "stake").next_u64()
-    }
-
-    /// Creates a chain on which the merchant's side and the attacker own the total stake.
-    fn chain(&self, seed: u64) -> Arc<Chain> {
-        let stake = |own: PeerId, parts: u64| {
-            let amount = Amount(parts * STAKE_PER_PART);
-            Balance {
-                name: format!("peer{}", own.0),
-                address: signer(own).address(),
-                amount,
-                stake: amount,
-                coins: 1,
-            }
-        };
-        let stakes = [stake(MERCHANT, PARTS - self.attacker), stake(SECRET, self.attacker)];
-        let pos = PosParams {
-            difficulty: PARTS * STAKE_PER_PART * BLOCK_TIME.as_secs(),
-            block_time_ms: BLOCK_TIME.as_millis() as u64,
-            retarget: Retarget::Off,
-            // The defaults of a scenario.
-            stake_depth: 10,
-            unbonding: 100,
-            future_max_ms: 10_000,
-            slasher: self.slasher,
-            finder_share: 10,
-        };
-        let balances = [balances(1, Amount(100 * Amount::COIN)), stakes.into()].concat();
-        let genesis = Genesis {
-            name: format!("stake {seed}"),
-            time_unix_ms: 0,
-            engine: Engine::Pos(pos),
-            ledger: LEDGER,
-            balances,
-        };
-        Chain::simulated(genesis).expect("the genesis is valid")
-    }
-
-    fn run_once(&self, seed: u64) -> RunOutcome {
-        let setup = DuelSetup::on(self.chain(seed));
-        let new_staker = |own: PeerId, key: PeerId, now: Time| {
-            DirectReplica::new_staker(&setup.chain, own, signer(key), now)
-        };
-        let mut secret = new_staker(SECRET, SECRET, Time::ZERO);
-        secret.submit(Time::ZERO, &setup.conflicting_payment);
-        let mut now = Time::ZERO;
-        while secret.height() < self.params.in_hand {
-            now = secret.next_deadline().expect("a wallet with a stake always has a deadline");
-            secret.fire(now);
+/// Creates a chain on which the merchant's side and the attacker own the total stake. Each has
+/// `cash` beside it.
+pub(super) fn chain(case: &Case, unbonding: u64, cash: Amount, seed: u64) -> Arc<Chain> {
+    let stake = |own: PeerId, parts: u64| {
+        let amount = Amount(parts * STAKE_PER_PART);
+        Balance {
+            name: format!("peer{}", own.0),
+            address: signer(own).address(),
+            amount: Amount(amount.0 + cash.0),
+            stake: amount,
+            coins: 1,
         }
-        let mut merchant = new_staker(MERCHANT, MERCHANT, now);
-        merchant.submit(now, &setup.payment);
-        let mut public = match self.branches {
-            Branches::Both => Some(new_staker(PUBLIC, SECRET, now)),
-            Branches::Secret => None,
-        };
-        loop {
-            let public_height = merchant.height();
-            let secret_height = secret.height();
-            assert!(
-                public_height.max(secret_height) < BLOCKS_MAX as u64,
-                "the race exceeds the maximum chain length"
-            );
-            if public_height >= self.params.confirmations {
-                if secret_height > public_height {
-                    break;
-                }
-                if public_height - secret_height >= self.params.behind_max {
-                    return self.end(&merchant, false);
-                }
-            }
-            now = advance(&mut merchant, &mut secret, public.as_mut());
-        }
-        let is_reversed = setup.publish_branch(now, &mut secret, &mut merchant);
-        // The next block includes the evidence.
-        let height = merchant.height();
-        while merchant.height() == height {
-            let now =
-                merchant.next_deadline().expect("a wallet with a stake always has a deadline");
-            merchant.fire(now);
-        }
-        self.end(&merchant, is_reversed)
-    }
-
-    fn end(&self, merchant: &DirectReplica, is_reversed: bool) -> RunOutcome {
-        let attacker = signer(SECRET).address();
-        let is_stake_lost = merchant.replica().state().last_slashed_at(&attacker).is_some();
-        let paid = merchant.miners().filter(|miner| *miner == attacker).count() as u64;
-        RunOutcome { is_reversed, is_stake_lost, paid }
-    }
-
-    fn cell(&self, sums: &Sums, joint_significance: f64) -> StakeAttackCell {
-        let Sums { runs, successes, stakes_lost, paid } = *sums;
-        let interval_together = probability(successes, runs, joint_significance);
-        StakeAttackCell {
-            share: self.attacker as f64 / PARTS as f64,
-            confirmations: self.params.confirmations,
-            branches: self.branches,
-            slasher: self.slasher,
-            runs,
-            successes,
-            success: successes as f64 / runs.max(1) as f64,
-            interval: probability(successes, runs, SIGNIFICANCE),
-            interval_together,
-            expected: self.expected,
-            is_untested: self.sample_size.is_untested
-                || interval_together.is_too_wide_to_test(self.expected),
-            stakes_lost,
-            blocks_paid_mean: paid as f64 / runs.max(1) as f64,
-        }
-    }
+    };
+    let stakes = [stake(MERCHANT, PARTS - case.attacker()), stake(SECRET, case.attacker())];
+    let pos = PosParams {
+        difficulty: PARTS * STAKE_PER_PART * BLOCK_TIME.as_secs(),
+        block_time_ms: BLOCK_TIME.as_millis() as u64,
+        retarget: Retarget::Off,
+        unbonding,
+        slasher: case.slasher,
+        // The defaults of a scenario.
+        stake_depth: 10,
+        future_max_ms: 10_000,
+        finder_share: 10,
+    };
+    let balances = [balances(1, Amount(100 * Amount::COIN)), stakes.into()].concat();
+    let genesis = Genesis {
+        name: format!("stake {seed}"),
+        time_unix_ms: 0,
+        engine: Engine::Pos(pos),
+        ledger: LEDGER,
+        balances,
+    };
+    Chain::simulated(genesis).expect("the genesis is valid")
 }
 
 /// The stake that corresponds to a share of 1 / [`PARTS`], in the smallest currency unit.
 const STAKE_PER_PART: u64 = 1_000_000;
+
+fn play(case: &Case, seed: u64) -> Tally {
+    let setup = DuelSetup::on(chain(case, UNBONDING, Amount::ZERO, seed));
+    let new_staker = |own: PeerId, key: PeerId, now: Time| {
+        DirectReplica::new_staker(&setup.chain, own, signer(key), now)
+    };
+    let mut secret = new_staker(SECRET, SECRET, Time::ZERO);
+    secret.submit(Time::ZERO, &setup.conflicting_payment);
+    let mut now = secret.mint_up_to(case.in_hand);
+    let mut merchant = new_staker(MERCHANT, MERCHANT, now);
+    merchant.submit(now, &setup.payment);
+    let mut public = match case.branches {
+        Branches::Both => Some(new_staker(PUBLIC, SECRET, now)),
+        Branches::Secret => None,
+    };
+    loop {
+        let public_height = merchant.height();
+        let secret_height = secret.height();
+        assert!(
+            public_height.max(secret_height) < BLOCKS_MAX as u64,
+            "the race exceeds the maximum chain length"
+        );
+        if public_height >= case.confirmations {
+            if secret_height > public_height {
+                break;
+            }
+            if public_height - secret_height >= case.give_up {
+                return tally(&merchant, &secret, false);
+            }
+        }
+        now = advance(&mut merchant, &mut secret, public.as_mut());
+    }
+    let is_reversed = setup.publish_branch(now, &mut secret, &mut merchant);
+    // The next block includes the evidence.
+    merchant.mint_up_to(merchant.height() + 1);
+    tally(&merchant, &secret, is_reversed)
+}
+
+fn tally(merchant: &DirectReplica, secret: &DirectReplica, is_reversed: bool) -> Tally {
+    let attacker = signer(SECRET).address();
+    Tally {
+        culprits: merchant.replica().state().last_slashed_at(&attacker).is_some().into(),
+        attacker_blocks_paid: merchant.miners().filter(|miner| *miner == attacker).count() as u64,
+        ..Tally::of_race(is_reversed.then_some(merchant.depth), secret.height())
+    }
+}
 
 /// Advances to the next deadline and lets the wallets mint. Blocks of the public branch arrive
 /// immediately. Returns the new time.
@@ -512,42 +456,6 @@ fn advance(
     }
     secret.fire(now);
     now
-}
-
-/// The result of a run.
-struct RunOutcome {
-    is_reversed: bool,
-    /// Whether the attacker lost its stake.
-    is_stake_lost: bool,
-    /// The number of blocks in the merchant's chain that pay the attacker.
-    paid: u64,
-}
-
-/// The sums over several runs.
-#[derive(Clone, Default)]
-struct Sums {
-    runs: u64,
-    successes: u64,
-    stakes_lost: u64,
-    paid: u64,
-}
-
-impl Sums {
-    fn record(&mut self, outcome: &RunOutcome) {
-        self.runs += 1;
-        self.successes += u64::from(outcome.is_reversed);
-        self.stakes_lost += u64::from(outcome.is_stake_lost);
-        self.paid += outcome.paid;
-    }
-}
-
-impl Sum for Sums {
-    fn add(&mut self, other: &Self) {
-        self.runs += other.runs;
-        self.successes += other.successes;
-        self.stakes_lost += other.stakes_lost;
-        self.paid += other.paid;
-    }
 }
 
 #[cfg(test)]

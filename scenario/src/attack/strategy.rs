@@ -9,22 +9,25 @@
 //! smaller one. Cells that differ only in the duration or the delay use the same block times.
 
 mod eclipse;
-mod outcome;
 mod race;
 mod vector76;
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use serde::Serialize;
 use synod_machine::Rng;
 
-use self::outcome::{AttackOutcome, Sums};
-use super::tally::SampleSize;
-use super::{GridProgress, SIGNIFICANCE, tally, theory};
+use super::case::{Case, PARTS, Parameter, parts};
+use super::model::{ATTACKER_BLOCKS, Figure, Prepared};
+use super::tally::Tally;
+use super::{Finding, Findings, GridProgress, Study, theory};
 use crate::Watch;
 use crate::private_mining::DuelSetup;
-use crate::stats::{Interval, probability};
+use crate::stats::Interval;
+
+pub(super) use self::eclipse::MODEL as ECLIPSE;
+pub(super) use self::race::MODEL as RACE;
+pub(super) use self::vector76::MODEL as VECTOR76;
 
 /// The strategy of the attacker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -265,24 +268,35 @@ impl StrategyGrid {
         threads: usize,
         mut watch: impl FnMut(GridProgress) -> Watch,
     ) -> Result<StrategyGridReport, StrategyGridError> {
-        self.run_watched(threads, &mut watch)
+        Ok(self.report(&self.study()?.run_checked(threads, &mut watch)))
     }
 
-    /// Like [`run`](Self::run), but compiled once, in this crate.
-    fn run_watched(
-        &self,
-        threads: usize,
-        watch: &mut dyn FnMut(GridProgress) -> Watch,
-    ) -> Result<StrategyGridReport, StrategyGridError> {
+    /// The grid as a study, if it is valid.
+    pub fn study(&self) -> Result<Study, StrategyGridError> {
         self.check()?;
-        let plans = self.plans();
-        let setup = DuelSetup::new();
-        let run_counts: Vec<u64> = plans.iter().map(|plan| plan.sample_size.runs).collect();
-        let work = |cell: usize, run_numbers: Range<u64>| {
-            self.run_batch(&setup, &plans[cell].params, run_numbers)
+        let model = match self.strategy {
+            Strategy::Eclipse => &ECLIPSE,
+            Strategy::Race => &RACE,
+            Strategy::Vector76 => &VECTOR76,
         };
-        let (sums, is_complete) = tally::run_cells(&run_counts, threads, work, watch);
-        Ok(self.report(&plans, &sums, is_complete))
+        Ok(Study::new(model, Case::default(), self.runs_min..=self.runs_max, self.seed)
+            .over(&self.shares, |case, share| case.share = share)
+            .over(&self.merchant_shares, |case, share| case.merchant_share = share)
+            .over(&self.confirmations, |case, count| case.confirmations = count)
+            .over(&self.spans, |case, span| case.span = span)
+            .over(&self.delays, |case, delay| case.delay = delay))
+    }
+
+    /// The findings of [`study`](Self::study) as a report.
+    pub fn report(&self, findings: &Findings) -> StrategyGridReport {
+        StrategyGridReport {
+            grid: self.clone(),
+            cells: findings.cells.iter().map(cell).collect(),
+            runs: findings.runs(),
+            is_complete: findings.is_complete,
+            cells_tested: findings.cells_tested(),
+            is_as_expected: findings.is_as_expected(),
+        }
     }
 
     fn check(&self) -> Result<(), StrategyGridError> {
@@ -320,85 +334,38 @@ impl StrategyGrid {
         }
         Ok(())
     }
+}
 
-    fn plans(&self) -> Vec<CellPlan> {
-        let mut plans = Vec::new();
-        for share in &self.shares {
-            for merchant_share in &self.merchant_shares {
-                for &confirmations in &self.confirmations {
-                    for &span in &self.spans {
-                        let plan_for = |delay: &f64| {
-                            self.plan(AttackParams::new(
-                                *share,
-                                *merchant_share,
-                                confirmations,
-                                span,
-                                *delay,
-                            ))
-                        };
-                        plans.extend(self.delays.iter().map(plan_for));
-                    }
-                }
-            }
-        }
-        plans
-    }
-
-    fn plan(&self, params: AttackParams) -> CellPlan {
-        let expected = params.expected(self.strategy);
-        let Self { runs_min, runs_max, .. } = *self;
-        let sample_size = match expected {
-            None => SampleSize { runs: runs_min, is_untested: true },
-            // If success is impossible, a single success contradicts theory, so the minimum number
-            // of runs suffices.
-            Some(0.0) => SampleSize { runs: runs_min, is_untested: false },
-            Some(expected) => SampleSize::of(expected, runs_min, runs_max),
-        };
-        CellPlan { params, sample_size, expected }
-    }
-
-    fn run_batch(&self, setup: &DuelSetup, params: &AttackParams, run_numbers: Range<u64>) -> Sums {
-        let mut sums = Sums::default();
-        for run_number in run_numbers {
-            let seed = params.seed_of(self.seed, self.strategy, run_number);
-            sums.record(&match self.strategy {
-                Strategy::Eclipse => eclipse::run(setup, seed, params),
-                Strategy::Race => race::run(setup, seed, params),
-                Strategy::Vector76 => vector76::run(setup, seed, params),
-            });
-        }
-        sums
-    }
-
-    fn report(&self, plans: &[CellPlan], sums: &[Sums], is_complete: bool) -> StrategyGridReport {
-        let tests = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
-        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
-        let cells: Vec<StrategyCell> = plans
-            .iter()
-            .zip(sums)
-            .map(|(plan, sums)| plan.cell(sums, joint_significance))
-            .collect();
-        let tested = || cells.iter().filter(|cell| !cell.is_untested);
-        let cells_tested = tested().count() as u64;
-        let is_as_expected = cells_tested > 0 && tested().all(StrategyCell::is_as_expected);
-        let runs = sums.iter().map(|sums| sums.runs).sum();
-        StrategyGridReport {
-            grid: self.clone(),
-            cells,
-            runs,
-            is_complete,
-            cells_tested,
-            is_as_expected,
-        }
+fn cell(found: &Finding) -> StrategyCell {
+    let Finding { case, tally, .. } = found;
+    let params = AttackParams::of(case);
+    StrategyCell {
+        share: case.rounded_share(),
+        merchant_share: params.merchant as f64 / (params.merchant + params.others) as f64,
+        confirmations: case.confirmations,
+        span: case.span,
+        delay: case.delay,
+        runs: found.runs,
+        delivered: tally.delivered,
+        successes: tally.successes(),
+        success: found.value,
+        interval: found.interval,
+        interval_together: found.interval_together,
+        expected: found.expected,
+        expected_of_majority: theory::rosenfeld(case.rounded_share(), case.confirmations),
+        is_untested: found.is_untested,
+        depths: tally.depths.clone(),
+        attacker_blocks_mean: tally.mean(tally.attacker_blocks),
     }
 }
 
-/// Shares are stored as integers, in units of 1 / [`PARTS`].
-const PARTS: u64 = 1_000_000;
+const CONFIRMATIONS: Parameter = Parameter::CONFIRMATIONS.within(0.0, BLOCKS_MAX as f64);
 
-fn parts(share: f64) -> u64 {
-    (share * PARTS as f64).round() as u64
-}
+const FIGURES: &[Figure] = &[
+    ("delivered", |_, tally| Some(tally.mean(tally.delivered))),
+    ("majority_theory", |case, _| Some(theory::rosenfeld(case.share, case.confirmations))),
+    ATTACKER_BLOCKS,
+];
 
 /// The parameters of one attack. Hash powers are in units of 1 / [`PARTS`].
 struct AttackParams {
@@ -413,77 +380,51 @@ struct AttackParams {
 }
 
 impl AttackParams {
+    fn of(case: &Case) -> Self {
+        Self::new(case.share, case.merchant_share, case.confirmations, case.span, case.delay)
+    }
+
     fn new(share: f64, merchant_share: f64, confirmations: u64, span: f64, delay: f64) -> Self {
         let attacker = parts(share);
         let merchant = ((PARTS - attacker) as f64 * merchant_share).round() as u64;
         Self { attacker, merchant, others: PARTS - attacker - merchant, confirmations, span, delay }
     }
 
-    fn expected(&self, strategy: Strategy) -> Option<f64> {
-        let share = self.attacker as f64 / PARTS as f64;
-        let merchant = self.merchant as f64 / PARTS as f64;
-        match strategy {
-            Strategy::Eclipse => {
-                Some(theory::eclipse(share, merchant, self.confirmations, self.span))
-            }
-            Strategy::Race if self.delay > 0.0 => None,
-            Strategy::Race => {
-                Some(if self.confirmations == 0 { self.others_and_attacker() } else { 0.0 })
-            }
-            Strategy::Vector76 => Some(theory::vector76(share, merchant, self.confirmations)),
-        }
+    /// The shares of the total hash power that the attacker and the merchant's side have.
+    fn shares(&self) -> (f64, f64) {
+        (self.attacker as f64 / PARTS as f64, self.merchant as f64 / PARTS as f64)
     }
 
-    /// The probability that the next block is not found on the merchant's side.
-    fn others_and_attacker(&self) -> f64 {
-        (self.others + self.attacker) as f64 / PARTS as f64
-    }
-
-    /// Derives the seed of a run from the seed of the grid. Each share takes 20 bits, the
-    /// confirmations take 10 and the run number takes 34.
-    fn seed_of(&self, grid_seed: u64, strategy: Strategy, run_number: u64) -> u64 {
-        assert!(run_number < 1 << 34, "a run number must fit in 34 bits");
-        let shares_seed =
-            Rng::new(grid_seed, self.attacker << 20 | self.merchant, strategy.name()).next_u64();
-        Rng::new(shares_seed, self.confirmations << 34 | run_number, "run").next_u64()
+    /// Prepares the runs of a strategy. A seed takes 20 bits of each share, 10 of the confirmations
+    /// and 34 of the run's number.
+    fn prepare(
+        self,
+        strategy: Strategy,
+        expected: Option<f64>,
+        play: fn(&DuelSetup, u64, &Self) -> AttackOutcome,
+    ) -> Prepared {
+        let setup = DuelSetup::new();
+        Prepared::new(expected, move |run| {
+            let shares = self.attacker << 20 | self.merchant;
+            let seed = Rng::new(run.seed, shares, strategy.name()).next_u64();
+            let seed = Rng::new(seed, self.confirmations << 34 | run.number, "run").next_u64();
+            let outcome = play(&setup, seed, &self);
+            let depth = (outcome.is_delivered && outcome.is_undone).then_some(outcome.depth);
+            let delivered = u64::from(outcome.is_delivered);
+            Some(Tally { delivered, ..Tally::of_race(depth, outcome.attacker_blocks) })
+        })
     }
 }
 
-/// The parameters of a cell and its number of runs.
-struct CellPlan {
-    params: AttackParams,
-    sample_size: SampleSize,
-    expected: Option<f64>,
-}
-
-impl CellPlan {
-    fn cell(&self, sums: &Sums, joint_significance: f64) -> StrategyCell {
-        let Self { ref params, sample_size, expected } = *self;
-        let Sums { runs, delivered, attacker_blocks, ref depths } = *sums;
-        let successes: u64 = depths.values().sum();
-        let mean = |sum: u64| sum as f64 / runs.max(1) as f64;
-        let interval_together = probability(successes, runs, joint_significance);
-        let share = params.attacker as f64 / PARTS as f64;
-        StrategyCell {
-            share,
-            merchant_share: params.merchant as f64 / (params.merchant + params.others) as f64,
-            confirmations: params.confirmations,
-            span: params.span,
-            delay: params.delay,
-            runs,
-            delivered,
-            successes,
-            success: mean(successes),
-            interval: probability(successes, runs, SIGNIFICANCE),
-            interval_together,
-            expected,
-            expected_of_majority: theory::rosenfeld(share, params.confirmations),
-            is_untested: sample_size.is_untested
-                || expected.is_some_and(|it| interval_together.is_too_wide_to_test(it)),
-            depths: depths.clone(),
-            attacker_blocks_mean: mean(attacker_blocks),
-        }
-    }
+/// The result of one attack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct AttackOutcome {
+    is_delivered: bool,
+    /// Whether the conflicting payment is confirmed at the merchant's replica in the end.
+    is_undone: bool,
+    /// The depth of the deepest reorganisation of the merchant's replica, in blocks.
+    depth: u64,
+    attacker_blocks: u64,
 }
 
 /// The old name of [`StrategyGrid`].

@@ -1,16 +1,88 @@
 //! Runs each cell of a grid many times and adds the results up.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use super::selfish::Ties;
 use super::{GridProgress, parallel};
 use crate::Watch;
+use crate::stats::Counts;
 
-/// The sum of the results of several runs. It consists of integers, so the order of addition does
-/// not matter.
-pub(super) trait Sum: Clone + Default + Send {
-    /// Adds the results of other runs.
-    fn add(&mut self, other: &Self);
+/// The sum of the results of some runs. A model leaves at 0 what it does not count.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Tally {
+    /// [`run_cells`] counts these.
+    pub(super) runs: u64,
+    /// The runs in which the merchant delivered.
+    pub(super) delivered: u64,
+    /// The successful runs, by the number of blocks that were taken back.
+    pub(super) depths: BTreeMap<u64, u64>,
+    pub(super) attacker_blocks: u64,
+    /// Those that earn no reward.
+    pub(super) attacker_blocks_lost: u64,
+    /// Those on the main chain.
+    pub(super) attacker_blocks_paid: u64,
+    pub(super) honest_blocks: u64,
+    pub(super) honest_blocks_stale: u64,
+    /// The keys that were proved to have signed for both branches.
+    pub(super) culprits: u64,
+    pub(super) duration: Duration,
+    /// The time from the payment to the delivery.
+    pub(super) merchant_wait: Duration,
+    pub(super) ties: Ties,
+    /// For each run, how many of the main chain's blocks are the attacker's.
+    pub(super) chains: Vec<Counts>,
+}
+
+impl Tally {
+    /// A double spend in which the attacker found `blocks`. `depth` is the number of blocks that it
+    /// took back, if it succeeded.
+    pub(super) fn of_race(depth: Option<u64>, blocks: u64) -> Self {
+        Self {
+            delivered: 1,
+            depths: depth.map(|depth| (depth, 1)).into_iter().collect(),
+            attacker_blocks: blocks,
+            attacker_blocks_lost: if depth.is_some() { 0 } else { blocks },
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn successes(&self) -> u64 {
+        self.depths.values().sum()
+    }
+
+    /// The mean depth of the successful runs.
+    pub(super) fn depth_mean(&self) -> Option<f64> {
+        let sum: u64 = self.depths.iter().map(|(depth, count)| depth * count).sum();
+        (self.successes() > 0).then(|| sum as f64 / self.successes() as f64)
+    }
+
+    /// Divides one of the sums by the number of runs.
+    pub(super) fn mean(&self, sum: u64) -> f64 {
+        sum as f64 / self.runs.max(1) as f64
+    }
+
+    fn add(&mut self, other: Self) {
+        self.runs += other.runs;
+        self.delivered += other.delivered;
+        for (depth, count) in other.depths {
+            *self.depths.entry(depth).or_default() += count;
+        }
+        self.attacker_blocks += other.attacker_blocks;
+        self.attacker_blocks_lost += other.attacker_blocks_lost;
+        self.attacker_blocks_paid += other.attacker_blocks_paid;
+        self.honest_blocks += other.honest_blocks;
+        self.honest_blocks_stale += other.honest_blocks_stale;
+        self.culprits += other.culprits;
+        self.duration += other.duration;
+        self.merchant_wait += other.merchant_wait;
+        self.ties.others_on_others += other.ties.others_on_others;
+        self.ties.others_on_pool += other.ties.others_on_pool;
+        self.ties.pool += other.ties.pool;
+        self.chains.extend(other.chains);
+    }
 }
 
 /// The number of runs of a cell.
@@ -36,18 +108,19 @@ impl SampleSize {
 /// The number of expected successes below which a cell is not compared with theory.
 pub const SUCCESSES_MIN: f64 = 100.0;
 
-/// Runs each cell `run_counts[cell]` times on the given number of threads. `work` receives the
-/// index of a cell and a range of run numbers; `watch` receives progress reports. Returns the sum
-/// for each cell and whether all runs were completed.
-pub(super) fn run_cells<S: Sum>(
+/// Runs each cell `run_counts[cell]` times on the given number of threads, which take `batch_runs`
+/// at a time. `work` receives the index of a cell, the number of a run, and a flag that says when
+/// to stop. Returns the sum for each cell and whether all runs were completed.
+pub(super) fn run_cells(
     run_counts: &[u64],
+    batch_runs: u64,
     threads: usize,
-    work: impl Fn(usize, Range<u64>) -> S + Sync,
-    mut watch: impl FnMut(GridProgress) -> Watch,
-) -> (Vec<S>, bool) {
-    let batches =
-        run_counts.iter().enumerate().flat_map(|(cell, run_count)| Batch::of(cell, *run_count));
-    let mut sums = vec![S::default(); run_counts.len()];
+    work: &(dyn Fn(usize, u64, &AtomicBool) -> Option<Tally> + Sync),
+    watch: &mut dyn FnMut(GridProgress) -> Watch,
+) -> (Vec<Tally>, bool) {
+    let cells = run_counts.iter().enumerate();
+    let batches = cells.flat_map(|(cell, run_count)| Batch::of(cell, *run_count, batch_runs));
+    let mut sums = vec![Tally::default(); run_counts.len()];
     let mut progress = GridProgress {
         cells_done: 0,
         cells: run_counts.len() as u64,
@@ -58,18 +131,18 @@ pub(super) fn run_cells<S: Sum>(
         batches,
         threads,
         |batch, is_over| {
-            let mut sum = S::default();
+            let mut sum = Tally::default();
             for run in batch.run_numbers.clone() {
                 if is_over.load(Ordering::Relaxed) {
                     return None;
                 }
-                sum.add(&work(batch.cell, run..run + 1));
+                sum.add(Tally { runs: 1, ..work(batch.cell, run, is_over)? });
             }
             Some(sum)
         },
         |result| {
             if let Some((batch, sum)) = result {
-                sums[batch.cell].add(&sum);
+                sums[batch.cell].add(sum);
                 progress.runs_done += batch.run_numbers.end - batch.run_numbers.start;
                 progress.cells_done += u64::from(batch.run_numbers.end == run_counts[batch.cell]);
             }
@@ -87,42 +160,29 @@ struct Batch {
 
 impl Batch {
     /// Splits the runs of a cell into batches.
-    fn of(cell: usize, run_count: u64) -> impl Iterator<Item = Self> {
-        let starts = (0..run_count.div_ceil(BATCH_RUNS)).map(|batch| batch * BATCH_RUNS);
+    fn of(cell: usize, run_count: u64, batch_runs: u64) -> impl Iterator<Item = Self> {
+        let starts = (0..run_count.div_ceil(batch_runs)).map(move |batch| batch * batch_runs);
         starts
-            .map(move |start| Self { cell, run_numbers: start..run_count.min(start + BATCH_RUNS) })
+            .map(move |start| Self { cell, run_numbers: start..run_count.min(start + batch_runs) })
     }
 }
-
-/// The number of runs in a batch. A batch takes a few milliseconds.
-const BATCH_RUNS: u64 = 64;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[derive(Clone, Debug, Default, PartialEq)]
-    struct Numbers(Vec<(usize, u64)>);
-
-    impl Sum for Numbers {
-        fn add(&mut self, other: &Self) {
-            self.0.extend(&other.0);
-        }
-    }
-
     #[test]
     fn each_cell_gets_its_number_of_runs_numbered_from_0() {
         let mut reported = Vec::new();
-        let work = |cell: usize, run_numbers: Range<u64>| {
-            Numbers(run_numbers.map(|run| (cell, run)).collect())
-        };
-        let (sums, is_complete) = run_cells(&[100, 0, 64], 3, work, |progress| {
+        let work = |_, number, _: &AtomicBool| Some(Tally::of_race(Some(number), 0));
+        let (sums, is_complete) = run_cells(&[100, 0, 64], 64, 3, &work, &mut |progress| {
             reported.push((progress.runs_done, progress.cells_done));
             Watch::GoOn
         });
-        let all =
-            |cell: usize, run_count: u64| Numbers((0..run_count).map(|run| (cell, run)).collect());
-        assert_eq!(sums, [all(0, 100), all(1, 0), all(2, 64)]);
+        for (sum, runs) in sums.iter().zip([100, 0, 64]) {
+            assert_eq!(sum.runs, runs);
+            assert_eq!(sum.depths, (0..runs).map(|number| (number, 1)).collect());
+        }
         assert!(is_complete);
         // Reports are repeated while no batch ends.
         reported.retain(|(runs_done, _)| *runs_done > 0);

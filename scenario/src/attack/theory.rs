@@ -54,8 +54,11 @@
 //! **Selfish mining.** Eyal and Sirer 2014, "Majority is not enough: Bitcoin mining is vulnerable",
 //! section 4.
 
+mod pre_mining;
+
 use statrs::function::gamma::gamma_lr;
 
+pub use self::pre_mining::{confirmations_against_pre_mining, pre_mining, time_to_lead};
 use crate::private_mining::{DuelParams, Wait};
 
 /// Returns the probability that an attacker with this share of the hash power, which never gives
@@ -134,9 +137,14 @@ pub fn catch_up(share: f64, behind: i64, behind_max: Option<u64>) -> f64 {
 /// [`Wait::Held`] is Nakamoto's. Returns `None` if more than [`CONFIRMATIONS_MAX`] would be needed,
 /// if the attacker has half of the hash power or more, or if `risk` is 0.
 pub fn confirmations(wait: Wait, share: f64, risk: f64) -> Option<u64> {
-    let is_enough = |confirmations| {
-        Attack { share, confirmations, in_hand: 1, wait, behind_max: None }.success() <= risk
-    };
+    fewest_confirmations(share, risk, |confirmations| {
+        Attack { share, confirmations, in_hand: 1, wait, behind_max: None }.success()
+    })
+}
+
+/// The fewest confirmations with which an attacker's `success` is at most `risk`.
+fn fewest_confirmations(share: f64, risk: f64, success: impl Fn(u64) -> f64) -> Option<u64> {
+    let is_enough = |confirmations| success(confirmations) <= risk;
     if risk >= 1.0 {
         return Some(0);
     }

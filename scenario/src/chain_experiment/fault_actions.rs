@@ -265,7 +265,7 @@ impl Trial {
         }
     }
 
-    fn set_resting(&mut self, net: &mut NetOf<Self>, peer: PeerId, is_resting: bool) {
+    pub(crate) fn set_resting(&mut self, net: &mut NetOf<Self>, peer: PeerId, is_resting: bool) {
         let has_changed =
             if is_resting { self.resting.insert(peer) } else { self.resting.remove(&peer) };
         if has_changed && net.is_up(peer) {

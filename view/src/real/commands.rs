@@ -13,6 +13,7 @@ use synod_dht::search::Question;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
 use synod_peer::observation::{ShortId, short_id};
+use synod_scenario::attack::script::Strategy;
 use synod_sim::model::Span;
 
 use super::{RealNetwork, lock, modes};
@@ -49,6 +50,7 @@ impl RealNetwork {
         let arguments = arguments(
             &command,
             &command.nodes().iter().map(|node| name(*node)).collect::<Vec<_>>().join(","),
+            self.network.manifest().settings.validator_count() > 0,
         )?;
         let text = command.text(name);
         let line = Some((self.command_line)(&arguments));
@@ -166,14 +168,25 @@ impl RealNetwork {
 
 /// The arguments of `synod` for a command on these peers. Text from the page is never an argument's
 /// beginning, where it could be taken for an option.
-fn arguments(command: &Command, peers: &str) -> Result<Vec<OsString>, String> {
+fn arguments(
+    command: &Command,
+    peers: &str,
+    has_validators: bool,
+) -> Result<Vec<OsString>, String> {
     let fault = |name: &str, rest: &[String]| {
         [&["fault".to_owned(), name.to_owned(), peers.to_owned()], rest].concat()
     };
     let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
     let arguments = match command {
         Command::Attack { strategy, share, confirmations, tries } => {
-            let options = format!("--share {share} --confirmations {confirmations} --runs {tries}");
+            let mut options = format!("--runs {tries}");
+            // Twins would halt the network. Other attacks act on the one that the page shows.
+            if strategy != Strategy::TWINS.name {
+                options += &format!(" --in-place --confirmations {confirmations}");
+            }
+            if !has_validators {
+                options += &format!(" --share {share}");
+            }
             [words("attack double-spend"), vec![format!("--strategy={strategy}")], words(&options)]
                 .concat()
         }
@@ -217,9 +230,9 @@ mod tests {
         };
         let expected =
             ["tx", "send", "--from=a --dir /", "--to=--help", "--amount=1", "--peer=peer1"];
-        assert_eq!(arguments(&pay, "peer1"), Ok(expected.map(OsString::from).into()));
+        assert_eq!(arguments(&pay, "peer1", false), Ok(expected.map(OsString::from).into()));
         let search = Command::Search { node: 0, words: "--out x".into() };
         let expected = ["find", "--peer", "peer1", "--no-fetch", "--", "--out x"];
-        assert_eq!(arguments(&search, "peer1"), Ok(expected.map(OsString::from).into()));
+        assert_eq!(arguments(&search, "peer1", false), Ok(expected.map(OsString::from).into()));
     }
 }

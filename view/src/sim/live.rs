@@ -186,7 +186,7 @@ impl Simulation {
 
     /// Does what a command means besides its actions.
     fn act(&mut self, command: &Command) -> Answer {
-        let peers: Vec<PeerId> = command.nodes().iter().map(|node| PeerId(*node as u32)).collect();
+        let peers: Vec<PeerId> = command.nodes().iter().copied().map(super::peer).collect();
         let (trial, net) = self.world.parts_mut();
         match command {
             Command::Attack { .. } if self.attack.is_some() => {
@@ -194,7 +194,7 @@ impl Simulation {
             }
             Command::Attack { strategy, share, confirmations, tries } => {
                 self.attack =
-                    Some(Attack::new(trial.plan(), net, strategy, *share, *confirmations, *tries)?);
+                    Some(Attack::new(trial.run_plan(), strategy, *share, *confirmations, *tries)?);
             }
             Command::Link { cut: true, .. }
                 if net.neighbours(peers[0]).all(|other| other != peers[1]) =>

@@ -1,21 +1,22 @@
 //! `synod attack double-spend`: pays a merchant and reverses the payment.
 
-mod strategy;
+mod simulated;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use synod_localnet::attack::{
-    self, DoubleSpendOutcome, DoubleSpendParams, DoubleSpendReport, DoubleSpendRun,
-};
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use synod_localnet::attack::{self, DoubleSpendOptions, DoubleSpendProgress, DoubleSpendReport};
 use synod_localnet::files;
+use synod_localnet::settings::Consensus;
+use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy, Target, coins};
 
-use self::strategy::{Simulated, StrategyArg};
-use super::simulation::{self, SimulationArgs};
-use super::{JOULES_PER_HASH, RolesArgs, page, share, status_table, timeline_table};
+use super::simulation::SimulationArgs;
+use super::{JOULES_PER_HASH, RolesArgs, page, share, status_table, timeline_text};
+use crate::cli::choices;
 use crate::cli::context::{Context, program};
-use crate::cli::limits;
+use crate::cli::layout::wrap;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -26,79 +27,99 @@ use crate::units;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:
+  synod attack double-spend                  # takes what it needs under the network's engine
+  synod attack double-spend --colluders 1    # too few validators: the defence holds
   synod attack double-spend --strategy majority --share 0.6 --confirmations 2
-  synod attack double-spend --strategy race --confirmations 0 --runs 20
-  synod attack double-spend --strategy vector76 --share 0.3 -z 1 --runs 10
-  synod attack double-spend --strategy finney --share 0.3 --confirmations 0 --html report.html
+  synod attack double-spend --strategy race --confirmations 0 --runs 20 --html report.html
+  synod attack double-spend --sim --consensus pbft --nodes 7
   synod attack double-spend --sim --share 0.1,0.3 -z 1,3,6 --svg success.svg --depth-svg depth.svg
-  synod attack double-spend --sim --stake --share 0.4,0.6
+  synod attack double-spend --sim --strategy pre-mining --share 0.1 --gamma 0,1
+  synod attack double-spend --sim --strategy long-range
   synod attack double-spend --sim --strategy eclipse --span 5,10,20 -z 1,3 --svg eclipse.svg
-  synod attack double-spend --sim --strategy vector76 --share 0.1 --merchant-share 0.2
-  synod attack double-spend --sim --strategy partition --share 0.5 --span 2,12
 
-The attacker is an additional node that runs during the attack. On a proof-of-stake network,
-existing peers with the requested share of the stake act as the attacker. Only the network in
---dir is attacked, and all its peers must listen on loopback. The exit code is 0 if all attacks
-ended, successful or not. With --sim it is 5 if the results disagree with theory.
-docs/attacks.md describes the strategies.")]
+With proof of work, the attacker is an additional node. With stake or validators, it is some of the
+peers. A network with validators is copied for each attack, because a fork of final blocks halts it
+for good. Only the network in --dir is attacked, and all its peers must listen on loopback. The exit
+code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
+theory. docs/attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
-    /// The strategy of the attack
-    #[arg(long, value_name = "STRATEGY", default_value = "majority")]
-    pub(super) strategy: StrategyArg,
+    /// The strategy of the attack [default: majority against work and stake, twins where blocks are
+    /// final at once, and else partition]
+    #[arg(long, value_name = "STRATEGY", value_parser = strategies())]
+    strategy: Option<String>,
     /// The attacker's share of the total hash rate or stake; with --sim a list [default: 0.51, with
     /// --sim 0.1 to 0.4]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = share)]
-    pub(super) share: Vec<f64>,
+    share: Vec<f64>,
+    /// The number of validators that run twice; implies --strategy twins [default: as many as it
+    /// takes]
+    #[arg(long, value_name = "N")]
+    colluders: Option<usize>,
     /// The number of confirmations after which the merchant delivers; with --sim a list [default:
-    /// 6, with --sim several that suit the strategy]
+    /// 6, with validators 2, with --sim several that suit the strategy]
     #[arg(long, short = 'z', value_name = "N", value_delimiter = ',')]
-    pub(super) confirmations: Vec<u64>,
-    /// Simulate many attacks and compare their success rate with theory; not with --strategy finney
+    confirmations: Vec<u64>,
+    /// Attack a network with validators itself, and not a copy; twins may halt it for good
+    #[arg(long, conflicts_with = "sim")]
+    in_place: bool,
+    /// Simulate the attack; against work and stake many times, beside theory
     #[arg(long)]
     sim: bool,
+    /// With --sim: the engine [default: pow, or the first that the strategy applies to]
+    #[arg(long, value_name = "ENGINE", value_parser = choices::consensus(), requires = "sim")]
+    consensus: Option<Consensus>,
+    /// With --sim: the number of validators [default: 4]
+    #[arg(long, value_name = "N", requires = "sim")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=128))]
+    nodes: Option<u8>,
+    /// With --sim: the shares of honest miners that join a pre-mining attacker in a tie [default:
+    /// 1]
+    #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
+    #[arg(requires = "sim")]
+    gamma: Vec<f64>,
     /// With --sim: use stake instead of hash rate, minting in secret or on both branches, with and
     /// without slashing
     #[arg(long, requires = "sim")]
-    pub(super) stake: bool,
+    stake: bool,
     /// With --sim: the durations of an eclipse or partition, in block times [default: 1 to 160 for
     /// eclipse, 2,12,48 for partition]
     #[arg(long, value_name = "TIMES", value_delimiter = ',')]
     #[arg(value_parser = units::non_negative_number, requires = "sim")]
-    pub(super) span: Vec<f64>,
+    span: Vec<f64>,
     /// With --sim: the shares of the honest hash rate on the merchant's side [default: 0 for
     /// eclipse, 0.2 for race and vector76]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
     #[arg(requires = "sim")]
-    pub(super) merchant_share: Vec<f64>,
+    merchant_share: Vec<f64>,
     /// With --sim: the number of blocks that the attacker has mined before the payment [default: 1]
     #[arg(long, value_name = "N", requires = "sim")]
-    pub(super) in_hand: Option<u64>,
+    in_hand: Option<u64>,
     /// With --sim: the honest blocks arrive at exactly their expected times, as Nakamoto 2008
     /// assumes
     #[arg(long, requires = "sim")]
-    pub(super) held: bool,
+    held: bool,
     /// With --sim: the propagation delays of honest blocks between honest miners, in block times
     /// [default: 0, for race 0,0.021,0.5]
     #[arg(long, value_name = "TIMES", value_delimiter = ',', value_parser = units::share)]
     #[arg(requires = "sim")]
-    pub(super) delay: Vec<f64>,
+    delay: Vec<f64>,
     /// With --sim: the maximum number of runs per cell; a cell that would need more to reach 100
     /// successes is marked as untested [default: 50000, with --stake 5000]
     #[arg(long, value_name = "N", requires = "sim")]
-    pub(super) runs_max: Option<u64>,
+    runs_max: Option<u64>,
     /// With --sim: write a plot of the depths of reorganisations, with theory as lines, to this SVG
     /// file
     #[arg(long, value_name = "FILE", requires = "sim")]
-    pub(super) depth_svg: Option<PathBuf>,
+    depth_svg: Option<PathBuf>,
     #[command(flatten)]
-    pub(super) simulation: SimulationArgs,
+    simulation: SimulationArgs,
     /// The number of blocks behind the honest chain at which the attacker gives up [default: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) give_up: Option<u64>,
+    give_up: Option<u64>,
     /// The number of attacks; with --sim the minimum per cell [default: 1, with --sim 2000, for
     /// partition 5000, with --stake 500]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) runs: Option<u64>,
+    runs: Option<u64>,
     /// The time limit of one attack
     #[arg(
         long,
@@ -119,97 +140,137 @@ pub(in crate::cli) struct DoubleSpendArgs {
     roles: RolesArgs,
 }
 
-/// The default of `--give-up`. An attacker with less than half of the hash rate rarely catches up
-/// from further behind.
-pub(super) const GIVE_UP: u64 = 10;
-/// The maximum number of attacks on a real network. More would take hours and need more coins than
+/// The strategy that only the simulator has. A real sale of stake would take hundreds of blocks.
+const LONG_RANGE: &str = "long-range";
+/// The maximum number of attacks on a whole network. More would take hours and need more coins than
 /// the wallet has.
 const ATTACKS_MAX: u64 = 100;
 
+fn strategies() -> PossibleValuesParser {
+    let long_range =
+        "Sell stake, and sign another history with its keys for a new peer; with --sim";
+    let scripts = Strategy::ALL.iter().map(|strategy| (strategy.name, strategy.about));
+    let all = scripts.chain([(LONG_RANGE, long_range)]);
+    PossibleValuesParser::new(all.map(|(name, about)| PossibleValue::new(name).help(about)))
+}
+
 pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
-    if args.sim { simulate(context, args).await } else { attack_network(context, args).await }
-}
-
-async fn simulate(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
-    limits::check_attack_grid(&[
-        args.share.len(),
-        args.confirmations.len(),
-        args.span.len(),
-        args.merchant_share.len(),
-        args.delay.len(),
-    ])?;
-    if args.stake && args.strategy != StrategyArg::Majority {
-        simulation::reject_options(&args, &[("--stake", true)])?;
+    let shell = context.shell;
+    if args.sim {
+        return simulated::run(shell, &args);
     }
-    match args.strategy.simulated() {
-        Simulated::Majority if args.stake => simulation::stakes(context, args).await,
-        Simulated::Majority => simulation::majority(context, args).await,
-        Simulated::Unsupported => Err(CommandError::Usage {
-            message: format!("`--sim` does not support `--strategy {}`", args.strategy.name()),
-        }),
-        Simulated::Partition => simulation::partition(context, args).await,
-        Simulated::Strategy(strategy) => simulation::merchant(context, strategy, args).await,
+    if args.strategy.as_deref() == Some(LONG_RANGE) {
+        return Err(CommandError::usage(
+            "`--strategy long-range` needs `--sim`, because a real stake takes hundreds of blocks \
+             to sell",
+        ));
     }
-}
-
-/// Returns the single value of an option that accepts lists only with `--sim`.
-fn single_value<T: Copy>(given: &[T], option: &str, default: T) -> Result<T, CommandError> {
-    match given {
-        [] => Ok(default),
-        [only] => Ok(*only),
-        _ => Err(CommandError::Usage {
-            message: format!("`{option}`: a list of values needs `--sim`"),
-        }),
-    }
-}
-
-async fn attack_network(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
-    let strategy = args.strategy.real();
-    let share = single_value(&args.share, "--share", 0.51)?;
-    let confirmations = single_value(&args.confirmations, "--confirmations", 6)?;
-    let tries = args.runs.unwrap_or(1);
-    if tries > ATTACKS_MAX {
-        return Err(CommandError::Usage {
-            message: format!(
-                "`--runs`: at most {ATTACKS_MAX} attacks are possible on a real network"
-            ),
-        });
-    }
-    let params = DoubleSpendParams {
-        share,
-        confirmations,
-        give_up: args.give_up.unwrap_or(GIVE_UP),
-        tries,
-        limit: args.timeout,
-        joules_per_hash: args.joules_per_hash,
+    single_value(&args.share, "--share")?;
+    single_value(&args.confirmations, "--confirmations")?;
+    let options = args.options()?;
+    let network = args.roles.target(context).await?;
+    let attack = args.attack(network.target()?)?;
+    let bar = shell.bar(options.tries);
+    let mut show = |progress: DoubleSpendProgress<'_>| match progress {
+        DoubleSpendProgress::Run(_) => bar.inc(1),
+        DoubleSpendProgress::Step(text) => bar.set_message(text.to_owned()),
     };
-    let target = args.roles.target(context).await?;
-    let bar = context.shell.bar(tries);
-    let show = |run: &DoubleSpendRun| {
-        bar.inc(1);
-        bar.set_message(format!("attack {}: {}", run.number, run.outcome.name()));
-    };
-    let report =
-        attack::double_spend(target, &program()?, strategy, params, wait_for_signal(), show)
-            .await?;
+    let stop = wait_for_signal();
+    let report = attack::double_spend(network, &program()?, attack, options, stop, &mut show).await;
     bar.finish_and_clear();
-    if let Some(path) = &args.html {
-        files::write(path, page::double_spend_page(&report).as_bytes())?;
-    }
-    context.shell.result(&report, || text(context.shell, &report));
-    Ok(super::exit(report.is_complete))
+    args.finish(shell, &report?)
 }
 
-fn text(shell: Shell, report: &DoubleSpendReport) -> String {
-    let mut text = String::new();
-    // A single attack is shown in full, several only as a table.
-    if let [run] = report.runs.as_slice() {
-        text = format!(
-            "{}\n\n{}\n\n",
-            timeline_table(shell, &run.timeline),
-            status_table(shell, &run.pair_statuses)
-        );
+impl DoubleSpendArgs {
+    fn options(&self) -> Result<DoubleSpendOptions, CommandError> {
+        let tries = self.runs.unwrap_or(1);
+        if tries > ATTACKS_MAX {
+            return Err(CommandError::usage(format!(
+                "`--runs`: at most {ATTACKS_MAX} attacks are possible on a whole network"
+            )));
+        }
+        let joules_per_hash = self.joules_per_hash;
+        Ok(DoubleSpendOptions { tries, joules_per_hash, is_in_place: self.in_place })
     }
+
+    /// The attack that the options describe, if it applies to this network.
+    fn attack(&self, target: Target) -> Result<Attack, CommandError> {
+        let strategy = match &self.strategy {
+            Some(name) => Strategy::named(name).ok_or_else(|| {
+                CommandError::usage(format!("`--strategy {name}` needs `--consensus pos`"))
+            })?,
+            None if self.colluders.is_some() => Strategy::TWINS,
+            None => Strategy::default_for(&target.chain),
+        };
+        let mut params = Params::of(&target.chain);
+        params.share = single_value(&self.share, "--share")?.unwrap_or(params.share);
+        params.confirmations =
+            single_value(&self.confirmations, "--confirmations")?.unwrap_or(params.confirmations);
+        params.give_up = self.give_up.unwrap_or(params.give_up);
+        params.colluders = self.colluders;
+        params.limit = self.timeout;
+        let attack = Attack::new(strategy, target, params).map_err(CommandError::usage)?;
+        let is_twins = attack.forks_final_blocks();
+        let without_effect = [
+            (!is_twins && self.colluders.is_some(), "`--colluders` needs `--strategy twins`"),
+            (
+                attack.target.validators() > 0 && !self.share.is_empty(),
+                "`--share` has no effect on validators; use `--colluders`",
+            ),
+            (
+                is_twins && self.confirmations.iter().any(|count| *count != 1),
+                "`--confirmations` has no effect on twins: the merchant waits for a final block",
+            ),
+        ];
+        match without_effect.into_iter().find(|(applies, _)| *applies) {
+            Some((_, message)) => Err(CommandError::usage(message)),
+            None => Ok(attack),
+        }
+    }
+
+    fn finish(&self, shell: Shell, report: &DoubleSpendReport) -> Result<Exit, CommandError> {
+        if let Some(path) = &self.html {
+            files::write(path, page::double_spend_page(report).as_bytes())?;
+        }
+        shell.result(report, || text(shell, report));
+        Ok(super::exit(report.is_complete))
+    }
+}
+
+/// Returns the value of an option that accepts lists only for simulated work and stake.
+fn single_value<T: Copy>(given: &[T], option: &str) -> Result<Option<T>, CommandError> {
+    match given {
+        [] | [_] => Ok(given.first().copied()),
+        _ => Err(CommandError::usage(format!(
+            "`{option}`: a list of values needs `--sim`, with work or stake"
+        ))),
+    }
+}
+
+/// A single attack is told in full, and several as a table.
+fn text(shell: Shell, report: &DoubleSpendReport) -> String {
+    let mut parts = vec![wrap(shell, &report.needs)];
+    if let [run] = report.runs.as_slice() {
+        parts.extend([timeline_text(&run.timeline), status_table(shell, &run.pair_statuses)]);
+    }
+    if report.runs.len() > 1 || report.runs.iter().any(|run| run.costs.blocks > 0) {
+        parts.push(runs_table(shell, report));
+    }
+    let mut conclusion = match report.undone {
+        0 => "The merchant has lost nothing.".to_owned(),
+        _ => format!("The merchant has lost {}.", coins(report.lost)),
+    };
+    if report.runs.len() > 1 || report.expected.is_some_and(|it| it > 0.0 && it < 1.0) {
+        conclusion += &format!(" {}.", page::summary(report));
+    }
+    if report.is_on_copy {
+        conclusion += " This was a copy; your network is as it was.";
+    }
+    parts.push(wrap(shell, &super::marked(&conclusion, report.is_complete)));
+    parts.join("\n\n")
+}
+
+fn runs_table(shell: Shell, report: &DoubleSpendReport) -> String {
     let mut table = shell.table(&[
         "#ATTACK",
         "OUTCOME",
@@ -223,11 +284,8 @@ fn text(shell: Shell, report: &DoubleSpendReport) -> String {
     for run in &report.runs {
         let end_ms = run.timeline.last().map_or(0, |event| event.at_ms);
         let costs = &run.costs;
-        let color = if run.outcome == DoubleSpendOutcome::Undone {
-            comfy_table::Color::Red
-        } else {
-            comfy_table::Color::Green
-        };
+        let is_undone = run.outcome == Outcome::Undone;
+        let color = if is_undone { comfy_table::Color::Red } else { comfy_table::Color::Green };
         let mut row =
             vec![comfy_table::Cell::new(run.number), shell.cell(run.outcome.name(), color)];
         let figures =
@@ -239,6 +297,5 @@ fn text(shell: Shell, report: &DoubleSpendReport) -> String {
         );
         table.add_row(row);
     }
-    let summary = super::marked(&format!("{}.", page::summary(report)), report.is_complete);
-    format!("{text}{}\n\n{summary}", render(&table))
+    render(&table)
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::Args;
 use synod_localnet::attack;
 
-use super::{PageArg, RolesArgs, exit, marked, status_table, timeline_table};
-use crate::cli::context::Context;
+use super::{PageArg, RolesArgs, exit, marked, status_table, timeline_text};
+use crate::cli::context::{Context, program};
 use crate::cli::signals::wait_for_signal;
 use crate::cli::violation;
 use crate::error::CommandError;
@@ -22,10 +22,11 @@ Example:
   synod attack equivocation                             # one more: the chain forks, as two \
                         certificates prove
 
-Afterwards the validators are honest again, but a forked chain stays forked. The exit code is 5
-if the chain forked.")]
+This is the double spend of twins, which `synod attack double-spend` plays on a copy. Afterwards
+the validators are honest again, but a forked chain stays forked. The exit code is 5 if the chain
+forked.")]
 pub(in crate::cli) struct EquivocationArgs {
-    /// The number of colluding validators [default: one more than pbft tolerates]
+    /// The number of colluding validators [default: as many as a fork takes]
     #[arg(long, value_name = "N")]
     colluders: Option<usize>,
     /// Stop after this time if the chain has not forked
@@ -42,12 +43,15 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
     let target = args.roles.target(context).await?;
     let bar = context.shell.spinner("waiting for two decided blocks at the same height");
     let report =
-        attack::equivocate(target, args.colluders, args.time_limit, wait_for_signal()).await?;
+        attack::equivocate(target, &program()?, args.colluders, args.time_limit, wait_for_signal())
+            .await?;
     bar.finish_and_clear();
     let sentence = if report.forked {
         "The chain forked: two blocks were decided at the same height."
-    } else {
+    } else if report.is_complete {
         "The chain did not fork."
+    } else {
+        "No fork was seen; `synod status` shows one that the last payments may have made."
     };
     let sentence = marked(sentence, report.is_complete);
     context.shell.result(&report, || {
@@ -55,7 +59,7 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
             report.violation.as_ref().map_or_else(|| sentence.clone(), violation::text);
         format!(
             "{}\n\n{}\n\n{conclusion}",
-            timeline_table(context.shell, &report.timeline),
+            timeline_text(&report.timeline),
             status_table(context.shell, &report.pair_statuses)
         )
     });

@@ -8,7 +8,7 @@ use synod_localnet::attack;
 use synod_scenario::attack::grinding::{self, GrindingGrid};
 
 use super::simulation::{self, SimulationArgs};
-use super::{PageArg, RolesArgs, exit, marked, timeline_table};
+use super::{PageArg, RolesArgs, exit, marked, timeline_text};
 use crate::cli::context::Context;
 use crate::cli::limits;
 use crate::cli::signals::wait_for_signal;
@@ -66,14 +66,15 @@ pub(super) async fn run(context: &Context, args: GrindingArgs) -> Result<Exit, C
         limits::check_attack_grid(&[args.share.len(), args.variants.len()])?;
         let default = GrindingGrid::default();
         let grid = GrindingGrid {
-            shares: simulation::or_default(args.share, default.shares),
-            variants: simulation::or_default(args.variants, default.variants),
+            shares: simulation::or_default(&args.share, &default.shares),
+            variants: simulation::or_default(&args.variants, &default.variants),
             runs: args.runs.unwrap_or(default.runs),
             blocks: args.blocks.unwrap_or(default.blocks),
             seed: args.common.seed,
             ..default
         };
-        return simulation::grinding(context, grid, args.common).await;
+        let found = args.common.run(context.shell, grid.study())?;
+        return args.common.finish(context.shell, "grinding", &found, grid.report(&found), &[]);
     }
     let target = args.roles.target(context).await?;
     let index = target.network.find(&args.minter)?;
@@ -95,9 +96,7 @@ pub(super) async fn run(context: &Context, args: GrindingArgs) -> Result<Exit, C
         format_number(report.share),
     );
     let sentence = marked(&sentence, report.is_complete);
-    context.shell.result(&report, || {
-        format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline))
-    });
+    context.shell.result(&report, || format!("{}\n\n{sentence}", timeline_text(&report.timeline)));
     args.page.write(report.attack, &sentence, &report)?;
     Ok(exit(report.is_complete))
 }

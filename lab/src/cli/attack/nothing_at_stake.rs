@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use synod_localnet::attack::{self, NothingAtStakeReport};
 
-use super::{PageArg, RolesArgs, exit, marked, timeline_table};
+use super::{PageArg, RolesArgs, exit, marked, timeline_text};
 use crate::cli::context::Context;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
@@ -49,9 +49,7 @@ pub(super) async fn run(context: &Context, args: NothingAtStakeArgs) -> Result<E
         None => format!("{peer} still has its stake of {stake} coins after {blocks} blocks."),
     };
     let sentence = marked(&sentence, report.is_complete);
-    context.shell.result(&report, || {
-        format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline))
-    });
+    context.shell.result(&report, || format!("{}\n\n{sentence}", timeline_text(&report.timeline)));
     args.page.write(report.attack, &sentence, &report)?;
     Ok(exit(report.is_complete))
 }

@@ -7,9 +7,8 @@ use serde_json::{Map, Value};
 use synod_experiment::escape::markup as escape;
 
 use crate::shell::{format_number, short};
-use synod_localnet::attack::{
-    DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun,
-};
+use synod_localnet::attack::{DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
+use synod_scenario::attack::script::Outcome;
 
 const STYLE: &str = "\
 body{font:15px/1.45 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 \
@@ -21,7 +20,7 @@ body{font:15px/1.45 system-ui,sans-serif;max-width:60rem;margin:2rem auto;paddin
 /// Returns the page of a double-spend attack.
 pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
     let mut html = String::new();
-    let title = format!("{}: {}", report.attack, report.strategy.name());
+    let title = format!("{}: {}", report.attack, report.strategy);
     let _ = write!(
         html,
         "<!doctype html><html lang=\"en\"><head><meta \
@@ -110,25 +109,25 @@ pub(super) fn summary(report: &DoubleSpendReport) -> String {
 }
 
 fn params_table(report: &DoubleSpendReport) -> String {
-    let params = &report.params;
     let rows = [
         (
             "network",
             format!("{} ({} peers, chain {})", report.dir, report.peers, short(&report.chain_id)),
         ),
+        ("what it takes", report.needs.clone()),
         (
-            "the attacker's share of the hash rate or stake",
-            format!("{} %", format_number(params.share * 100.0)),
+            "the attacker's share of the hash rate, stake or validators",
+            format!("{} %", format_number(report.share * 100.0)),
         ),
         (
             "peers of the attacker",
             match report.corrupted_peers.as_slice() {
-                [] => "an additional node".to_owned(),
+                [] => "none of the network's".to_owned(),
                 peers => peers.join(", "),
             },
         ),
-        ("confirmations before the merchant delivers", params.confirmations.to_string()),
-        ("the attacker gives up", format!("{} blocks behind", params.give_up)),
+        ("confirmations before the merchant delivers", report.confirmations.to_string()),
+        ("the attacker gives up", format!("{} blocks behind", report.give_up)),
         ("the merchant's loss", format!("{} coins", report.lost)),
     ];
     let rows: String = rows
@@ -139,7 +138,7 @@ fn params_table(report: &DoubleSpendReport) -> String {
 }
 
 fn attack_section(run: &DoubleSpendRun) -> String {
-    let class = if run.outcome == DoubleSpendOutcome::Undone { "undone" } else { "kept" };
+    let class = if run.outcome == Outcome::Undone { "undone" } else { "kept" };
     let mut html = format!(
         "<h2>Attack {}: <span class=\"{class}\">{}</span></h2><p>Payment <code>{}</code>, \
          conflicting payment <code>{}</code>. Reorganisation of {} blocks; {} blocks mined in \

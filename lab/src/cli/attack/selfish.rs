@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use synod_scenario::attack::Model;
 use synod_scenario::attack::selfish::{self, SelfishMiningGrid};
 
 use synod_localnet::attack::{
@@ -11,7 +12,7 @@ use synod_localnet::attack::{
 };
 
 use super::simulation::{self, SimulationArgs};
-use super::{JOULES_PER_HASH, PageArg, share, timeline_table};
+use super::{JOULES_PER_HASH, PageArg, share, timeline_text};
 use crate::cli::context::{Context, program};
 use crate::cli::limits;
 use crate::cli::signals::wait_for_signal;
@@ -27,6 +28,7 @@ use crate::units;
 Example:
   synod attack selfish-mining --share 0.4 --blocks 300 --timeout 20m
   synod attack selfish-mining --sim
+  synod attack selfish-mining --sim --strategy optimal --alpha 0.4 --gamma 0,0.5
   synod attack selfish-mining --sim --alpha 0.25,0.33,0.4 --gamma 0.5 --runs 50 --svg revenue.svg
 
 The selfish pool is an additional node that runs during the attack. Its revenue is its share of
@@ -34,6 +36,9 @@ the rewards on the main chain. After an interruption or timeout, the report cove
 until then, and the exit code is 8. With --sim the exit code is 5 if the results disagree with
 theory.")]
 pub(in crate::cli) struct SelfishArgs {
+    /// How the pool decides what to publish
+    #[arg(long, value_name = "STRATEGY", default_value = "eyal-sirer")]
+    strategy: Strategy,
     /// Simulate the attack and compare the revenue with theory
     #[arg(long)]
     sim: bool,
@@ -91,23 +96,46 @@ pub(in crate::cli) struct SelfishArgs {
     common: SimulationArgs,
 }
 
-pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
-    if args.sim { simulate(context, args).await } else { attack_network(context, args).await }
+/// How a pool decides what to publish.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Strategy {
+    /// Algorithm 1 of Eyal and Sirer 2014
+    EyalSirer,
+    /// The best policy of the decision process of Sapirshtein, Sompolinsky and Zohar 2016; with
+    /// --sim
+    Optimal,
 }
 
-async fn simulate(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
+    match (args.sim, args.strategy) {
+        (true, _) => simulate(context.shell, &args),
+        (false, Strategy::EyalSirer) => attack_network(context, args).await,
+        (false, Strategy::Optimal) => Err(CommandError::usage(
+            "`--strategy optimal` needs `--sim`, because its policy depends on `--gamma`, which no \
+             real network lets you set",
+        )),
+    }
+}
+
+fn simulate(shell: Shell, args: &SelfishArgs) -> Result<Exit, CommandError> {
+    const ATTACK: &str = "selfish-mining";
     limits::check_attack_grid(&[args.alpha.len(), args.gamma.len()])?;
     let default = SelfishMiningGrid::default();
-    let or_default =
-        |given: Vec<f64>, default: Vec<f64>| if given.is_empty() { default } else { given };
     let grid = SelfishMiningGrid {
-        alphas: or_default(args.alpha, default.alphas),
-        gammas: or_default(args.gamma, default.gammas),
+        alphas: simulation::or_default(&args.alpha, &default.alphas),
+        gammas: simulation::or_default(&args.gamma, &default.gammas),
         runs: args.runs.unwrap_or(default.runs),
         blocks: args.blocks.unwrap_or(default.blocks),
         seed: args.common.seed,
     };
-    simulation::selfish(context, grid, args.common).await
+    let mut study = grid.study();
+    if args.strategy == Strategy::EyalSirer {
+        let found = args.common.run(shell, study)?;
+        return args.common.finish(shell, ATTACK, &found, grid.report(&found), &[]);
+    }
+    study.iter_mut().for_each(|study| study.model = Model::OPTIMAL_SELFISH_MINING);
+    let found = args.common.run(shell, study)?;
+    args.common.finish(shell, ATTACK, &found, &found, &[])
 }
 
 async fn attack_network(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
@@ -174,7 +202,7 @@ fn text(shell: Shell, report: &SelfishMiningReport) -> String {
     );
     format!(
         "{}\n\n{}\n\n{}\n{costs}",
-        timeline_table(shell, &report.timeline),
+        timeline_text(&report.timeline),
         render(&table),
         sentence(report)
     )

@@ -1,12 +1,7 @@
-//! Simulates attacks and compares the results with theory. This module has the options and the
-//! output that all attacks share.
+//! Runs a study of a simulated attack, and prints its findings. All attacks share these options.
 
-mod grinding;
-mod majority;
-mod merchant;
-mod partition;
-mod selfish;
-mod stakes;
+pub(super) mod depths;
+pub(super) mod findings;
 
 use std::path::{Path, PathBuf};
 
@@ -15,23 +10,14 @@ use serde::Serialize;
 use synod_experiment::plot::Plot;
 use synod_localnet::files;
 use synod_scenario::Watch;
-use synod_scenario::attack::GridProgress;
+use synod_scenario::attack::{Findings, GridProgress, Study};
 use synod_scenario::stats::Interval;
 
-use super::double_spend::DoubleSpendArgs;
 use crate::cli::COMMIT;
-use crate::cli::context::Context;
 use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, format_number};
-
-pub(super) use grinding::grinding;
-pub(super) use majority::majority;
-pub(super) use merchant::merchant;
-pub(super) use partition::partition;
-pub(super) use selfish::selfish;
-pub(super) use stakes::stakes;
 
 /// The options that all simulated attacks share.
 #[derive(Clone, Debug, Args)]
@@ -45,32 +31,36 @@ pub(in crate::cli) struct SimulationArgs {
     jobs: Option<u16>,
     /// With --sim: write a plot of the results, with theory as lines, to this SVG or PDF file
     #[arg(long, value_name = "FILE", requires = "sim")]
-    svg: Option<PathBuf>,
+    pub(super) svg: Option<PathBuf>,
 }
 
 impl SimulationArgs {
-    fn jobs(&self) -> usize {
+    /// Plays a study, with a progress bar, until it ends or a signal stops it.
+    pub(super) fn run(
+        &self,
+        shell: Shell,
+        study: Result<Study, impl ToString>,
+    ) -> Result<Findings, CommandError> {
+        let study = study.map_err(CommandError::usage)?;
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        self.jobs.map_or_else(cores, usize::from)
+        let jobs = self.jobs.map_or_else(cores, usize::from);
+        workers::compute(move || study.run(jobs, &mut progress_callback(shell)))?
+            .map_err(CommandError::usage)
     }
-}
 
-/// A report of simulated attacks, compared with theory.
-trait SimulatedAttack: Serialize + Send + 'static {
-    /// The attack's name.
-    const NAME: &'static str;
-
-    /// Whether no result contradicts theory. That includes a report that tested nothing.
-    fn is_unrefuted(&self) -> bool;
-
-    /// Whether all runs have finished.
-    fn is_complete(&self) -> bool;
-
-    /// The results as a plot, with theory as lines.
-    fn plot(&self) -> Plot;
-
-    /// The results as a table.
-    fn text(&self, shell: Shell) -> String;
+    /// Plots and prints findings. `report` is their form in JSON, and `advice` follows the table.
+    pub(super) fn finish(
+        &self,
+        shell: Shell,
+        attack: &'static str,
+        found: &Findings,
+        report: impl Serialize,
+        advice: &[String],
+    ) -> Result<Exit, CommandError> {
+        write_plot(self.svg.as_deref(), || findings::plot(attack, found))?;
+        print(shell, attack, report, || findings::text(shell, found, advice));
+        Ok(exit(found, found.is_refuted()))
+    }
 }
 
 /// A report with the attack's name and the program's commit.
@@ -82,28 +72,22 @@ struct Output<R> {
     report: R,
 }
 
-/// Simulates attacks with `run_grid`, which gets the number of parallel runs and a progress
-/// callback. Then writes the plot and prints the report.
-async fn simulate<R: SimulatedAttack, E: ToString>(
-    context: &Context,
-    args: SimulationArgs,
-    run_grid: impl FnOnce(usize, &mut dyn FnMut(GridProgress) -> Watch) -> Result<R, E> + Send + 'static,
-) -> Result<Exit, CommandError> {
-    let shell = context.shell;
-    let jobs = args.jobs();
-    let report = workers::compute(move || {
-        run_grid(jobs, &mut progress_callback(shell)).map_err(CommandError::usage)
-    })??;
-    write_plot(args.svg.as_deref(), || report.plot())?;
-    // The tests against theory are made for the planned number of runs.
-    let exit = match (report.is_complete(), report.is_unrefuted()) {
+fn print(
+    shell: Shell,
+    attack: &'static str,
+    report: impl Serialize,
+    text: impl FnOnce() -> String,
+) {
+    shell.result(&Output { attack, commit: COMMIT, report }, text);
+}
+
+/// The tests against theory are made for the planned number of runs.
+const fn exit(found: &Findings, is_refuted: bool) -> Exit {
+    match (found.is_complete, is_refuted) {
         (false, _) => Exit::Interrupted,
-        (true, false) => Exit::Check,
-        (true, true) => Exit::Ok,
-    };
-    let output = Output { attack: R::NAME, commit: COMMIT, report };
-    shell.result(&output, || output.report.text(shell));
-    Ok(exit)
+        (true, true) => Exit::Check,
+        (true, false) => Exit::Ok,
+    }
 }
 
 /// Returns a callback that shows a progress bar and stops the runs after a signal.
@@ -120,33 +104,19 @@ fn progress_callback(shell: Shell) -> impl FnMut(GridProgress) -> Watch {
     }
 }
 
-fn write_plot(path: Option<&Path>, plot: impl FnOnce() -> Plot) -> Result<(), CommandError> {
+pub(super) fn write_plot(
+    path: Option<&Path>,
+    plot: impl FnOnce() -> Plot,
+) -> Result<(), CommandError> {
     if let Some(path) = path {
         files::write(path, &plot().for_file(path))?;
     }
     Ok(())
 }
 
-/// Returns an error if the user gave one of `options`, which have no effect on this simulated
-/// strategy. Each option has a flag that tells whether it was given.
-pub(super) fn reject_options(
-    args: &DoubleSpendArgs,
-    options: &[(&str, bool)],
-) -> Result<(), CommandError> {
-    match options.iter().find(|(_, is_given)| *is_given) {
-        None => Ok(()),
-        Some((option, _)) => {
-            let strategy = args.strategy.name();
-            Err(CommandError::usage(format!(
-                "`{option}` has no effect on a simulated `--strategy {strategy}`"
-            )))
-        }
-    }
-}
-
 /// The given values, or the defaults if none are given.
-pub(super) fn or_default<T>(given: Vec<T>, default: Vec<T>) -> Vec<T> {
-    if given.is_empty() { default } else { given }
+pub(super) fn or_default<T: Clone>(given: &[T], default: &[T]) -> Vec<T> {
+    if given.is_empty() { default.to_vec() } else { given.to_vec() }
 }
 
 pub(super) fn show_interval(interval: &Interval) -> String {

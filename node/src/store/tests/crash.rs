@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::LazyLock;
 
 use super::disk::{Crashes, Disk, Failure, Image, Op, Surviving};
 use super::{fill, key, rng};
@@ -148,11 +149,15 @@ fn apply((records, index): &mut Content, write: &Write) {
     }
 }
 
-/// The contents of a disk with an empty store.
+/// The contents of a disk with an empty store. They are made once, because a log begins with a
+/// random number, and a recorded operation fits only the log that it was recorded on.
 fn new_image() -> Image {
-    let disk = Disk::new(Image::default());
-    drop(disk.open().expect("an empty disk becomes a store"));
-    disk.image()
+    static IMAGE: LazyLock<Image> = LazyLock::new(|| {
+        let disk = Disk::new(Image::default());
+        drop(disk.open().expect("an empty disk becomes a store"));
+        disk.image()
+    });
+    IMAGE.clone()
 }
 
 /// Runs a workload. Returns its disk operations, from opening the store to closing it, and two

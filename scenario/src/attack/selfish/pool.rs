@@ -10,51 +10,30 @@ use synod_consensus::adversary::{SelfishAction, SelfishMining};
 use synod_ledger::Block;
 use synod_machine::{PeerId, Rng, Time};
 
-use super::Ties;
+use super::{POOL, with_rewards};
+use crate::attack::case::{Case, PARTS, parts};
+use crate::attack::tally::Tally;
 use crate::direct_replica::{BLOCKS_MAX, DirectReplica, race};
 use crate::mining_process::Race;
-use crate::payer::unspendable_reward_address;
 
-/// Shares are stored as integers, in units of 1 / [`PARTS`].
-pub(super) const PARTS: u64 = 1_000_000;
-
-/// The distribution of the hash power, in units of 1 / [`PARTS`].
-#[derive(Clone, Copy)]
-pub(super) struct Power {
-    /// The pool's share α of the total hash power.
-    pub(super) pool: u64,
-    /// The share γ of the honest hash power that mines on the pool's block in a tie.
-    pub(super) gamma: u64,
-}
-
-/// The numbers of blocks in a run. The fields are those of
-/// [`SelfishMiningCell`](super::SelfishMiningCell).
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Mined {
-    pub(super) pool_found: u64,
-    pub(super) others_found: u64,
-    pub(super) pool_main: u64,
-    pub(super) others_main: u64,
-    pub(super) ties: Ties,
-}
-
-/// Simulates until at least `blocks` blocks are found and all replicas are on one chain. Returns
-/// `None` if `is_over` was set.
+/// Simulates until the case's blocks are found and all replicas are on one chain. Returns `None` if
+/// `is_over` was set.
 pub(super) fn mine(
     chain: &Arc<Chain>,
-    power: Power,
-    blocks: u64,
+    case: &Case,
     seed: u64,
     is_over: &AtomicBool,
-) -> Option<Mined> {
-    let mut run = Run::new(chain, power, seed);
-    while run.mined.pool_found + run.mined.others_found < blocks || !run.selfish.has_no_branch() {
+) -> Option<Tally> {
+    let mut run = Run::new(chain, case, seed);
+    while run.mined.attacker_blocks + run.mined.honest_blocks < case.blocks
+        || !run.selfish.has_no_branch()
+    {
         if is_over.load(Ordering::Relaxed) {
             return None;
         }
         run.tick();
     }
-    Some(run.end())
+    Some(with_rewards(run.mined, &run.far))
 }
 
 struct Run {
@@ -71,26 +50,25 @@ struct Run {
     selfish: SelfishMining,
     /// The pool's unpublished blocks.
     withheld: VecDeque<Block>,
-    mined: Mined,
+    mined: Tally,
 }
 
-const POOL: PeerId = PeerId(0);
 const NEAR: PeerId = PeerId(1);
 const FAR: PeerId = PeerId(2);
 
 impl Run {
-    fn new(chain: &Arc<Chain>, power: Power, seed: u64) -> Self {
+    fn new(chain: &Arc<Chain>, case: &Case, seed: u64) -> Self {
         Self {
-            race: race(chain, seed, &[power.pool, PARTS - power.pool]),
+            race: race(chain, seed, &[case.attacker(), PARTS - case.attacker()]),
             split: Rng::new(seed, 0, "split"),
-            gamma: power.gamma,
+            gamma: parts(case.gamma),
             now: Time::ZERO,
             pool: DirectReplica::new(chain, POOL),
             near: DirectReplica::new(chain, NEAR),
             far: DirectReplica::new(chain, FAR),
             selfish: SelfishMining::default(),
             withheld: VecDeque::new(),
-            mined: Mined::default(),
+            mined: Tally::default(),
         }
     }
 
@@ -110,7 +88,7 @@ impl Run {
     }
 
     fn pool_finds(&mut self, nonce: u64) {
-        self.mined.pool_found += 1;
+        self.mined.attacker_blocks += 1;
         self.mined.ties.pool += u64::from(self.selfish.is_tie());
         self.withheld.push_back(self.pool.mine(self.now, nonce));
         let action = self.selfish.on_own_block();
@@ -121,7 +99,7 @@ impl Run {
     }
 
     fn others_find(&mut self, nonce: u64) {
-        self.mined.others_found += 1;
+        self.mined.honest_blocks += 1;
         let is_near = self.near.tip() != self.far.tip() && self.split.below(PARTS) < self.gamma;
         if self.selfish.is_tie() {
             let ties = &mut self.mined.ties;
@@ -193,14 +171,5 @@ impl Run {
                 "`far` must have received the honest block first"
             );
         }
-    }
-
-    /// Counts the blocks of the main chain by the miner that they pay.
-    fn end(mut self) -> Mined {
-        for address in self.far.miners() {
-            let is_pools = address == unspendable_reward_address(POOL.0);
-            *(if is_pools { &mut self.mined.pool_main } else { &mut self.mined.others_main }) += 1;
-        }
-        self.mined
     }
 }

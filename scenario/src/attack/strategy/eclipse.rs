@@ -10,16 +10,39 @@
 
 use synod_machine::{PeerId, Time};
 
-use super::{AttackOutcome, AttackParams};
+use super::{AttackOutcome, AttackParams, CONFIRMATIONS, FIGURES, SPAN_MAX, Strategy};
+use crate::attack::case::Parameter;
+use crate::attack::model::{Measure, Model};
+use crate::attack::theory;
 use crate::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
 use crate::private_mining::DuelSetup;
+
+pub(in crate::attack) const MODEL: Model = Model {
+    name: Strategy::Eclipse.name(),
+    about: "For SPAN block times, the merchant sees only the attacker and those miners that are \
+            cut off with it. MAJORITY THEORY is the chance of a plain secret branch.",
+    measure: Measure::Success,
+    parameters: &[
+        Parameter::SPAN.within(0.0, SPAN_MAX),
+        Parameter::SHARE,
+        Parameter::MERCHANT_SHARE,
+        CONFIRMATIONS,
+    ],
+    figures: FIGURES,
+    prepare: |case| {
+        let params = AttackParams::of(case);
+        let (share, merchant) = params.shares();
+        let expected = Some(theory::eclipse(share, merchant, case.confirmations, case.span));
+        params.prepare(Strategy::Eclipse, expected, run)
+    },
+};
 
 const MERCHANT: PeerId = PeerId(0);
 const OTHERS: PeerId = PeerId(1);
 const ATTACKER: PeerId = PeerId(2);
 
 /// Simulates one attack.
-pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
+fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     let [mut merchant, mut others, mut attacker] =
         [MERCHANT, OTHERS, ATTACKER].map(|id| DirectReplica::new(&setup.chain, id));
     let mut now = Time::ZERO;

@@ -15,10 +15,34 @@ use std::time::Duration;
 
 use synod_machine::{PeerId, Time};
 
-use super::{AttackOutcome, AttackParams};
+use super::{AttackOutcome, AttackParams, CONFIRMATIONS, DELAY_MAX, FIGURES, PARTS, Strategy};
+use crate::attack::case::Parameter;
+use crate::attack::model::{Measure, Model};
 use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
 use crate::mining_process::Race;
 use crate::private_mining::DuelSetup;
+
+pub(in crate::attack) const MODEL: Model = Model {
+    name: Strategy::Race.name(),
+    about: "The merchant's peer gets the payment, and all others get the conflicting one. There is \
+            no closed form with a delay. MAJORITY THEORY is the chance of a secret branch.",
+    measure: Measure::Success,
+    parameters: &[
+        CONFIRMATIONS,
+        Parameter::SHARE,
+        Parameter::MERCHANT_SHARE,
+        Parameter::DELAY.within(0.0, DELAY_MAX),
+    ],
+    figures: FIGURES,
+    prepare: |case| {
+        let params = AttackParams::of(case);
+        // The next block decides, so only a merchant that waits for none can lose.
+        let elsewhere = (params.others + params.attacker) as f64 / PARTS as f64;
+        let expected = if case.confirmations == 0 { elsewhere } else { 0.0 };
+        let expected = (case.delay == 0.0).then_some(expected);
+        params.prepare(Strategy::Race, expected, run)
+    },
+};
 
 /// The index of the merchant's peer.
 const MERCHANT: usize = 0;
@@ -29,7 +53,7 @@ const OTHERS: u64 = 4;
 const ATTACKER: usize = 1 + OTHERS as usize;
 
 /// Simulates one attack.
-pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
+fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     let mut mesh = Mesh::new(setup, seed, params);
     let mut is_delivered = params.confirmations == 0;
     loop {

@@ -1,4 +1,6 @@
 use super::*;
+use crate::attack::SIGNIFICANCE;
+use crate::stats::probability;
 
 fn small_grid(strategy: Strategy) -> StrategyGrid {
     let defaults = StrategyGrid { runs_min: 100, runs_max: 1_000, ..StrategyGrid::of(strategy) };

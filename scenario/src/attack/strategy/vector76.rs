@@ -14,16 +14,38 @@
 
 use synod_machine::{PeerId, Time};
 
-use super::{AttackOutcome, AttackParams};
+use super::{AttackOutcome, AttackParams, BLOCKS_MAX, CONFIRMATIONS, FIGURES, Strategy};
+use crate::attack::case::Parameter;
+use crate::attack::model::{Measure, Model};
+use crate::attack::theory;
 use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
+
+pub(in crate::attack) const MODEL: Model = Model {
+    name: Strategy::Vector76.name(),
+    about: "The attacker shows blocks with the payment to the merchant alone, just when the others \
+            have found as many. MAJORITY THEORY is the chance of a plain secret branch.",
+    measure: Measure::Success,
+    parameters: &[
+        CONFIRMATIONS.within(1.0, BLOCKS_MAX as f64),
+        Parameter::SHARE,
+        Parameter::MERCHANT_SHARE,
+    ],
+    figures: FIGURES,
+    prepare: |case| {
+        let params = AttackParams::of(case);
+        let (share, merchant) = params.shares();
+        let expected = Some(theory::vector76(share, merchant, case.confirmations));
+        params.prepare(Strategy::Vector76, expected, run)
+    },
+};
 
 const MERCHANT: PeerId = PeerId(0);
 const OTHERS: PeerId = PeerId(1);
 const ATTACKER: PeerId = PeerId(2);
 
 /// Simulates one attack.
-pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
+fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     let [mut merchant, mut others, mut attacker] =
         [MERCHANT, OTHERS, ATTACKER].map(|id| DirectReplica::new(&setup.chain, id));
     let mut now = Time::ZERO;

@@ -1,59 +1,34 @@
-//! `synod attack double-spend --sim --strategy partition`: the depth of the reorganisation when a
-//! partition heals.
+//! The depths of reorganisations, after a partition or a secret branch.
 
 use synod_experiment::plot::{Plot, Point, Series};
-use synod_scenario::attack::depth::{EXPECTED_MIN, PartitionGrid, PartitionGridReport, ReorgDepth};
+use synod_scenario::attack::Findings;
+use synod_scenario::attack::depth::{EXPECTED_MIN, PartitionGridReport, ReorgDepth};
+use synod_scenario::attack::double_spend::DoubleSpendGridReport;
 
-use super::{SimulatedAttack, or_default, reject_options, show_interval, simulate, verdict};
-use crate::cli::attack::double_spend::DoubleSpendArgs;
-use crate::cli::context::Context;
+use super::{SimulationArgs, exit, print, show_interval, verdict, write_plot};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, format_number, render};
 
-pub(in crate::cli::attack) async fn partition(
-    context: &Context,
-    args: DoubleSpendArgs,
+/// Plots and prints the report of partitions, which has a result for each depth.
+pub(in crate::cli::attack) fn finish(
+    shell: Shell,
+    args: &SimulationArgs,
+    found: &Findings,
+    report: &PartitionGridReport,
 ) -> Result<Exit, CommandError> {
-    let without_effect = [
-        ("--in-hand", args.in_hand.is_some()),
-        ("--held", args.held),
-        ("--give-up", args.give_up.is_some()),
-        ("--depth-svg", args.depth_svg.is_some()),
-        ("--delay", !args.delay.is_empty()),
-        ("--merchant-share", !args.merchant_share.is_empty()),
-        ("--confirmations", !args.confirmations.is_empty()),
-        ("--runs-max", args.runs_max.is_some()),
-    ];
-    reject_options(&args, &without_effect)?;
-    let default = PartitionGrid::default();
-    let grid = PartitionGrid {
-        shares: or_default(args.share, default.shares),
-        spans: or_default(args.span, default.spans),
-        runs: args.runs.unwrap_or(default.runs),
-        seed: args.simulation.seed,
-    };
-    simulate(context, args.simulation, move |jobs, watch| grid.run(jobs, watch)).await
+    write_plot(args.svg.as_deref(), || plot(report))?;
+    print(shell, "double-spend", report, || text(shell, report));
+    Ok(exit(found, !report.is_as_expected && report.depths_tested > 0))
 }
 
-impl SimulatedAttack for PartitionGridReport {
-    const NAME: &'static str = "double-spend";
-
-    fn is_unrefuted(&self) -> bool {
-        self.is_as_expected || self.depths_tested == 0
-    }
-
-    fn is_complete(&self) -> bool {
-        self.is_complete
-    }
-
-    fn plot(&self) -> Plot {
-        plot(self)
-    }
-
-    fn text(&self, shell: Shell) -> String {
-        text(shell, self)
-    }
+pub(in crate::cli::attack) fn of_secret_branches(report: &DoubleSpendGridReport) -> Plot {
+    let cells = report.cells.iter().filter(|cell| cell.runs > 0 && cell.delay == 0.0);
+    let series = cells.map(|cell| {
+        let name = format!("share {}, z = {}", cell.share, cell.confirmations);
+        depth_series(name, &report.depths(cell))
+    });
+    depth_plot("Secret branch", series.collect())
 }
 
 fn plot(report: &PartitionGridReport) -> Plot {
@@ -105,7 +80,7 @@ fn text(shell: Shell, report: &PartitionGridReport) -> String {
 
 /// Plots, for each depth, the probability of a reorganisation of at least this depth. Leaves out
 /// depths whose theoretical probability is below [`EXPECTED_MIN`].
-pub(super) fn depth_series(name: String, depths: &[ReorgDepth]) -> Series {
+fn depth_series(name: String, depths: &[ReorgDepth]) -> Series {
     let depths = || depths.iter().filter(|depth| depth.expected >= EXPECTED_MIN);
     let points = depths().filter(|depth| !depth.is_untested).map(|depth| Point {
         x: depth.depth as f64,
@@ -117,7 +92,7 @@ pub(super) fn depth_series(name: String, depths: &[ReorgDepth]) -> Series {
     Series { name, points: points.collect(), line: line.collect() }
 }
 
-pub(super) fn depth_plot(scenario: &str, series: Vec<Series>) -> Plot {
+fn depth_plot(scenario: &str, series: Vec<Series>) -> Plot {
     Plot {
         title: format!("{scenario}: depth of the reorganisation, theory as lines"),
         x: "depth d in blocks".into(),

@@ -1,0 +1,142 @@
+//! The findings of any simulated attack, as a table and as a plot.
+
+use synod_experiment::plot::{Plot, Point, Series};
+use synod_scenario::attack::{Finding, Findings, Measure, Parameter};
+
+use super::{show_interval, verdict};
+use crate::cli::layout::wrap;
+use crate::shell::{Shell, format_number, render};
+
+/// A row for each case that has runs. Parameters that all cases share follow in a sentence.
+pub(super) fn text(shell: Shell, found: &Findings, advice: &[String]) -> String {
+    let model = found.study.model;
+    let (mut varied, shared): (Vec<&Parameter>, Vec<&Parameter>) =
+        model.parameters.iter().partition(|parameter| varies(found, parameter));
+    // The first parameter changes fastest.
+    let first = usize::from(varies(found, &model.parameters[0]));
+    varied.rotate_left(first);
+    let figures = found.cells.first().map_or(&[][..], |cell| &cell.figures);
+    let column = |name: &str| format!("#{}", words(name).to_uppercase());
+    let mut header: Vec<String> = varied.iter().map(|parameter| column(parameter.name)).collect();
+    header.extend([column("runs"), column(model.measure.name()), "99 %".to_owned()]);
+    header.extend([column("theory"), String::new()]);
+    header.extend(figures.iter().map(|(name, _)| column(name)));
+    let mut table = shell.table(&header.iter().map(String::as_str).collect::<Vec<_>>());
+    let number = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), format_number);
+    for cell in found.cells.iter().filter(|cell| cell.runs > 0) {
+        let mut row: Vec<String> =
+            varied.iter().map(|parameter| (parameter.value)(&cell.case).to_string()).collect();
+        row.extend([
+            cell.runs.to_string(),
+            format_number(cell.value),
+            show_interval(&cell.interval),
+        ]);
+        row.extend([
+            number(cell.expected),
+            verdict(cell.is_untested, cell.is_as_expected).to_owned(),
+        ]);
+        row.extend(cell.figures.iter().map(|(_, value)| number(*value)));
+        table.add_row(row);
+    }
+    let settings = found.cells.first().map(|cell| settings(cell, &shared)).unwrap_or_default();
+    let with = if settings.is_empty() { "" } else { " with " };
+    let summary =
+        format!("{} These were {} runs{with}{settings}.", conclusion(found), found.runs());
+    let paragraphs = [model.about, &summary].into_iter().chain(advice.iter().map(String::as_str));
+    let paragraphs: Vec<String> = paragraphs.map(|text| wrap(shell, text)).collect();
+    format!("{}\n\n{}", render(&table), paragraphs.join("\n\n"))
+}
+
+fn conclusion(found: &Findings) -> &'static str {
+    let is_undecided = |cell: &Finding| cell.is_untested && cell.expected.is_some();
+    match found.study.model.measure {
+        _ if !found.is_complete => "Interrupted before all runs ended.",
+        _ if found.is_refuted() => "Some tested cells disagree with theory.",
+        Measure::Success if found.cells_tested() == 0 => {
+            "No cell could be tested: a test needs a closed form and 100 expected successes. \
+             Increase --runs-max."
+        }
+        Measure::BoundedRevenue | Measure::Revenue if found.cells.iter().any(is_undecided) => {
+            "Undecided: some intervals are too wide for a test. Increase --runs or --blocks."
+        }
+        _ if found.cells_tested() == 0 => {
+            "Nothing was tested: theory has no value for these cells."
+        }
+        _ => "All tested cells agree with theory (joint confidence level 99 %).",
+    }
+}
+
+/// The measure over the model's first parameter, with a series for each setting of the others.
+pub(super) fn plot(attack: &str, found: &Findings) -> Plot {
+    let model = found.study.model;
+    let (along, others) = model.parameters.split_first().expect("a model has parameters");
+    let others: Vec<&Parameter> = others.iter().filter(|it| varies(found, it)).collect();
+    let mut series: Vec<Series> = Vec::new();
+    for cell in &found.cells {
+        let name = if others.is_empty() { model.name.to_owned() } else { settings(cell, &others) };
+        let index = series.iter().position(|it| it.name == name).unwrap_or_else(|| {
+            series.push(Series { name, points: Vec::new(), line: Vec::new() });
+            series.len() - 1
+        });
+        let x = (along.value)(&cell.case).number().expect("the first parameter is a number");
+        series[index].line.extend(cell.expected.map(|expected| (x, expected)));
+        // A chance that is too small for its runs would mislead.
+        let is_too_rare = cell.is_untested && cell.expected.is_some() && cell.value == 0.0;
+        if cell.runs > 0 && !is_too_rare {
+            let point =
+                Point { x, y: cell.value, low: cell.interval.low, high: cell.interval.high };
+            series[index].points.push(point);
+        }
+    }
+    series.iter_mut().for_each(|it| it.line.sort_by(|one, other| one.0.total_cmp(&other.0)));
+    let is_success = model.measure == Measure::Success;
+    if !is_success {
+        let line = vec![(0.0, 0.0), (0.5, 0.5)];
+        series.push(Series { name: "honest".into(), points: Vec::new(), line });
+    }
+    Plot {
+        title: format!("{attack}, {}: {}, theory as lines", model.name, model.measure.name()),
+        x: words(along.name),
+        y: if is_success { "probability of success" } else { "share of the blocks" }.into(),
+        // Durations are tried in doubling steps, and each confirmation divides the chance.
+        is_log_x: along.name == "span",
+        is_log: along.name == "confirmations",
+        series,
+        ..Plot::default()
+    }
+}
+
+fn varies(found: &Findings, parameter: &Parameter) -> bool {
+    let value = |cell: &Finding| (parameter.value)(&cell.case);
+    found.cells.windows(2).any(|pair| value(&pair[0]) != value(&pair[1]))
+}
+
+/// Some parameters of a case, as in `share 0.1, give up 10`.
+fn settings(cell: &Finding, parameters: &[&Parameter]) -> String {
+    let setting = |it: &&Parameter| format!("{} {}", words(it.name), (it.value)(&cell.case));
+    parameters.iter().map(setting).collect::<Vec<_>>().join(", ")
+}
+
+fn words(name: &str) -> String {
+    name.replace('_', " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_scenario::Watch;
+    use synod_scenario::attack::{Case, Model, Study};
+
+    use super::*;
+
+    #[test]
+    fn a_plot_has_a_series_for_each_setting_and_a_line_where_theory_has_values() {
+        let study = Study::new(Model::RACE, Case::default(), 20..=20, 1)
+            .over(&[1, 0], |case, confirmations| case.confirmations = confirmations)
+            .over(&[0.0, 0.5], |case, delay| case.delay = delay);
+        let drawn = plot("double-spend", &study.run(1, &mut |_| Watch::GoOn).expect("it is valid"));
+        let [at_once, delayed] = &drawn.series[..] else { panic!("{drawn:?}") };
+        assert_eq!([&at_once.name, &delayed.name], ["delay 0", "delay 0.5"]);
+        assert_eq!(at_once.line, [(0.0, 1.0), (1.0, 0.0)]);
+        assert_eq!((delayed.line.len(), delayed.points.len()), (0, 2));
+    }
+}

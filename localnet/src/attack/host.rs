@@ -1,0 +1,302 @@
+//! Real nodes as the host of an attack's [script](synod_scenario::attack::script).
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use futures::future::try_join_all;
+use synod_ledger::{Amount, BlockId, Tx, TxId};
+use synod_node::api::client::{Client, ClientError, ErrorCode};
+use synod_node::api::types::{
+    BlockSummary, CertifiedBlock, ChainQuery, MempoolQuery, TransactionStatus,
+};
+use synod_scenario::attack::script::{
+    Answer, Attack, PaymentStatus, Payments, Play, Request, Sight, Spend, Standing, Step, Votes,
+};
+
+use super::attacked_network::{
+    AttackedNetwork, ConflictingPayments, JOIN_TIMEOUT, POLL, PRICE, set_faults, wait_until, work,
+};
+use super::attacker::{Attacker, AttackerResources};
+use super::attacker_node;
+use super::double_spend::DoubleSpendProgress;
+use super::far_side::FarSide;
+use super::journal::Journal;
+use super::report::{DoubleSpendEvidence, DoubleSpendRun};
+use crate::error::LocalnetError;
+
+/// The maximum number of double spends to request from a peer.
+const CONFLICTS_MAX: u32 = 10_000;
+/// The maximum number of blocks to request from a peer, from its tip downwards.
+const BRANCH_DEPTH_MAX: u32 = 200;
+
+/// Carries out one try.
+pub(super) struct Host<'a> {
+    network: &'a mut AttackedNetwork,
+    attack: &'a Attack,
+    attacker: Option<&'a Attacker>,
+    far_side: &'a mut FarSide,
+    journal: &'a mut Journal,
+    pair: Option<ConflictingPayments>,
+    /// The attacker's resources when its steps began.
+    before: AttackerResources,
+    /// The hashes that it has computed until they ended. Afterwards it mines honestly.
+    hashes: u64,
+}
+
+impl<'a> Host<'a> {
+    pub(super) fn new(
+        network: &'a mut AttackedNetwork,
+        attack: &'a Attack,
+        attacker: Option<&'a Attacker>,
+        far_side: &'a mut FarSide,
+        journal: &'a mut Journal,
+    ) -> Self {
+        let before = AttackerResources::default();
+        Self { network, attack, attacker, far_side, journal, pair: None, before, hashes: 0 }
+    }
+
+    pub(super) async fn play(
+        mut self,
+        number: u64,
+        on_progress: &mut dyn FnMut(DoubleSpendProgress<'_>),
+    ) -> Result<DoubleSpendRun, LocalnetError> {
+        let mut play = Play::new(self.attack, self.attackers(), self.network.full_peers.clone());
+        let started_at = Instant::now();
+        let mut answer = Answer::Done;
+        let ended = loop {
+            match play.resume(started_at.elapsed(), answer) {
+                Step::Ended(ended) => break ended,
+                Step::Request(request) => {
+                    if let Request::Tell(text) = &request {
+                        on_progress(DoubleSpendProgress::Step(text));
+                    }
+                    answer = self.execute(request).await?;
+                }
+                step => unreachable!("both hosts must know {step:?}"),
+            }
+        };
+        let ended = ended.map_err(|timeout| LocalnetError::TimedOut {
+            what: timeout.to_string(),
+            limit: self.attack.params.limit,
+            log: Vec::new(),
+        })?;
+        self.journal.end(ended.outcome);
+        let mut run = DoubleSpendRun::new(number, self.attack, ended);
+        let evidence = self.network.full_peers.iter().map(|peer| self.evidence(*peer));
+        run.evidence = try_join_all(evidence).await?.concat();
+        if !run.halted.is_empty() {
+            run.violation = self.network.network.status().await.violation().map(|it| it.proof);
+        }
+        // A stake is slashed, and a branch is sent, only after the partition has ended.
+        let after = self.resources().await?;
+        run.costs.hashes = self.hashes;
+        run.costs.stake = Amount(self.before.stake.0.saturating_sub(after.stake.0));
+        run.costs.messages = after.sent.messages.saturating_sub(self.before.sent.messages);
+        run.costs.bytes = after.sent.bytes.saturating_sub(self.before.sent.bytes);
+        Ok(run)
+    }
+
+    async fn execute(&mut self, request: Request) -> Result<Answer, LocalnetError> {
+        match request {
+            Request::Begin => return self.begin().await.map(Answer::Payments),
+            Request::Connect => {
+                if let Some(client) = self.attacker.and_then(Attacker::own_node) {
+                    self.network.wait_until_connected(attacker_node::NAME, client).await?;
+                }
+            }
+            Request::CountBlocks(above) => return self.attacker_blocks(above).await,
+            Request::CountOwnBlocks(node, other) => return self.own_blocks(node, other).await,
+            Request::HasSeenConflict => {
+                let evidence = self.evidence(self.network.merchant_peer).await?;
+                return Ok(Answer::Flag(!evidence.is_empty()));
+            }
+            Request::Look(nodes) => {
+                let sights = nodes.into_iter().map(|node| self.look(node));
+                return try_join_all(sights).await.map(Answer::Sights);
+            }
+            Request::Partition(groups) => self.partition(&groups).await?,
+            Request::PauseMining(is_paused) => {
+                for node in self.attackers() {
+                    let set = set_faults(self.client(node), |faults| faults.resting = is_paused);
+                    set.await.map_err(|error| self.error(node, error))?;
+                }
+            }
+            Request::Rejoin => {
+                let is_attached = self.network.network.is_attached;
+                self.far_side.rejoin(&mut self.network.network, is_attached).await?;
+            }
+            Request::Settle => {
+                self.hashes = self.resources().await?.hashes.saturating_sub(self.before.hashes);
+            }
+            Request::Split(far) => {
+                let colluders = &self.attack.needs.colluders;
+                self.far_side.split(&mut self.network.network, far, colluders).await?;
+            }
+            Request::Submit(submissions) => {
+                let each = submissions.into_iter().map(|(node, spend)| self.submit(node, spend));
+                return try_join_all(each).await.map(Answer::Accepted);
+            }
+            Request::Tell(text) => self.journal.tell(text),
+            Request::Wait => tokio::time::sleep(POLL / 2).await,
+            request => unreachable!("both hosts must know {request:?}"),
+        }
+        Ok(Answer::Done)
+    }
+
+    async fn begin(&mut self) -> Result<Payments, LocalnetError> {
+        let pair = self.network.conflicting_payments(self.attack.params.limit).await?;
+        let payments = Payments::new([pair.payment.id(), pair.rival.id()], PRICE);
+        self.journal.step.set_payments(payments);
+        self.pair = Some(pair);
+        self.before = self.resources().await?;
+        Ok(payments)
+    }
+
+    /// The attacker's own node comes after the peers.
+    fn attackers(&self) -> Vec<usize> {
+        self.attacker
+            .map_or_else(Vec::new, |attacker| attacker.nodes(self.attack.target.names.len()))
+    }
+
+    fn client(&self, node: usize) -> Client {
+        match self.attacker.and_then(Attacker::own_node) {
+            Some(client) if node == self.attack.target.names.len() => client.clone(),
+            Some(_) | None => self.network.client(node),
+        }
+    }
+
+    fn error(&self, node: usize, error: ClientError) -> LocalnetError {
+        let name = self.attack.target.names.get(node).map_or(attacker_node::NAME, String::as_str);
+        LocalnetError::api(name, error)
+    }
+
+    fn tx(&self, spend: Spend) -> &Tx {
+        let pair = self.pair.as_ref().expect("steps begin with their payments");
+        if spend == Spend::Payment { &pair.payment } else { &pair.rival }
+    }
+
+    async fn resources(&self) -> Result<AttackerResources, LocalnetError> {
+        match self.attacker {
+            Some(attacker) => attacker.resources(self.network).await,
+            None => Ok(AttackerResources::default()),
+        }
+    }
+
+    async fn look(&self, node: usize) -> Result<Sight, LocalnetError> {
+        let client = self.client(node);
+        let status = client.status().await.map_err(|error| self.error(node, error))?;
+        let mut sight = Sight::default();
+        sight.node = node;
+        sight.tip = status.tip;
+        sight.height = status.height.0;
+        sight.weight = work(&status);
+        sight.conflict =
+            status.violation.map(|it| it.blocks.iter().map(|block| self.votes(block)).collect());
+        let Some(pair) = &self.pair else { return Ok(sight) };
+        let standings = tokio::try_join!(
+            standing(&client, pair.payment.id()),
+            standing(&client, pair.rival.id())
+        );
+        match standings {
+            Ok(standings) => (sight.payment, sight.rival) = standings,
+            Err(ClientError::Api(error)) if error.is(ErrorCode::Unsettled) => {
+                sight.is_unsettled = true;
+            }
+            Err(error) => return Err(self.error(node, error)),
+        }
+        Ok(sight)
+    }
+
+    fn votes(&self, block: &CertifiedBlock) -> Votes {
+        let validators = self.network.genesis().engine.validators();
+        let index = |name: &String| validators.iter().position(|it| it.name == *name);
+        Votes::new(block.view, block.votes.iter().filter_map(|it| index(&it.validator)).collect())
+    }
+
+    /// Returns false if the node has the other payment. Waits while it reorganises.
+    async fn submit(&self, node: usize, spend: Spend) -> Result<bool, LocalnetError> {
+        let mut is_accepted = false;
+        wait_until("a node to reorganise", JOIN_TIMEOUT, async || {
+            match self.client(node).submit(self.tx(spend)).await {
+                Ok(_) => is_accepted = true,
+                Err(ClientError::Api(error)) if error.is(ErrorCode::Unsettled) => return Ok(false),
+                Err(ClientError::Api(error))
+                    if error.is(ErrorCode::TxConflict) || error.is(ErrorCode::TxMissingCoin) => {}
+                Err(error) => return Err(self.error(node, error)),
+            }
+            Ok(true)
+        })
+        .await?;
+        Ok(is_accepted)
+    }
+
+    /// Each node cuts the honest peers of other groups off. The attacker's nodes come first, so
+    /// that no secret leaks in between.
+    async fn partition(&self, groups: &[Vec<usize>]) -> Result<(), LocalnetError> {
+        let honest = &self.network.full_peers;
+        let cut = async |node: &usize| {
+            let apart = groups.iter().filter(|group| !group.contains(node)).flatten();
+            let apart = apart.filter(|peer| honest.contains(peer));
+            let ids = apart.map(|peer| self.network.peer_id(*peer)).collect();
+            let set = set_faults(self.client(*node), |faults| faults.cut = ids);
+            set.await.map_err(|error| self.error(*node, error))
+        };
+        try_join_all(self.attackers().iter().map(&cut)).await?;
+        try_join_all(honest.iter().map(&cut)).await.map(drop)
+    }
+
+    async fn last_blocks(&self, node: usize) -> Result<Vec<BlockSummary>, LocalnetError> {
+        let query = ChainQuery { before: None, limit: Some(BRANCH_DEPTH_MAX) };
+        self.client(node).chain(query).await.map_err(|error| self.error(node, error))
+    }
+
+    async fn own_blocks(&self, node: usize, other: usize) -> Result<Answer, LocalnetError> {
+        let own = self.last_blocks(node).await?;
+        let others: BTreeSet<BlockId> =
+            self.last_blocks(other).await?.into_iter().map(|block| block.id).collect();
+        Ok(Answer::Count(own.iter().take_while(|block| !others.contains(&block.id)).count() as u64))
+    }
+
+    async fn attacker_blocks(&self, above: u64) -> Result<Answer, LocalnetError> {
+        let Some(attacker) = self.attacker else { return Ok(Answer::Count(0)) };
+        let is_own = |block: &&BlockSummary| {
+            block.height.0 > above && block.miner.is_some_and(|it| attacker.payees().contains(&it))
+        };
+        let blocks = self.last_blocks(self.attackers()[0]).await?;
+        Ok(Answer::Count(blocks.iter().filter(is_own).count() as u64))
+    }
+
+    /// A peer's evidence of the double spend, if it has seen both payments.
+    async fn evidence(&self, peer: usize) -> Result<Vec<DoubleSpendEvidence>, LocalnetError> {
+        let ids = [Spend::Payment, Spend::Rival].map(|spend| self.tx(spend).id());
+        let pool = self.client(peer).mempool(MempoolQuery { limit: Some(CONFLICTS_MAX) }).await;
+        let conflicts = pool.map_err(|error| self.error(peer, error))?.conflicts.into_iter();
+        let ours = conflicts.filter(|it| ids.contains(&it.kept) && ids.contains(&it.seen));
+        let name = self.network.name(peer);
+        let evidence = ours.map(|it| DoubleSpendEvidence {
+            peer: name.to_owned(),
+            kept: it.kept,
+            seen: it.seen,
+        });
+        Ok(evidence.collect())
+    }
+}
+
+async fn standing(client: &Client, id: TxId) -> Result<Standing, ClientError> {
+    let mut standing = Standing::default();
+    let info = match client.transaction(id).await {
+        Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => {
+            return Ok(standing);
+        }
+        info => info?,
+    };
+    standing.status = match info.status {
+        TransactionStatus::Confirmed => PaymentStatus::Confirmed,
+        TransactionStatus::Conflicted => PaymentStatus::Conflicted,
+        TransactionStatus::Pending => PaymentStatus::Pending,
+    };
+    standing.height = info.height.map_or(0, |height| height.0);
+    standing.confirmations = info.confirmations;
+    standing.is_final = info.is_final;
+    Ok(standing)
+}

@@ -1,0 +1,52 @@
+//! A running copy of a network, which an attack may ruin.
+
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+
+use super::attacked_network::{AttackedNetwork, POLL};
+use super::attacker_node::NodeFolder;
+use crate::error::LocalnetError;
+use crate::network::Network;
+
+/// The time limit for the copy's peers to start, and again to connect.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// The longest wait for killed peers.
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A copy. Dropping it ends its peers and removes its files.
+pub(super) struct NetworkCopy {
+    pub(super) attacked: AttackedNetwork,
+    _folder: NodeFolder,
+}
+
+impl NetworkCopy {
+    /// Copies a network in its present state, and starts the copy on other ports.
+    pub(super) async fn start(original: &AttackedNetwork) -> Result<Self, LocalnetError> {
+        let folder = NodeFolder::of(original.network.dir(), "copy");
+        let dir = folder.path().join("net");
+        original.network.copy_running(&folder.path().join("state"), &dir).await?;
+        let network = Network::open(&dir, original.network.program())?;
+        let mut copy = Self { attacked: original.with_network(network), _folder: folder };
+        let network = &mut copy.attacked.network;
+        let peers = &copy.attacked.full_peers;
+        peers.iter().try_for_each(|index| network.start(*index, true))?;
+        network.wait_ready(peers, START_TIMEOUT, |_| {}).await?;
+        network.wait_connected(peers, START_TIMEOUT, |_| {}).await?;
+        Ok(copy)
+    }
+}
+
+impl Drop for NetworkCopy {
+    fn drop(&mut self) {
+        let AttackedNetwork { network, full_peers, .. } = &mut self.attacked;
+        for index in &*full_peers {
+            // A peer that cannot be killed ends with this process.
+            let _ = network.signal(*index, Signal::SIGKILL);
+        }
+        let deadline = Instant::now() + KILL_TIMEOUT;
+        while !full_peers.iter().all(|it| network.has_ended(*it)) && Instant::now() < deadline {
+            std::thread::sleep(POLL / 10);
+        }
+    }
+}

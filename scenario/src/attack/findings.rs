@@ -1,0 +1,173 @@
+//! The results of a study, each held against theory.
+
+use serde::{Serialize, Serializer};
+use serde_json::{Map, json};
+
+use super::SIGNIFICANCE;
+use super::case::Case;
+use super::model::{Measure, Model};
+use super::study::Study;
+use super::tally::{SampleSize, Tally};
+use crate::stats::{self, Counts, Interval};
+
+/// The results of a [`Study`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Findings {
+    /// The study.
+    pub study: Study,
+    /// The result of each case, in the study's order.
+    pub cells: Vec<Finding>,
+    /// Whether all runs were completed. If not, the results are those of the first runs.
+    pub is_complete: bool,
+}
+
+/// The result of one case.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The parameters.
+    pub case: Case,
+    /// The number of completed runs.
+    pub runs: u64,
+    /// The measured [`Measure`]; 0 without runs.
+    pub value: f64,
+    /// Its 99 per cent confidence interval, for this case alone.
+    pub interval: Interval,
+    /// Its confidence interval at 99 per cent for all tested cases together (Bonferroni).
+    pub interval_together: Interval,
+    /// Its value or bound by theory, if there is one.
+    pub expected: Option<f64>,
+    /// Whether the runs can neither confirm nor refute theory.
+    pub is_untested: bool,
+    /// Whether the result is compatible with theory.
+    pub is_as_expected: bool,
+    /// What else the model measures or calculates, by name.
+    pub figures: Vec<(&'static str, Option<f64>)>,
+    pub(super) tally: Tally,
+}
+
+impl Findings {
+    pub(super) fn new(
+        study: &Study,
+        plans: Vec<(Option<f64>, SampleSize)>,
+        tallies: Vec<Tally>,
+        is_complete: bool,
+    ) -> Self {
+        let tests = plans.iter().filter(|(_, size)| !size.is_untested).count();
+        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
+        let cells = study.cases.iter().zip(plans).zip(tallies).map(|((case, plan), tally)| {
+            Finding::new(study.model, case, plan, tally, joint_significance)
+        });
+        Self { study: study.clone(), cells: cells.collect(), is_complete }
+    }
+
+    /// The number of runs of all cases.
+    pub fn runs(&self) -> u64 {
+        self.cells.iter().map(|cell| cell.runs).sum()
+    }
+
+    /// The number of cases that were compared with theory.
+    pub fn cells_tested(&self) -> u64 {
+        self.cells.iter().filter(|cell| !cell.is_untested).count() as u64
+    }
+
+    /// Whether a tested case contradicts theory.
+    pub fn is_refuted(&self) -> bool {
+        self.cells.iter().any(|cell| !cell.is_untested && !cell.is_as_expected)
+    }
+
+    /// Whether some cases were tested, and all of these agree with theory.
+    pub fn is_as_expected(&self) -> bool {
+        self.cells_tested() > 0 && !self.is_refuted()
+    }
+}
+
+impl Finding {
+    fn new(
+        model: &Model,
+        case: &Case,
+        (expected, size): (Option<f64>, SampleSize),
+        tally: Tally,
+        joint_significance: f64,
+    ) -> Self {
+        let interval_at = |significance| match model.measure {
+            Measure::Success => stats::probability(tally.successes(), tally.runs, significance),
+            // Without hash power, a pool has no chance that further blocks could reveal.
+            Measure::Revenue if case.attacker() == 0 && tally.runs >= 2 => {
+                Interval { low: 0.0, high: 0.0 }
+            }
+            Measure::BoundedRevenue | Measure::Revenue => stats::share(&tally.chains, significance),
+        };
+        let interval = interval_at(SIGNIFICANCE);
+        let interval_together = interval_at(joint_significance);
+        let is_bound = model.measure == Measure::BoundedRevenue;
+        let tested = if is_bound { interval } else { interval_together };
+        let agrees = |value| if is_bound { tested.low <= value } else { tested.contains(value) };
+        Self {
+            case: *case,
+            runs: tally.runs,
+            value: match model.measure {
+                Measure::BoundedRevenue | Measure::Revenue => {
+                    tally.chains.iter().copied().sum::<Counts>().share()
+                }
+                Measure::Success => tally.mean(tally.successes()),
+            },
+            interval,
+            interval_together,
+            expected,
+            is_untested: size.is_untested
+                || expected.is_some_and(|it| tested.is_too_wide_to_test(it)),
+            is_as_expected: expected.is_none_or(agrees),
+            figures: model.figures.iter().map(|(name, of)| (*name, of(case, &tally))).collect(),
+            tally,
+        }
+    }
+
+    /// One of the [`figures`](Self::figures).
+    pub fn figure(&self, name: &str) -> Option<f64> {
+        self.figures.iter().find(|(other, _)| *other == name)?.1
+    }
+
+    fn to_json(&self, model: &Model) -> serde_json::Value {
+        let mut fields = Map::new();
+        for parameter in model.parameters {
+            fields.insert(parameter.name.to_owned(), json!((parameter.value)(&self.case)));
+        }
+        fields.extend(self.figures.iter().map(|(name, value)| ((*name).to_owned(), json!(value))));
+        if model.measure == Measure::Success {
+            fields.insert("successes".to_owned(), json!(self.tally.successes()));
+        }
+        let results = [
+            ("runs", json!(self.runs)),
+            (model.measure.name(), json!(self.value)),
+            ("interval", json!(self.interval)),
+            ("interval_together", json!(self.interval_together)),
+            ("expected", json!(self.expected)),
+            ("is_untested", json!(self.is_untested)),
+        ];
+        fields.extend(results.map(|(name, value)| (name.to_owned(), value)));
+        fields.into()
+    }
+}
+
+/// A cell has its parameters, its results and its figures as fields.
+impl Serialize for Findings {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Study { model, runs, seed, .. } = &self.study;
+        let report = json!({
+            "grid": {
+                "strategy": model.name,
+                "runs_min": runs.start(),
+                "runs_max": runs.end(),
+                "seed": seed,
+            },
+            "cells": self.cells.iter().map(|cell| cell.to_json(model)).collect::<Vec<_>>(),
+            "runs": self.runs(),
+            "is_complete": self.is_complete,
+            "cells_tested": self.cells_tested(),
+            "is_as_expected": self.is_as_expected(),
+        });
+        report.serialize(serializer)
+    }
+}

@@ -1,0 +1,333 @@
+//! Double spends against a whole network, written once for both hosts.
+//!
+//! A [`Strategy`] is one file: what the attacker needs, its steps, and what theory expects. The
+//! steps do no I/O. A [`Play`] turns them into [`Request`]s, which the host carries out on real
+//! nodes or, in [`simulated`], in the simulator.
+
+mod eclipse;
+mod finney;
+mod majority;
+mod partition;
+mod play;
+mod pre_mining;
+mod race;
+mod request;
+pub mod simulated;
+mod stage;
+mod twins;
+mod vector76;
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use synod_consensus::Chain;
+use synod_consensus::engine::Makers;
+use synod_ledger::Amount;
+
+pub use self::play::{Play, Step};
+pub use self::request::{Answer, PaymentStatus, Payments, Request, Sight, Spend, Standing, Votes};
+use self::stage::{End, Stage};
+pub(super) use self::twins::colluders_needed;
+
+/// A way to take a payment back.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Strategy {
+    /// Its name in commands and reports.
+    pub name: &'static str,
+    /// What the attacker does, for help texts.
+    pub about: &'static str,
+    /// What the attacker needs against a network, or why the strategy cannot apply.
+    needs: fn(&Target, &Params) -> Result<Needs, String>,
+    steps: fn(&mut Stage) -> Steps<'_>,
+    /// The probability of success, if there is a formula.
+    theory: fn(&Target, &Params) -> Option<f64>,
+}
+
+type Steps<'a> = Pin<Box<dyn Future<Output = Result<End, Timeout>> + 'a>>;
+
+impl Strategy {
+    /// All strategies.
+    pub const ALL: &[&Self] = &[
+        &eclipse::STRATEGY,
+        &finney::STRATEGY,
+        &majority::STRATEGY,
+        &partition::STRATEGY,
+        &pre_mining::STRATEGY,
+        &race::STRATEGY,
+        Self::TWINS,
+        &vector76::STRATEGY,
+    ];
+
+    /// Validators that run twice make two conflicting blocks final.
+    pub const TWINS: &Self = &twins::STRATEGY;
+
+    /// The strategy with this name.
+    pub fn named(name: &str) -> Option<&'static Self> {
+        Self::ALL.iter().copied().find(|strategy| strategy.name == name)
+    }
+
+    /// The simplest strategy that takes a confirmed payment back on this chain.
+    pub fn default_for(chain: &Chain) -> &'static Self {
+        match chain.about().makers() {
+            Makers::Validators if chain.about().is_final() => Self::TWINS,
+            Makers::Validators => &partition::STRATEGY,
+            _ => &majority::STRATEGY,
+        }
+    }
+}
+
+/// The network under attack. Its nodes are the indices of `names`.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Target {
+    /// Its chain. The first peers are the validators.
+    pub chain: Arc<Chain>,
+    /// The names of its full peers.
+    pub names: Vec<String>,
+    /// The merchant's peer.
+    pub merchant: usize,
+    /// Whether all peers mine at the same rate, as some formulas assume.
+    pub has_equal_miners: bool,
+}
+
+impl Target {
+    /// A network about whose miners nothing is known.
+    pub const fn new(chain: Arc<Chain>, names: Vec<String>, merchant: usize) -> Self {
+        Self { chain, names, merchant, has_equal_miners: false }
+    }
+
+    /// The number of validators; 0 with work or stake.
+    pub fn validators(&self) -> usize {
+        self.chain.genesis().engine.validators().len()
+    }
+
+    /// The names of some peers, as in `peer1, peer2 and peer3`.
+    fn list(&self, peers: &[usize]) -> String {
+        let names: Vec<&str> = peers.iter().map(|peer| self.names[*peer].as_str()).collect();
+        match names.split_last() {
+            Some((last, others)) if !others.is_empty() => {
+                format!("{} and {last}", others.join(", "))
+            }
+            Some(_) | None => names.concat(),
+        }
+    }
+
+    /// Refuses a strategy that needs miners, on a chain without them.
+    fn require_work(&self, strategy: &str) -> Result<(), String> {
+        if self.chain.about().makers() == Makers::Miners {
+            return Ok(());
+        }
+        Err(self.refusal(strategy, "proof of work"))
+    }
+
+    fn refusal(&self, strategy: &str, needed: &str) -> String {
+        format!(
+            "`--strategy {strategy}` needs {needed}; against {}, use `--strategy {}`",
+            self.chain.about().name,
+            Strategy::default_for(&self.chain).name
+        )
+    }
+}
+
+/// What the user has chosen.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Params {
+    /// The attacker's share of the hash rate or stake.
+    pub share: f64,
+    /// The number of confirmations after which the merchant delivers. Against twins, it waits for a
+    /// final block instead.
+    pub confirmations: u64,
+    /// The attacker gives up when its branch is this many blocks behind.
+    pub give_up: u64,
+    /// The number of validators that run twice. By default, as many as it takes.
+    pub colluders: Option<usize>,
+    /// How long too few colluders try after the delivery. By default, several rounds.
+    pub patience: Option<Duration>,
+    /// The time limit of the attack. The preparations, and the wait until the peers agree
+    /// afterwards, may each take as long again.
+    pub limit: Duration,
+}
+
+impl Params {
+    /// The defaults for a chain.
+    pub fn of(chain: &Chain) -> Self {
+        Self {
+            share: 0.51,
+            // Bitcoin's custom. A minority of the validators takes many slots for each block.
+            confirmations: if chain.about().makers() == Makers::Validators { 2 } else { 6 },
+            // An attacker with less than half of the hash rate rarely catches up from there.
+            give_up: 10,
+            colluders: None,
+            patience: None,
+            limit: Duration::from_secs(600),
+        }
+    }
+}
+
+/// What an attacker needs.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Needs {
+    /// The same in words, with the reason.
+    pub text: String,
+    /// Whether the host must give the attacker [`Params::share`] of the hash rate or stake.
+    pub makes_blocks: bool,
+    /// The validators that the host must be able to run twice.
+    pub colluders: Vec<usize>,
+}
+
+impl Needs {
+    fn blocks(text: impl Into<String>) -> Self {
+        Self { text: text.into(), makes_blocks: true, colluders: Vec::new() }
+    }
+}
+
+/// A strategy that applies to its target.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Attack {
+    /// The strategy.
+    pub strategy: &'static Strategy,
+    /// The network.
+    pub target: Target,
+    /// The parameters.
+    pub params: Params,
+    /// What the host must provide.
+    pub needs: Needs,
+}
+
+impl Attack {
+    /// Fails with the reason, and with what would apply, if the strategy does not.
+    pub fn new(
+        strategy: &'static Strategy,
+        target: Target,
+        params: Params,
+    ) -> Result<Self, String> {
+        let needs = (strategy.needs)(&target, &params)?;
+        Ok(Self { strategy, target, params, needs })
+    }
+
+    /// The probability of success by theory, if there is a formula.
+    pub fn expected(&self) -> Option<f64> {
+        (self.strategy.theory)(&self.target, &self.params)
+    }
+
+    /// Whether the attack can make two conflicting blocks final, which halts a network for good.
+    pub fn forks_final_blocks(&self) -> bool {
+        self.strategy.name == Strategy::TWINS.name
+    }
+
+    /// The attacker's share of the hash rate, the stake or the validators.
+    pub fn share(&self) -> f64 {
+        match self.target.validators() {
+            0 => self.params.share,
+            validators => self.needs.colluders.len() as f64 / validators as f64,
+        }
+    }
+}
+
+/// How one try has ended.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Ended {
+    /// The outcome.
+    pub outcome: Outcome,
+    /// The two payments.
+    pub payments: Payments,
+    /// What happened.
+    pub timeline: Vec<TimelineEntry>,
+    /// The time from the beginning to the delivery.
+    pub merchant_wait: Option<Duration>,
+    /// The depth of the reorganisation that reverts the payment, in blocks.
+    pub reorganisation: u64,
+    /// The number of blocks that the attacker has found.
+    pub blocks: u64,
+    /// What the watched peers see in the end.
+    pub sights: Vec<Sight>,
+    /// The validators that two certificates prove to have voted twice in one round.
+    pub culprits: Vec<usize>,
+}
+
+impl Ended {
+    /// What the merchant has lost.
+    pub fn loss(&self) -> Amount {
+        if self.outcome == Outcome::Undone { self.payments.price } else { Amount::ZERO }
+    }
+}
+
+/// The outcome of a try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Outcome {
+    /// The merchant delivered, the attacker gave up, and the payment is confirmed.
+    GaveUp,
+    /// The merchant delivered, the attacker did not give up, and the payment is still confirmed.
+    Kept,
+    /// The merchant delivered, and the conflicting payment is confirmed everywhere, or final at an
+    /// honest peer.
+    Undone,
+    /// The merchant did not deliver.
+    Undelivered,
+}
+
+impl Outcome {
+    /// Its name in reports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::GaveUp => "gave up",
+            Self::Kept => "kept",
+            Self::Undone => "undone",
+            Self::Undelivered => "not delivered",
+        }
+    }
+
+    /// The last words of a story.
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::GaveUp | Self::Kept => "the attack has failed: the merchant keeps the payment",
+            Self::Undelivered => "the attack has failed: the merchant has not delivered",
+            Self::Undone => {
+                "the attack has succeeded: the merchant has neither the goods nor the payment"
+            }
+        }
+    }
+}
+
+/// An event of an attack.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct TimelineEntry {
+    /// Milliseconds since the attack began.
+    pub at_ms: u64,
+    /// The description.
+    pub what: String,
+}
+
+impl TimelineEntry {
+    /// An event at this time after the beginning.
+    pub fn new(at: Duration, what: String) -> Self {
+        Self { at_ms: u64::try_from(at.as_millis()).unwrap_or(u64::MAX), what }
+    }
+}
+
+/// The network did not reach a state within [`Params::limit`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("waiting for {awaited}")]
+#[non_exhaustive]
+pub struct Timeout {
+    /// The state.
+    pub awaited: &'static str,
+}
+
+/// An amount with its unit, such as `1 coin`.
+pub fn coins(amount: Amount) -> String {
+    format!("{amount} coin{}", if amount.0 == Amount::COIN { "" } else { "s" })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,32 @@
+//! A merchant whose connections all lead to the attacker (Heilman et al. 2015, section 1.1).
+
+use super::stage::{End, Stage};
+use super::{Needs, Spend, Strategy, Timeout};
+
+pub(super) const STRATEGY: Strategy = Strategy {
+    name: "eclipse",
+    about: "Control all connections of the merchant's peer and show it a separate branch (Heilman \
+            et al. 2015)",
+    needs: |target, _| {
+        target.require_work(STRATEGY.name)?;
+        Ok(Needs::blocks(
+            "An attacker needs all of the merchant's connections, and time. Any hash rate will do.",
+        ))
+    },
+    steps: |stage| Box::pin(steps(stage)),
+    theory: |_, _| None,
+};
+
+async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
+    let others = stage.others();
+    stage.partition(&[&[&[stage.merchant], &stage.attackers[..]].concat(), &others]).await;
+    stage.tell("all of the merchant's connections lead to the attacker").await;
+    stage.submit(&[stage.merchant], Spend::Payment).await;
+    stage.submit(&others, Spend::Rival).await;
+    let is_completed =
+        stage.wait_for_delivery().await && stage.wait_for_heavier_branch(stage.witness()).await;
+    stage.count_blocks().await;
+    stage.heal().await;
+    stage.tell("the merchant's peer is connected to the others again").await;
+    Ok(End::completed_if(is_completed))
+}

@@ -1,0 +1,44 @@
+//! A block with the conflicting payment, mined before the merchant is paid (Finney 2011).
+
+use super::stage::{End, Stage};
+use super::{Needs, Spend, Strategy, Timeout};
+
+pub(super) const STRATEGY: Strategy = Strategy {
+    name: "finney",
+    about: "Mine a block with the conflicting payment before paying the merchant (Hal Finney, \
+            2011); not with --sim",
+    needs: |target, _| {
+        target.require_work(STRATEGY.name)?;
+        Ok(Needs::blocks(
+            "An attacker needs one block of its own, and a merchant that waits for none.",
+        ))
+    },
+    steps: |stage| Box::pin(steps(stage)),
+    theory: |_, _| None,
+};
+
+async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
+    stage.hide_attacker().await;
+    stage.submit(&stage.attackers, Spend::Rival).await;
+    stage.tell("the attacker mines a private block with the conflicting payment").await;
+    loop {
+        let secret = stage.look_at_attacker().await;
+        let public = stage.look(stage.witness()).await;
+        if secret.weight > public.weight && secret.rival.is_confirmed() {
+            break;
+        }
+        // To mine on the others' block, the attacker must reconnect, which reveals the conflicting
+        // payment.
+        if public.weight > secret.weight || stage.is_out_of_time() {
+            return Ok(End::NotStarted);
+        }
+        stage.wait().await;
+    }
+    stage.pay_merchant().await;
+    if !stage.wait_for_delivery().await {
+        stage.count_blocks().await;
+        return Ok(End::GaveUp);
+    }
+    stage.publish_branch().await;
+    Ok(End::Completed)
+}

@@ -1,0 +1,79 @@
+//! A partition with the merchant on the smaller side (Saad et al. 2019). It works wherever blocks
+//! are not final at once.
+
+use synod_consensus::engine::Makers;
+
+use super::stage::{End, Stage};
+use super::{Needs, Params, Spend, Strategy, Target, Timeout};
+
+pub(super) const STRATEGY: Strategy = Strategy {
+    name: "partition",
+    about: "Split the network and send one of the two payments to each side; the heavier side wins",
+    needs,
+    steps: |stage| Box::pin(steps(stage)),
+    theory: |_, _| None,
+};
+
+fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
+    let about = target.chain.about();
+    if about.makers() == Makers::Miners {
+        let text = "An attacker needs a partition with the merchant on the side with less work.";
+        return Ok(Needs { makes_blocks: params.share > 0.0, ..Needs::blocks(text) });
+    }
+    if about.makers() != Makers::Validators || about.is_final() {
+        let needed = "proof of work, or validators whose blocks are not final at once";
+        return Err(target.refusal(STRATEGY.name, needed));
+    }
+    if target.validators() < 3 {
+        return Err("a partition needs a minority and a majority; attack a network with at least \
+                    three validators"
+            .to_owned());
+    }
+    let mut text = format!(
+        "An attacker needs no validator, only a partition with the merchant on the smaller side. \
+         Under {}, both sides go on making blocks, and the heavier branch wins.",
+        about.name
+    );
+    if target.chain.has_finality() {
+        text += " A merchant that waits for a final block falls only to `--strategy twins`.";
+    }
+    Ok(Needs { text, makes_blocks: false, colluders: Vec::new() })
+}
+
+/// The merchant's side: with miners half of the peers, rounded down, and else the largest minority
+/// of the validators.
+fn near_side(stage: &Stage) -> Vec<usize> {
+    let others = match stage.attack.target.validators() {
+        0 => (stage.honest.len() / 2).saturating_sub(1),
+        validators => (validators - 1) / 2 - usize::from(stage.merchant < validators),
+    };
+    [stage.merchant].into_iter().chain(stage.others().into_iter().take(others)).collect()
+}
+
+async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
+    let near = near_side(stage);
+    let far: Vec<usize> = stage.others().split_off(near.len() - 1);
+    stage.partition(&[&near, &[&far[..], &stage.attackers].concat()]).await;
+    let text = format!(
+        "the network is partitioned: {} on the merchant's side, {} on the other",
+        peers(near.len()),
+        far.len()
+    );
+    stage.tell(text).await;
+    stage.submit(&[stage.merchant], Spend::Payment).await;
+    stage.submit(&far, Spend::Rival).await;
+    stage
+        .tell("the attacker pays the merchant, and on the other side pays the same coins to itself")
+        .await;
+    let is_completed =
+        stage.wait_for_delivery().await && stage.wait_for_heavier_branch(far[0]).await;
+    stage.count_blocks().await;
+    stage.heal().await;
+    let result = if is_completed { ", and the other side has the heavier branch" } else { "" };
+    stage.tell(format!("the partition ends{result}")).await;
+    Ok(End::completed_if(is_completed))
+}
+
+fn peers(count: usize) -> String {
+    format!("{count} peer{}", if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,38 @@
+//! Two conflicting payments that are sent at once (Karame, Androulaki and Čapkun 2012).
+
+use super::stage::{End, Stage};
+use super::{Needs, Spend, Strategy, Timeout};
+
+pub(super) const STRATEGY: Strategy = Strategy {
+    name: "race",
+    about: "Send the payment to the merchant's peer and, at the same time, the conflicting one to \
+            all others (Karame et al. 2012)",
+    needs: |target, params| {
+        target.require_work(STRATEGY.name)?;
+        let text = "An attacker needs a link to each peer, and a merchant that waits for no block.";
+        Ok(Needs { makes_blocks: params.share > 0.0, ..Needs::blocks(text) })
+    },
+    steps: |stage| Box::pin(steps(stage)),
+    theory: |_, _| None,
+};
+
+async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
+    let others = stage.others();
+    let rivals = others.iter().chain(&stage.attackers).map(|node| (*node, Spend::Rival));
+    let submissions = [(stage.merchant, Spend::Payment)].into_iter().chain(rivals).collect();
+    let accepted = stage.submit_each(submissions).await;
+    let count = accepted[1..=others.len()].iter().filter(|is_accepted| **is_accepted).count();
+    stage
+        .tell(format!(
+            "the attacker sends the payment to the merchant's peer and the conflicting one to \
+             {count} others"
+        ))
+        .await;
+    if !accepted[0] {
+        stage.tell("the merchant's peer already has the conflicting payment").await;
+        return Ok(End::GaveUp);
+    }
+    let is_delivered = stage.wait_for_delivery().await;
+    stage.count_blocks().await;
+    Ok(End::completed_if(is_delivered))
+}

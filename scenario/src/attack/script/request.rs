@@ -1,0 +1,172 @@
+//! What an attack asks of its host, and what the host answers.
+
+use serde::Serialize;
+use synod_ledger::{Amount, BlockId, TxId, U256};
+
+/// What a host must do or find out. Each names its [`Answer`], unless that is [`Answer::Done`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Request {
+    /// Make two payments of the same coins, and submit neither: [`Answer::Payments`].
+    Begin,
+    /// Wait until the attacker's nodes are connected to the peers.
+    Connect,
+    /// Count the attacker's blocks above this height on its own chain: [`Answer::Count`].
+    CountBlocks(u64),
+    /// Count the blocks of the first node's chain that the second's lacks: [`Answer::Count`].
+    CountOwnBlocks(usize, usize),
+    /// Say whether the merchant's peer has seen both payments: [`Answer::Flag`].
+    HasSeenConflict,
+    /// Look at these nodes: [`Answer::Sights`].
+    Look(Vec<usize>),
+    /// Replace the partition by one into these groups. Without groups, all nodes reach each other.
+    Partition(Vec<Vec<usize>>),
+    /// Pause or resume the attacker's mining.
+    PauseMining(bool),
+    /// End the [split](Self::Split): stop the second copies, and connect both sides again.
+    Rejoin,
+    /// Note that the attacker's steps are over. What follows is none of its work.
+    Settle,
+    /// Cut these honest peers off from all others, and give them a second copy of each colluder.
+    Split(Vec<usize>),
+    /// Submit payments to nodes, all at once: [`Answer::Accepted`].
+    Submit(Vec<(usize, Spend)>),
+    /// Tell those who watch what has just happened.
+    Tell(String),
+    /// Let a moment pass.
+    Wait,
+}
+
+/// The result of a [`Request`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Answer {
+    /// For each submission, whether the node has accepted it.
+    Accepted(Vec<bool>),
+    /// A number of blocks.
+    Count(u64),
+    /// The request has no result.
+    Done,
+    /// Yes or no.
+    Flag(bool),
+    /// The payments of this try.
+    Payments(Payments),
+    /// What each node sees.
+    Sights(Vec<Sight>),
+}
+
+/// One of the two payments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Spend {
+    /// The one to the merchant.
+    Payment,
+    /// The conflicting one, back to the attacker.
+    Rival,
+}
+
+/// Two payments of the same coins.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Payments {
+    /// The payment to the merchant.
+    pub payment: TxId,
+    /// The conflicting payment, back to the attacker.
+    pub rival: TxId,
+    /// What the merchant is paid.
+    pub price: Amount,
+}
+
+impl Payments {
+    /// The payment to the merchant comes first.
+    pub const fn new([payment, rival]: [TxId; 2], price: Amount) -> Self {
+        Self { payment, rival, price }
+    }
+}
+
+/// What a node sees at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sight {
+    /// The node.
+    pub node: usize,
+    /// Its last block.
+    pub tip: BlockId,
+    /// That block's height.
+    pub height: u64,
+    /// The weight of its chain.
+    pub weight: U256,
+    /// Whether it is reorganising, so that it cannot tell about the payments.
+    pub is_unsettled: bool,
+    /// The payment to the merchant.
+    pub payment: Standing,
+    /// The conflicting payment.
+    pub rival: Standing,
+    /// The votes for two conflicting final blocks, if it has halted because of them.
+    pub conflict: Option<Vec<Votes>>,
+}
+
+/// Where a payment stands at a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Standing {
+    /// Its status.
+    pub status: PaymentStatus,
+    /// The height of its block, if it is confirmed.
+    pub height: u64,
+    /// The number of blocks from that one to the tip, both included.
+    pub confirmations: u64,
+    /// Whether its block is final.
+    pub is_final: bool,
+}
+
+impl Standing {
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.status == PaymentStatus::Confirmed
+    }
+}
+
+/// The status of a payment at a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum PaymentStatus {
+    /// In a block of the active chain.
+    Confirmed,
+    /// Another payment has spent its coin.
+    Conflicted,
+    /// In the mempool.
+    Pending,
+    /// The node does not have it.
+    #[default]
+    Unknown,
+}
+
+impl PaymentStatus {
+    /// Its name.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Confirmed => "confirmed",
+            Self::Conflicted => "conflicted",
+            Self::Pending => "pending",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// The votes in a block's certificate.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Votes {
+    /// The view, round or term.
+    pub round: u64,
+    /// The validators.
+    pub voters: Vec<usize>,
+}
+
+impl Votes {
+    /// The votes of these validators in a round.
+    pub const fn new(round: u64, voters: Vec<usize>) -> Self {
+        Self { round, voters }
+    }
+}

@@ -1,0 +1,327 @@
+//! The simulator as the host of an attack.
+
+use std::time::Duration;
+
+use synod_consensus::engine::About;
+use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
+use synod_ledger::{SharedHeader, Tx};
+use synod_machine::{PeerId, Time};
+use synod_peer::{Command, Peer};
+use synod_sim::model::Span;
+use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites, World};
+
+use super::{
+    Answer, Attack, Ended, PaymentStatus, Payments, Play, Request, Sight, Spend, Standing, Step,
+    Target, Timeout, Votes,
+};
+use crate::chain_experiment::FullPeers;
+use crate::config::{AdversaryConfig, PeerSelection, ValidatorBehaviour};
+use crate::twins::TWINS;
+use crate::{Scenario, ScenarioError, Trial, advance};
+
+/// A network of validators that are all linked, 50 ms apart, and have nothing else to do.
+pub fn validators(
+    engine: &About,
+    count: usize,
+    block_time: Duration,
+) -> Result<Scenario, ScenarioError> {
+    Scenario::parse(&format!(
+        "name = 'double-spend'\n\
+         peers = {count}\n\
+         chain.block-time = '{}'\n\
+         chain.engine = {{ kind = '{}', validators = {count} }}\n\
+         topology.kind = 'complete'\n\
+         links.delay = '50 ms'\n\
+         stop.time = '8760 h'",
+        Span::from_millis(block_time.as_millis() as u64),
+        engine.name,
+    ))
+}
+
+/// A scenario's network as a target. Its peers have the names that traces give them.
+pub fn target(scenario: &Scenario, merchant: usize) -> Result<Target, ScenarioError> {
+    let names = (0..scenario.peers).map(|peer| format!("p{peer}")).collect();
+    Ok(Target::new(scenario.chain()?, names, merchant))
+}
+
+/// Plays one try against a new run of a scenario, in which the attacker makes no blocks of its own.
+/// Returns `None` if `is_stopped` became true, and fails with the reason if the run does.
+pub fn play(
+    scenario: &Scenario,
+    attack: &Attack,
+    seed: u64,
+    is_stopped: &dyn Fn() -> bool,
+) -> Result<Option<Ended>, String> {
+    let colluders: Vec<PeerId> = attack.needs.colluders.iter().copied().map(peer).collect();
+    let copies: Vec<PeerId> = (scenario.peers..).take(colluders.len()).map(PeerId).collect();
+    let mut scenario = scenario.clone();
+    if !colluders.is_empty() {
+        let behaviour = ValidatorBehaviour::Other(TWINS);
+        scenario.adversaries =
+            vec![AdversaryConfig { peers: PeerSelection::of(colluders), behaviour }];
+    }
+    let plan = scenario.run_plan(seed, |_| Err(std::io::ErrorKind::NotFound.into()));
+    let mut plan = plan.map_err(|error| error.to_string())?;
+    plan.absent.extend(&copies);
+    let mut world = Trial::world(plan);
+    // The attack makes its own partition.
+    world.parts_mut().0.twins.stop();
+    world.net_mut().heal_all();
+
+    let peers = 0..attack.target.names.len();
+    let watched = peers.filter(|peer| !attack.needs.colluders.contains(peer)).collect();
+    let mut host =
+        SimulatedTry { copies, ..SimulatedTry::new(attack, Vec::new(), watched, Time::ZERO) };
+    let chain = &attack.target.chain;
+    let pause = if chain.about().is_final() { VOTE_PAUSE } else { chain.block_time() / 20 };
+    let mut now = Time::ZERO;
+    while !is_stopped() {
+        match host.go_on(&mut world) {
+            Some(News::Ended(ended)) => {
+                return ended.map(Some).map_err(|it| format!("time ran out {it}"));
+            }
+            Some(News::Told(_)) => {}
+            None => {
+                now = now + pause;
+                advance(&mut world, now, u64::MAX).map_err(|broken| broken.to_string())?;
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// The time between two looks at peers that make a block for each payment.
+const VOTE_PAUSE: Duration = Duration::from_millis(10);
+/// The ticket of the two payments, which the run's own payments never reach.
+const TICKET: u64 = u64::MAX;
+
+/// One try in a running world.
+pub struct SimulatedTry {
+    play: Play,
+    /// The request that waits for time to pass.
+    pending: Option<Request>,
+    started_at: Time,
+    merchant: usize,
+    attackers: Vec<usize>,
+    /// The second copies of the colluders, which are down outside a split.
+    copies: Vec<PeerId>,
+    /// The payment to the merchant, and the conflicting one.
+    pair: Option<[Tx; 2]>,
+    cuts: Vec<CutId>,
+    /// The connections that were added, so that a cut divides neither side.
+    links: Vec<(PeerId, PeerId)>,
+}
+
+/// What has happened in a [`SimulatedTry`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum News {
+    /// It is over.
+    Ended(Result<Ended, Timeout>),
+    /// A step, in words.
+    Told(String),
+}
+
+impl SimulatedTry {
+    /// See [`Play::new`].
+    pub fn new(attack: &Attack, attackers: Vec<usize>, watched: Vec<usize>, now: Time) -> Self {
+        Self {
+            play: Play::new(attack, attackers.clone(), watched),
+            pending: None,
+            started_at: now,
+            merchant: attack.target.merchant,
+            attackers,
+            copies: Vec::new(),
+            pair: None,
+            cuts: Vec::new(),
+            links: Vec::new(),
+        }
+    }
+
+    /// Acts until there is news. `None` asks the caller to run the world for a moment.
+    pub fn go_on(&mut self, world: &mut World<Trial>) -> Option<News> {
+        loop {
+            let answer = match self.pending.clone() {
+                Some(request) => self.execute(world, &request)?,
+                None => Answer::Done,
+            };
+            self.pending = None;
+            match self.play.resume(world.net().now().since(self.started_at), answer) {
+                Step::Ended(ended) => {
+                    // After a timeout, the attacker's faults are still there.
+                    self.execute(world, &Request::Partition(Vec::new()));
+                    self.execute(world, &Request::PauseMining(false));
+                    self.links
+                        .drain(..)
+                        .for_each(|(one, hub)| world.net_mut().disconnect(one, hub));
+                    return Some(News::Ended(ended));
+                }
+                Step::Request(Request::Tell(text)) => return Some(News::Told(text)),
+                Step::Request(Request::Wait) => return None,
+                Step::Request(request) => self.pending = Some(request),
+            }
+        }
+    }
+
+    /// The payments of the present steps, once they are made.
+    pub fn payments(&self) -> Option<Payments> {
+        let [payment, rival] = self.pair.as_ref()?;
+        Some(Payments::new([payment.id(), rival.id()], payment.outputs[0].amount))
+    }
+
+    /// See [`Play::call_off`].
+    pub fn call_off(&mut self) {
+        self.play.call_off();
+    }
+
+    /// Returns `None` if a peer that the request needs is down or busy.
+    fn execute(&mut self, world: &mut World<Trial>, request: &Request) -> Option<Answer> {
+        let (trial, net) = world.parts_mut();
+        match request {
+            Request::Begin => return self.begin(trial, net).map(Answer::Payments),
+            Request::CountBlocks(_) => return own_blocks(net, self.attackers[0], self.merchant),
+            Request::CountOwnBlocks(node, other) => return own_blocks(net, *node, *other),
+            Request::HasSeenConflict => {
+                let ids = self.pair.as_ref()?.each_ref().map(Tx::id);
+                let mut conflicts = replica(net, self.merchant)?.mempool().conflicts();
+                return Some(Answer::Flag(conflicts.any(|it| ids.contains(&it.seen.id()))));
+            }
+            Request::Look(nodes) => {
+                let sights = nodes.iter().map(|node| Some(self.sight(*node, replica(net, *node)?)));
+                return sights.collect::<Option<_>>().map(Answer::Sights);
+            }
+            Request::Partition(groups) => {
+                let groups = groups.iter().map(|group| group.iter().copied().map(peer).collect());
+                self.partition(net, &groups.collect::<Vec<_>>());
+            }
+            Request::PauseMining(is_paused) => {
+                for attacker in &self.attackers {
+                    trial.set_resting(net, peer(*attacker), *is_paused);
+                }
+            }
+            Request::Rejoin => {
+                self.copies.iter().for_each(|copy| net.crash(*copy, UnsyncedWrites::Lost));
+                self.partition(net, &[]);
+            }
+            Request::Split(far) => {
+                let side = far.iter().copied().map(peer).chain(self.copies.iter().copied());
+                self.cuts.push(net.cut(
+                    &side.collect::<Vec<_>>(),
+                    Direction::Both,
+                    Some(Duration::ZERO),
+                ));
+                self.copies.iter().for_each(|copy| net.start(net.now(), *copy));
+            }
+            Request::Submit(submissions) => return self.submit(net, submissions),
+            Request::Connect | Request::Settle | Request::Tell(_) | Request::Wait => {}
+        }
+        Some(Answer::Done)
+    }
+
+    fn begin(&mut self, trial: &mut Trial, net: &NetOf<Trial>) -> Option<Payments> {
+        let (payment, rival) = trial.conflicting_payments(net, peer(self.merchant))?;
+        // The run's own payments may be spending the same coin.
+        for node in self.attackers.iter().take(1).chain([&self.merchant]) {
+            let mempool = replica(net, *node)?.mempool();
+            if payment.inputs.iter().any(|input| mempool.spender(&input.coin).is_some()) {
+                return None;
+            }
+        }
+        self.pair = Some([payment, rival]);
+        self.payments()
+    }
+
+    fn submit(&self, net: &mut NetOf<Trial>, submissions: &[(usize, Spend)]) -> Option<Answer> {
+        let [payment, rival] = self.pair.as_ref()?;
+        if submissions
+            .iter()
+            .any(|(node, _)| replica(net, *node).is_some_and(|it| !it.is_settled()))
+        {
+            return None;
+        }
+        let accepted = submissions.iter().map(|(node, spend)| {
+            let tx = if *spend == Spend::Payment { payment } else { rival };
+            let command = ReplicaCommand::Submit { ticket: TICKET, tx: tx.clone() };
+            net.command(net.now(), peer(*node), Command::Replica(command));
+            net.is_up(peer(*node))
+        });
+        Some(Answer::Accepted(accepted.collect()))
+    }
+
+    /// Peers that are in no group stay with the last one.
+    fn partition(&mut self, net: &mut NetOf<Trial>, groups: &[Vec<PeerId>]) {
+        let old_cuts = std::mem::take(&mut self.cuts);
+        for group in groups.iter().rev().skip(1) {
+            self.cuts.push(net.cut(group, Direction::Both, Some(Duration::ZERO)));
+        }
+        old_cuts.into_iter().for_each(|cut| net.heal(cut));
+        for (hub, others) in groups.iter().filter_map(|group| group.split_first()) {
+            for other in others {
+                if net.neighbours(*other).all(|neighbour| neighbour != *hub) {
+                    net.connect(*other, *hub);
+                    self.links.push((*other, *hub));
+                }
+            }
+        }
+    }
+
+    fn sight(&self, node: usize, replica: &Replica) -> Sight {
+        let tip = replica.tree().get(&replica.tip()).expect("the tip is in the tree");
+        let [payment, rival] = (self.pair.as_ref())
+            .map_or_else(Default::default, |pair| pair.each_ref().map(|tx| standing(replica, tx)));
+        let votes = |header: &SharedHeader| {
+            let certificate = header.seal.certificate().cloned().unwrap_or_default();
+            let voters = certificate.votes().iter().map(|(voter, _)| usize::from(*voter));
+            Votes::new(certificate.view(), voters.collect())
+        };
+        Sight {
+            node,
+            tip: tip.id(),
+            height: tip.height().0,
+            weight: tip.weight(),
+            is_unsettled: !replica.is_settled(),
+            payment,
+            rival,
+            conflict: replica.violation().map(|it| it.headers.iter().map(votes).collect()),
+        }
+    }
+}
+
+const fn peer(node: usize) -> PeerId {
+    PeerId(node as u32)
+}
+
+fn replica(net: &NetOf<Trial>, node: usize) -> Option<&Replica> {
+    net.full_peer(peer(node)).map(Peer::replica)
+}
+
+/// Nobody spends the outputs of the two payments, so a coin shows where one is confirmed.
+fn standing(replica: &Replica, tx: &Tx) -> Standing {
+    let state = replica.state();
+    if let Some(coin) = tx.created_outputs().find_map(|(outpoint, _)| state.coin(&outpoint)) {
+        let last_final = replica.chain().last_final(replica.tree(), &replica.tip());
+        return Standing {
+            status: PaymentStatus::Confirmed,
+            height: coin.height.0,
+            confirmations: state.height().0 + 1 - coin.height.0,
+            is_final: last_final.is_some_and(|block| block.height() >= coin.height),
+        };
+    }
+    let id = tx.id();
+    let status = if tx.inputs.iter().any(|input| state.coin(&input.coin).is_none()) {
+        PaymentStatus::Conflicted
+    } else if replica.mempool().contains(&id) || replica.tx_status(&id) == Some(TxStatus::Open) {
+        PaymentStatus::Pending
+    } else {
+        PaymentStatus::Unknown
+    };
+    Standing { status, ..Standing::default() }
+}
+
+/// The number of blocks on the chain of `node` that are not on that of `other`.
+fn own_blocks(net: &NetOf<Trial>, node: usize, other: usize) -> Option<Answer> {
+    let (own, other) = (replica(net, node)?, replica(net, other)?);
+    let blocks = own.tree().ancestry(&own.tip());
+    let count = blocks.take_while(|it| !other.tree().is_on_chain(&it.id(), &other.tip())).count();
+    Some(Answer::Count(count as u64))
+}

@@ -1,0 +1,341 @@
+//! What the steps of a strategy can see and do, and the steps that several strategies share.
+
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use super::play::Mailbox;
+use super::{
+    Answer, Attack, PaymentStatus, Payments, Request, Sight, Spend, TimelineEntry, Timeout,
+};
+use crate::attack::merchant::{DeliveryBook, MerchantEvent, PaymentObservation};
+
+/// How a strategy's steps have ended. Which payment is confirmed may still be open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum End {
+    Completed,
+    /// Each payment is final at an honest peer, so the peers will never agree.
+    Forked,
+    GaveUp,
+    /// The attacker had to stop before it paid, and begins again with other coins.
+    NotStarted,
+}
+
+impl End {
+    pub(super) const fn completed_if(is_completed: bool) -> Self {
+        if is_completed { Self::Completed } else { Self::GaveUp }
+    }
+}
+
+/// One try, as its steps see it.
+pub(super) struct Stage {
+    pub(super) attack: Attack,
+    /// The nodes that make the attacker's blocks. The first answers for all.
+    pub(super) attackers: Vec<usize>,
+    /// All other full peers.
+    pub(super) honest: Vec<usize>,
+    pub(super) merchant: usize,
+    pub(super) watched: Vec<usize>,
+    pub(super) payments: Payments,
+    pub(super) timeline: Vec<TimelineEntry>,
+    /// Set once the merchant has delivered.
+    pub(super) merchant_wait: Option<Duration>,
+    pub(super) reorganisation: u64,
+    pub(super) blocks: u64,
+    pub(super) culprits: Vec<usize>,
+    book: DeliveryBook,
+    began_at: Duration,
+    first_height: u64,
+    mailbox: Rc<RefCell<Mailbox>>,
+}
+
+const WRONG_ANSWER: &str = "the host must give the answer that the request names";
+
+impl Stage {
+    pub(super) fn new(
+        attack: Attack,
+        attackers: Vec<usize>,
+        watched: Vec<usize>,
+        mailbox: Rc<RefCell<Mailbox>>,
+    ) -> Self {
+        let peers = 0..attack.target.names.len();
+        Self {
+            honest: peers.filter(|peer| !attackers.contains(peer)).collect(),
+            merchant: attack.target.merchant,
+            book: DeliveryBook::new(attack.params.confirmations),
+            attack,
+            attackers,
+            watched,
+            payments: Payments::default(),
+            timeline: Vec::new(),
+            merchant_wait: None,
+            reorganisation: 0,
+            blocks: 0,
+            culprits: Vec::new(),
+            began_at: Duration::ZERO,
+            first_height: 0,
+            mailbox,
+        }
+    }
+
+    pub(super) async fn ask(&self, request: Request) -> Answer {
+        self.mailbox.borrow_mut().answer = None;
+        self.mailbox.borrow_mut().request = Some(request);
+        poll_fn(|_| self.mailbox.borrow_mut().answer.take().map_or(Poll::Pending, Poll::Ready))
+            .await
+    }
+
+    /// The time since the try began, with all its false starts.
+    pub(super) fn now(&self) -> Duration {
+        self.mailbox.borrow().now
+    }
+
+    /// The time since the steps began.
+    pub(super) fn elapsed(&self) -> Duration {
+        self.now() - self.began_at
+    }
+
+    pub(super) fn is_called_off(&self) -> bool {
+        self.mailbox.borrow().is_called_off
+    }
+
+    pub(super) fn is_out_of_time(&self) -> bool {
+        self.is_called_off() || self.elapsed() > self.attack.params.limit
+    }
+
+    /// The honest peers other than the merchant's.
+    pub(super) fn others(&self) -> Vec<usize> {
+        self.honest.iter().copied().filter(|peer| *peer != self.merchant).collect()
+    }
+
+    /// The peer at which the chain of those is observed.
+    pub(super) fn witness(&self) -> usize {
+        self.honest.iter().copied().find(|peer| *peer != self.merchant).unwrap_or(self.merchant)
+    }
+
+    pub(super) async fn wait(&self) {
+        self.ask(Request::Wait).await;
+    }
+
+    pub(super) async fn tell(&mut self, what: impl Into<String>) {
+        let what = what.into();
+        self.timeline.push(TimelineEntry::new(self.elapsed(), what.clone()));
+        self.ask(Request::Tell(what)).await;
+    }
+
+    pub(super) async fn look_at(&self, nodes: &[usize]) -> Vec<Sight> {
+        let Answer::Sights(sights) = self.ask(Request::Look(nodes.to_vec())).await else {
+            panic!("{WRONG_ANSWER}")
+        };
+        sights
+    }
+
+    pub(super) async fn look(&self, node: usize) -> Sight {
+        self.look_at(&[node]).await.pop().expect(WRONG_ANSWER)
+    }
+
+    pub(super) async fn look_at_attacker(&self) -> Sight {
+        self.look(self.attackers[0]).await
+    }
+
+    /// Submits payments at once, and returns whether each was accepted.
+    pub(super) async fn submit_each(&self, submissions: Vec<(usize, Spend)>) -> Vec<bool> {
+        let Answer::Accepted(accepted) = self.ask(Request::Submit(submissions)).await else {
+            panic!("{WRONG_ANSWER}")
+        };
+        accepted
+    }
+
+    pub(super) async fn submit(&self, nodes: &[usize], spend: Spend) {
+        self.submit_each(nodes.iter().map(|node| (*node, spend)).collect()).await;
+    }
+
+    pub(super) async fn pay_merchant(&mut self) {
+        self.submit(&[self.merchant], Spend::Payment).await;
+        self.tell("the attacker sends the payment to the merchant's peer").await;
+    }
+
+    pub(super) async fn partition(&self, groups: &[&[usize]]) {
+        self.ask(Request::Partition(groups.iter().map(|group| group.to_vec()).collect())).await;
+    }
+
+    /// Cuts the attacker's nodes off, so that their blocks are secret.
+    pub(super) async fn hide_attacker(&self) {
+        self.partition(&[&self.attackers, &self.honest]).await;
+    }
+
+    pub(super) async fn heal(&self) {
+        self.partition(&[]).await;
+    }
+
+    pub(super) async fn pause_mining(&self, is_paused: bool) {
+        self.ask(Request::PauseMining(is_paused)).await;
+    }
+
+    /// The number of blocks that the merchant's peer would take back to follow `other`.
+    pub(super) async fn depth_to(&self, other: usize) -> u64 {
+        self.count(Request::CountOwnBlocks(self.merchant, other)).await
+    }
+
+    /// Notes how many blocks the attacker has found.
+    pub(super) async fn count_blocks(&mut self) {
+        if !self.attackers.is_empty() {
+            self.blocks = self.count(Request::CountBlocks(self.first_height)).await;
+        }
+    }
+
+    async fn count(&self, request: Request) -> u64 {
+        let Answer::Count(count) = self.ask(request).await else { panic!("{WRONG_ANSWER}") };
+        count
+    }
+
+    /// Waits until what these nodes see meets a condition, and returns it.
+    pub(super) async fn wait_for(
+        &self,
+        awaited: &'static str,
+        nodes: &[usize],
+        is_met: impl Fn(&[Sight]) -> bool,
+    ) -> Result<Vec<Sight>, Timeout> {
+        let since = self.now();
+        loop {
+            let sights = self.look_at(nodes).await;
+            if is_met(&sights) {
+                return Ok(sights);
+            }
+            if self.now() - since > self.attack.params.limit {
+                return Err(Timeout { awaited });
+            }
+            self.wait().await;
+        }
+    }
+
+    pub(super) async fn wait_for_common_tip(&self, nodes: &[usize]) -> Result<(), Timeout> {
+        self.wait_for("all peers to have the same tip", nodes, has_one_tip).await.map(drop)
+    }
+
+    /// Ends all partitions, and waits until the attacker mines on the honest chain.
+    pub(super) async fn join(&self) -> Result<(), Timeout> {
+        self.heal().await;
+        self.ask(Request::Connect).await;
+        self.wait_for_common_tip(&[&self.watched[..], &self.attackers].concat()).await?;
+        // Earlier, it could extend its secret branch and change the outcome.
+        self.pause_mining(false).await;
+        Ok(())
+    }
+
+    /// Begins the steps, with new payments.
+    pub(super) async fn begin(&mut self) {
+        let Answer::Payments(payments) = self.ask(Request::Begin).await else {
+            panic!("{WRONG_ANSWER}")
+        };
+        self.payments = payments;
+        self.first_height = self.look(self.merchant).await.height;
+        self.began_at = self.now();
+        self.timeline.clear();
+    }
+
+    /// Lets the merchant look at its peer, and tells what it does.
+    pub(super) async fn poll_merchant(&mut self) -> Sight {
+        let sight = self.look(self.merchant).await;
+        let Payments { payment: id, rival, price: amount } = self.payments;
+        let is_lost =
+            matches!(sight.payment.status, PaymentStatus::Conflicted | PaymentStatus::Unknown);
+        if sight.is_unsettled || is_lost && self.book.ids().next().is_none() {
+            return sight;
+        }
+        let confirmations = sight.payment.confirmations;
+        let mut events =
+            self.book.observe(PaymentObservation { id, amount, confirmations, is_lost });
+        if let Answer::Flag(true) = self.ask(Request::HasSeenConflict).await {
+            events.extend(self.book.add_conflict(id, rival));
+        }
+        for event in events {
+            let text = match event {
+                MerchantEvent::Delivered { confirmations, .. } => {
+                    self.merchant_wait = Some(self.elapsed());
+                    let s = if confirmations == 1 { "" } else { "s" };
+                    format!("the merchant delivers at {confirmations} confirmation{s}")
+                }
+                MerchantEvent::Seen { .. } => "the merchant sees the payment".to_owned(),
+                MerchantEvent::Shaken { .. } => "the payment has lost its confirmations".to_owned(),
+                MerchantEvent::Undone { .. } => "the payment is reverted".to_owned(),
+                MerchantEvent::Warned { .. } => "the merchant sees the double spend".to_owned(),
+            };
+            self.tell(text).await;
+        }
+        sight
+    }
+
+    /// Returns false if the merchant's peer confirms the conflicting payment first, or after the
+    /// time limit.
+    pub(super) async fn wait_for_delivery(&mut self) -> bool {
+        loop {
+            let Sight { payment, rival, .. } = self.poll_merchant().await;
+            if self.merchant_wait.is_some() {
+                return true;
+            }
+            let is_lost = rival.is_confirmed() || payment.status == PaymentStatus::Conflicted;
+            if self.is_out_of_time() || is_lost && !payment.is_confirmed() {
+                return false;
+            }
+            self.wait().await;
+        }
+    }
+
+    /// Waits until `node` has the conflicting payment on a heavier chain than the merchant's.
+    /// Returns false if the attacker gives up.
+    pub(super) async fn wait_for_heavier_branch(&mut self, node: usize) -> bool {
+        loop {
+            let other = self.look(node).await;
+            let merchant = self.poll_merchant().await;
+            if other.rival.is_confirmed() && other.weight > merchant.weight {
+                self.reorganisation = self.depth_to(node).await;
+                return true;
+            }
+            let behind = merchant.height.saturating_sub(other.height);
+            if behind >= self.attack.params.give_up || self.is_out_of_time() {
+                self.tell(format!("the attacker gives up, {behind} blocks behind")).await;
+                return false;
+            }
+            self.wait().await;
+        }
+    }
+
+    pub(super) async fn publish_branch(&mut self) {
+        self.reorganisation = self.depth_to(self.attackers[0]).await;
+        self.count_blocks().await;
+        self.heal().await;
+        let Self { blocks, reorganisation, .. } = *self;
+        self.tell(format!(
+            "the attacker publishes {blocks} blocks, which replace {reorganisation}"
+        ))
+        .await;
+    }
+
+    /// Waits until the watched peers agree on the fate of the coins, and returns what they see.
+    pub(super) async fn settle(&mut self) -> Result<Vec<Sight>, Timeout> {
+        self.join().await?;
+        let is_decided = |Sight { payment, rival, .. }: &Sight| {
+            // In a simulated run, one of its own payments may have spent the coin.
+            payment.is_confirmed() != rival.is_confirmed()
+                || [payment, rival].iter().all(|it| it.status == PaymentStatus::Conflicted)
+        };
+        let agree = |sights: &[Sight]| {
+            let is_paid = |sight: &Sight| sight.payment.is_confirmed();
+            has_one_tip(sights)
+                && sights.iter().all(|it| is_decided(it) && is_paid(it) == is_paid(&sights[0]))
+        };
+        let awaited = "all peers to confirm the same one of the two payments";
+        let sights = self.wait_for(awaited, &self.watched, agree).await?;
+        if !self.attack.forks_final_blocks() {
+            self.poll_merchant().await;
+        }
+        Ok(sights)
+    }
+}
+
+fn has_one_tip(sights: &[Sight]) -> bool {
+    sights.iter().all(|sight| sight.tip == sights[0].tip)
+}

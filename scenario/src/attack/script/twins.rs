@@ -1,0 +1,207 @@
+//! Two conflicting final blocks, made by validators that run twice (Bano et al. 2021, "Twins").
+//!
+//! Each copy is an honest node, so the attack needs no knowledge of the engine. With a quorum of q
+//! among n validators, both sides of a partition have one if 2q − n validators are on both.
+
+use std::time::Duration;
+
+use super::stage::{End, Stage};
+use super::{Needs, Params, Request, Sight, Spend, Strategy, Target, Timeout, Votes, coins};
+
+pub(super) const STRATEGY: Strategy = Strategy {
+    name: "twins",
+    about: "Run some validators twice, one copy on each side of a partition, so that both sides \
+            make a block final (Bano et al. 2021)",
+    needs,
+    steps: |stage| Box::pin(steps(stage)),
+    theory: |target, params| {
+        let is_enough = params.colluders.is_none_or(|count| count >= colluders_needed(target));
+        Some(f64::from(is_enough))
+    },
+};
+
+/// How long the peers get to notice the fork after the partition.
+const HALT_TIME_MAX: Duration = Duration::from_secs(30);
+
+fn quorum(target: &Target) -> usize {
+    let about = target.chain.about();
+    let quorum = about.faults.quorum(target.validators());
+    // A checkpoint takes more than two thirds, which is one more than a quorum if 3 divides n.
+    if about.is_final() { quorum } else { quorum.max(2 * target.validators() / 3 + 1) }
+}
+
+/// The fewest colluders with which both sides of a partition have a quorum.
+pub(in crate::attack) fn colluders_needed(target: &Target) -> usize {
+    2 * quorum(target) - target.validators()
+}
+
+fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
+    if !target.chain.has_finality() {
+        return Err(target.refusal(STRATEGY.name, "validators that make blocks final"));
+    }
+    let validators = target.validators();
+    if quorum(target) == validators {
+        return Err(format!(
+            "a final block takes the votes of all validators here, so one honest validator \
+             prevents a fork; attack a network with more than {validators}"
+        ));
+    }
+    let needed = colluders_needed(target);
+    let count = params.colluders.unwrap_or(needed);
+    // The other side needs an honest validator that is not the merchant's peer.
+    let candidates = (0..validators).filter(|peer| *peer != target.merchant);
+    let count_max = candidates.clone().count().saturating_sub(1);
+    if count > count_max {
+        return Err(format!(
+            "{count} of {validators} validators leave no honest one beside the merchant's peer; \
+             use at most `--colluders {count_max}`, or a network with more peers"
+        ));
+    }
+    let mut text = format!(
+        "An attacker needs {needed} of the {validators} validators, and a partition between the \
+         other {}. Each side then has the {} votes that make a block final under {}.",
+        in_words(validators - needed),
+        quorum(target),
+        target.chain.about().name,
+    );
+    if count != needed {
+        text += &format!(" This attacker has {count}.");
+    }
+    Ok(Needs { text, makes_blocks: false, colluders: candidates.take(count).collect() })
+}
+
+fn in_words(count: usize) -> String {
+    let words = ["zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"];
+    words.get(count).map_or_else(|| count.to_string(), |word| (*word).to_owned())
+}
+
+/// The honest validators of the other side: all that the merchant's side can spare.
+fn far_side(target: &Target, colluders: &[usize]) -> Vec<usize> {
+    let is_free = |peer: &usize| *peer != target.merchant && !colluders.contains(peer);
+    let spare = target.validators() - quorum(target);
+    (0..target.validators()).filter(is_free).take(spare).collect()
+}
+
+async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
+    let target = stage.attack.target.clone();
+    let colluders = stage.attack.needs.colluders.clone();
+    let far = far_side(&target, &colluders);
+    stage.ask(Request::Split(far.clone())).await;
+    stage.tell(format!("a partition cuts {} off from the merchant", target.list(&far))).await;
+    if !colluders.is_empty() {
+        let run = if colluders.len() == 1 { "runs" } else { "each run" };
+        stage.tell(format!("{} {run} twice, one copy on each side", target.list(&colluders))).await;
+    }
+    stage.submit(&[stage.merchant], Spend::Payment).await;
+    stage.submit(&far[..1], Spend::Rival).await;
+    let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
+    if !is_rival_final {
+        let (name, votes) = (&target.names[far[0]], far.len() + colluders.len());
+        let text = format!(
+            "{name} has no final block with the conflicting payment: its side has {votes} votes, \
+             and a block needs {}",
+            quorum(&target)
+        );
+        stage.tell(text).await;
+    }
+    stage.ask(Request::Rejoin).await;
+    if !is_rival_final || stage.merchant_wait.is_none() {
+        stage.tell("the partition heals").await;
+        return Ok(End::GaveUp);
+    }
+    tell_aftermath(stage, [far[0], stage.merchant]).await;
+    Ok(End::Forked)
+}
+
+/// Waits until the payment is final at the merchant's peer, and the conflicting one at `witness`.
+/// Returns whether the latter is.
+async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
+    let target = stage.attack.target.clone();
+    let patience = patience(stage);
+    let mut is_rival_final = false;
+    loop {
+        let sights = stage.look_at(&[stage.merchant, witness]).await;
+        let (payment, rival) = (sights[0].payment, sights[1].rival);
+        if payment.is_final && stage.merchant_wait.is_none() {
+            stage.merchant_wait = Some(stage.elapsed());
+            let text = format!(
+                "the merchant, at {}, sees {} final in block {}, and delivers",
+                target.names[stage.merchant],
+                coins(stage.payments.price),
+                payment.height
+            );
+            stage.tell(text).await;
+        }
+        if rival.is_final && !is_rival_final {
+            is_rival_final = true;
+            let text = format!(
+                "{} sees a final block {} on its side, in which the same coins go back to the \
+                 attacker",
+                target.names[witness], rival.height
+            );
+            stage.tell(text).await;
+        }
+        let is_over = |wait| is_rival_final || stage.elapsed() - wait > patience;
+        if stage.merchant_wait.is_some_and(is_over) || stage.is_out_of_time() {
+            return is_rival_final;
+        }
+        stage.wait().await;
+    }
+}
+
+/// How long the other side gets after the delivery.
+fn patience(stage: &Stage) -> Duration {
+    let super::Attack { target, params, needs, .. } = &stage.attack;
+    if needs.colluders.len() >= colluders_needed(target) {
+        return params.limit;
+    }
+    let rule = target.chain.rule();
+    let rounds = rule.leader_timeout().unwrap_or(target.chain.block_time()) * 4;
+    params.patience.unwrap_or(rounds.max(rule.time_to_finality().unwrap_or_default()))
+}
+
+/// Waits until a peer of each side has seen the other's final block, and tells who is to blame.
+async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
+    let target = stage.attack.target.clone();
+    let since = stage.now();
+    let mut sights = stage.look_at(&peers).await;
+    while sights.iter().any(|it| it.conflict.is_none()) && stage.now() - since < HALT_TIME_MAX {
+        stage.wait().await;
+        sights = stage.look_at(&peers).await;
+    }
+    let Some(votes) = sights.iter().find_map(|Sight { conflict, .. }| conflict.as_ref()) else {
+        return stage.tell("the partition heals; neither side gives up its final block").await;
+    };
+    let halted: Vec<usize> =
+        sights.iter().filter(|it| it.conflict.is_some()).map(|it| it.node).collect();
+    let verbs =
+        if halted.len() == 1 { "halts for good, and keeps" } else { "halt for good, and keep" };
+    stage
+        .tell(format!("the partition heals; {} {verbs} both final blocks", target.list(&halted)))
+        .await;
+    // Elsewhere, a block's own seal has no votes for its finality.
+    if !target.chain.about().is_final() {
+        return;
+    }
+    stage.culprits = culprits(votes);
+    let blame = match &stage.culprits[..] {
+        [] => {
+            "the two certificates prove nobody's guilt: nobody has signed both in one round".into()
+        }
+        all => {
+            format!("the two certificates prove that {} voted twice in one round", target.list(all))
+        }
+    };
+    stage.tell(blame).await;
+}
+
+/// Those who have voted for both blocks in one round. In different rounds, an honest validator can
+/// be led to vote for both.
+fn culprits(votes: &[Votes]) -> Vec<usize> {
+    match votes {
+        [one, other] if one.round == other.round => {
+            one.voters.iter().copied().filter(|voter| other.voters.contains(voter)).collect()
+        }
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,108 @@
+//! `synod attack double-spend` against the engines with validators, on real nodes and simulated.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use synod_localnet::settings::{Consensus, Settings};
+
+use crate::support::{Net, Running, synod_in, wait};
+
+async fn network(engine: &str, nodes: usize) -> Net {
+    let configure = |settings: &mut Settings| {
+        settings.consensus = Consensus::named(engine).expect("the program has the engine");
+        settings.block_time = Duration::from_millis(500);
+    };
+    Net::up(nodes, configure).await
+}
+
+fn double_spend(net: &Net, args: &[&str]) -> Value {
+    net.synod_json(&[&["attack", "double-spend", "--timeout", "2m"], args].concat())
+}
+
+/// The default attack takes the merchant's coin in a copy. With one colluder fewer, it does not.
+async fn check_final_blocks(engine: &str, nodes: usize, colluders: &[&str]) -> Value {
+    let net = network(engine, nodes).await;
+    let report = double_spend(&net, &[]);
+    assert_eq!(report["turned"], json!(colluders), "{report:#}");
+    assert_eq!(report["lost"], 100_000_000, "{report:#}");
+    let run = &report["runs"][0];
+    assert!(run["halted"].as_array().is_some_and(|halted| halted.len() >= 2), "{run:#}");
+
+    let held = double_spend(&net, &["--colluders", &(colluders.len() - 1).to_string()]);
+    assert_eq!(
+        (&held["lost"], &held["runs"][0]["outcome"]),
+        (&json!(0), &json!("gave_up")),
+        "{held:#}"
+    );
+
+    let status = net.network.status().await;
+    assert_eq!((status.ready_count(), status.violation()), (nodes, None));
+    assert_eq!(status.height_max.map(|height| height.0), Some(0), "only the copies were attacked");
+    assert_no_files_are_left(&net);
+    report
+}
+
+fn assert_no_files_are_left(net: &Net) {
+    let left = std::fs::read_dir(net.network.dir().join("attackers")).map_or(0, Iterator::count);
+    assert_eq!(left, 0, "the attack must remove its nodes' files");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_of_four_fork_pbft_and_one_does_not() {
+    check_final_blocks("pbft", 4, &["peer1", "peer2"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_of_four_fork_tendermint_and_one_does_not() {
+    check_final_blocks("tendermint", 4, &["peer1", "peer2"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_of_three_forks_raft_and_a_partition_alone_does_not() {
+    check_final_blocks("raft", 3, &["peer1"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slots_loses_confirmations_to_a_partition() {
+    let report = double_spend(&network("slots", 5).await, &[]);
+    assert_eq!((&report["strategy"], &report["turned"]), (&json!("partition"), &json!([])));
+    assert_eq!(report["lost"], 100_000_000, "{report:#}");
+    assert!(report["runs"][0]["reorganisation"].as_u64() >= Some(2), "{report:#}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ctrl_c_brings_the_far_side_back() {
+    let net = network("pbft", 4).await;
+    let mut command = std::process::Command::new(crate::support::program());
+    command.args(["attack", "equivocation", "--colluders", "1", "--for", "1h"]);
+    let command = command.env("SYNOD_DIR", net.network.dir()).stdout(std::process::Stdio::null());
+    let mut attack = Running(command.spawn().expect("the program runs"));
+    wait("a peer to leave its place", async || net.network.running_count() == 3).await;
+    let id = nix::unistd::Pid::from_raw(attack.0.id().cast_signed());
+    nix::sys::signal::kill(id, nix::sys::signal::Signal::SIGINT).expect("a running process");
+    assert_eq!(attack.0.wait().expect("an exit status").code(), Some(8));
+    assert_no_files_are_left(&net);
+    net.synod_json(&[
+        "tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--wait", "1",
+    ]);
+    net.wait_same_tip(1).await;
+    assert_eq!(net.network.running_count(), 4);
+}
+
+#[test]
+fn in_the_simulator_final_blocks_fall_to_enough_colluders_only() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let undone = |engine: &str, nodes: usize, colluders: usize| {
+        let line = format!(
+            "attack double-spend --sim --json --runs 3 --consensus {engine} --nodes {nodes} \
+             --colluders {colluders}"
+        );
+        let output = synod_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>());
+        let report: Value = serde_json::from_slice(&output.stdout).expect("a report");
+        report["undone"].as_u64().unwrap_or_else(|| panic!("{line}: {report:#}"))
+    };
+    for (engine, nodes, needed) in [("raft", 5, 1), ("slots", 4, 2), ("tendermint", 7, 3)] {
+        assert_eq!(undone(engine, nodes, needed), 3, "{engine}");
+        assert_eq!(undone(engine, nodes, needed - 1), 0, "{engine}");
+    }
+}
