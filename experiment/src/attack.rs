@@ -259,6 +259,12 @@ impl AttackConfig {
         self.model().measure != Measure::Success
     }
 
+    /// The number of tries with their unit.
+    pub(crate) fn tries_text(&self) -> String {
+        let unit = if self.counts_blocks() { "block" } else { "attempt" };
+        format!("{} {unit}{}", self.tries, if self.tries == 1 { "" } else { "s" })
+    }
+
     fn study(&self, seed: u64) -> Study {
         let mut case = Case::default();
         case.share = self.share;

@@ -452,7 +452,7 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
 }
 
 fn of_attack(attack: &AttackConfig) -> Topics {
-    let AttackConfig { tries, give_up, delay, span, .. } = *attack;
+    let AttackConfig { give_up, delay, span, .. } = *attack;
     let ties = format!(
         "{} of the honest miners join it in a tie",
         percent(attack.gamma.unwrap_or_default())
@@ -487,10 +487,9 @@ fn of_attack(attack: &AttackConfig) -> Topics {
         AttackKind::Stake => format!("a secret branch of stake, given up {give_up} blocks behind"),
         AttackKind::Vector76 => "a block that only the merchant sees".to_owned(),
     };
-    let unit = if attack.counts_blocks() { "blocks" } else { "attempts" };
     vec![
         (Topic::Attack, text),
-        (Topic::Measured, format!("{tries} {unit} in each run, with real replicas")),
+        (Topic::Measured, format!("{} in each run, with real replicas", attack.tries_text())),
     ]
 }
 

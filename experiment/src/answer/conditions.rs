@@ -112,10 +112,7 @@ fn cell_peers(cell: &GridCell) -> Option<u32> {
 /// What shapes the result of a cell most, besides its peers and its load.
 fn facts(cell: &GridCell) -> Vec<String> {
     match &cell.workload {
-        Workload::Attack(attack) => {
-            let unit = if attack.counts_blocks() { "blocks" } else { "attempts" };
-            vec![format!("{} {unit} in each run", attack.tries)]
-        }
+        Workload::Attack(attack) => vec![format!("{} in each run", attack.tries_text())],
         Workload::Chain(scenario) => chain_facts(scenario),
         Workload::Search(search) => {
             let churn = if search.churn.is_some() { "peers leave and return" } else { "no churn" };

@@ -146,7 +146,7 @@ fn timeline_text(timeline: &[TimelineEntry]) -> String {
 }
 
 fn status_table(shell: Shell, statuses: &[PairStatus]) -> String {
-    let mut table = shell.table(&["PEER", "PAYMENT", "CONFLICTING PAYMENT"]);
+    let mut table = shell.table(&["PEER", "TO THE MERCHANT", "TO THE ATTACKER"]);
     for status in statuses {
         table.add_row([status.peer.as_str(), status.payment.name(), status.rival.name()]);
     }

@@ -264,7 +264,7 @@ fn text(shell: Shell, report: &DoubleSpendReport) -> String {
         conclusion += &format!(" {}.", page::summary(report));
     }
     if report.is_on_copy {
-        conclusion += " This was a copy; your network is as it was.";
+        conclusion += " The attack ran on a clone; your network is as it was.";
     }
     parts.push(wrap(shell, &super::marked(&conclusion, report.is_complete)));
     parts.join("\n\n")

@@ -90,10 +90,12 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.tell(format!("a partition cuts {} off from the merchant", target.list(&far))).await;
     if !colluders.is_empty() {
         let run = if colluders.len() == 1 { "runs" } else { "each run" };
-        stage.tell(format!("{} {run} twice, one copy on each side", target.list(&colluders))).await;
+        let names = target.list(&colluders);
+        stage.tell(format!("the attacker's {names} {run} twice, one copy on each side")).await;
     }
     stage.submit(&[stage.merchant], Spend::Payment).await;
     stage.submit(&far[..1], Spend::Rival).await;
+    stage.tell("the attacker pays the merchant, and on the other side pays itself instead").await;
     let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
     if !is_rival_final {
         let (name, votes) = (&target.names[far[0]], far.len() + colluders.len());
@@ -179,6 +181,9 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     stage
         .tell(format!("the partition heals; {} {verbs} both final blocks", target.list(&halted)))
         .await;
+    if halted.contains(&stage.merchant) {
+        stage.tell("the merchant's coins are on a halted branch, and cannot be spent").await;
+    }
     // Elsewhere, a block's own seal has no votes for its finality.
     if !target.chain.about().is_final() {
         return;
@@ -186,10 +191,10 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     stage.culprits = culprits(votes);
     let blame = match &stage.culprits[..] {
         [] => {
-            "the two certificates prove nobody's guilt: nobody has signed both in one round".into()
+            "the votes prove no guilt: honest validators, too, sign in two different rounds".into()
         }
         all => {
-            format!("the two certificates prove that {} voted twice in one round", target.list(all))
+            format!("the votes prove that {} signed both blocks in one round", target.list(all))
         }
     };
     stage.tell(blame).await;
