@@ -5,7 +5,7 @@
 //! useful. Flooding is the baseline for the other protocols. There is no hop limit. A new neighbour
 //! is not sent earlier items, because the host synchronises with it.
 
-use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Rng, Time};
+use synod_machine::{Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Rng, Time};
 
 use crate::gossip::{
     ACCEPTED, Command, Event, GossipItem, GossipVerdict, ItemId, Message, NEIGHBOURS_MAX,
@@ -96,6 +96,10 @@ impl<T: GossipItem> Protocol for Flood<T> {
             // Flooding sets no timers.
             Input::Timer(Timer::Round | Timer::Shuffle) => {}
         }
+    }
+
+    fn prefetch(&self, message: &Message<T>, _: PrefetchHint, fetch: impl FnMut(*const u8)) {
+        self.validation.prefetch(message, fetch);
     }
 
     /// 1. The number of pending items is bounded. 2. The number of neighbours is bounded.

@@ -20,7 +20,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Rng, Time};
+use synod_machine::{Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Rng, Time};
 
 use self::neighbours::MeshNeighbours;
 use crate::gossip::{
@@ -441,6 +441,10 @@ impl<T: GossipItem> Protocol for Mesh<T> {
             // A mesh never sets this timer.
             Input::Timer(Timer::Shuffle) => {}
         }
+    }
+
+    fn prefetch(&self, message: &Message<T>, _: PrefetchHint, fetch: impl FnMut(*const u8)) {
+        self.validation.prefetch(message, fetch);
     }
 
     /// Asserts these invariants:

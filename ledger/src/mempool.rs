@@ -12,22 +12,23 @@ mod chain_update;
 mod conflicts;
 mod entries;
 mod fee;
+mod index;
+mod order;
 mod select;
+mod table;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::hash::BuildHasherDefault;
 
 pub use chain_update::{RemovedPayments, Revalidated};
 pub use conflicts::Conflict;
 use conflicts::Conflicts;
-use entries::Entry;
 use fee::FeeRate;
+use order::Order;
+use table::{Entry, Table};
 
 use crate::check::{check_coins, check_form, check_signatures, check_signatures_batched};
-use crate::{
-    Amount, Coin, CoinView, IdMap, IdSet, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId,
-};
+use crate::{Amount, Coin, CoinView, IdSet, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId};
 
 /// The limits of a mempool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,13 +55,9 @@ impl Default for MempoolLimits {
 #[derive(Clone, Debug)]
 pub struct Mempool {
     limits: MempoolLimits,
-    entries: IdMap<TxId, Entry>,
-    /// The payment that spends each coin.
-    spenders: IdMap<OutPoint, TxId>,
-    /// The payments that must not be evicted, highest fee rate first.
-    protected: BTreeMap<FeeRate, Tx>,
-    /// The others, in the same order.
-    evictable: BTreeMap<FeeRate, Tx>,
+    entries: Table,
+    /// `None` while the payments are few, and sorted when that is needed.
+    order: Option<Order>,
     conflicts: Conflicts,
     /// The total length of the encoded payments.
     bytes: usize,
@@ -82,10 +79,8 @@ impl Mempool {
     pub const fn new(limits: MempoolLimits) -> Self {
         Self {
             limits,
-            entries: IdMap::with_hasher(BuildHasherDefault::new()),
-            spenders: IdMap::with_hasher(BuildHasherDefault::new()),
-            protected: BTreeMap::new(),
-            evictable: BTreeMap::new(),
+            entries: Table::new(),
+            order: None,
             conflicts: Conflicts::new(limits.conflicts_max),
             bytes: 0,
             arrivals: 0,
@@ -159,7 +154,7 @@ impl Mempool {
 
     /// Returns whether the mempool contains a payment.
     pub fn contains(&self, id: &TxId) -> bool {
-        self.entries.contains_key(id)
+        self.entries.get(id).is_some()
     }
 
     /// Returns whether the mempool contains a payment and has pinned it.
@@ -174,7 +169,7 @@ impl Mempool {
 
     /// Returns the id of the payment in the mempool that spends a coin.
     pub fn spender(&self, coin: &OutPoint) -> Option<TxId> {
-        self.spenders.get(coin).copied()
+        self.entries.spender(coin).map(|entry| entry.tx.id())
     }
 
     /// Returns the ids of all payments, highest fee rate first. Payments with equal fee rates are
@@ -195,7 +190,7 @@ impl Mempool {
 
     /// Returns whether the mempool is empty.
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.len() == 0
     }
 
     /// Returns the total length of the encoded payments, in bytes.
@@ -213,6 +208,12 @@ impl Mempool {
         MempoolCoinView { pool: self, state }
     }
 
+    /// Returns the addresses that [`insert`](Self::insert) reads for a payment, so that a host can
+    /// prefetch them.
+    pub fn hot_memory(&self, tx: &Tx) -> impl Iterator<Item = *const u8> {
+        self.entries.hot_memory(tx)
+    }
+
     /// Asserts the invariants:
     /// 1. The indexes contain exactly the payments in the mempool, and `bytes` is their total
     ///    length.
@@ -222,23 +223,16 @@ impl Mempool {
     ///    can be evicted.
     /// 5. The number of recorded double spends is within its limit.
     pub fn check(&self) {
-        assert!(
-            self.protected.len() + self.evictable.len() == self.entries.len(),
-            "the indexes by fee rate must contain every payment once"
-        );
-        let bytes: usize = self.entries.values().map(|entry| entry.tx.len()).sum();
+        self.order.iter().for_each(|order| order.check(self.entries.iter()));
+        let bytes: usize = self.entries.iter().map(|entry| entry.tx.len()).sum();
         assert!(bytes == self.bytes, "`bytes` must be the total length of the payments");
-        let inputs: usize = self.entries.values().map(|entry| entry.tx.inputs.len()).sum();
-        assert!(inputs == self.spenders.len(), "no two payments may spend the same coin");
-        for (id, entry) in &self.entries {
-            let index = if entry.is_protected() { &self.protected } else { &self.evictable };
+        let inputs: usize = self.entries.iter().map(|entry| entry.tx.inputs.len()).sum();
+        assert!(inputs == self.entries.spent_count(), "no two payments may spend the same coin");
+        for entry in self.entries.iter() {
+            let id = entry.tx.id();
             assert!(
-                index.get(&entry.rate) == Some(&entry.tx),
-                "a payment must be evictable if and only if it is not protected"
-            );
-            assert!(
-                entry.tx.inputs.iter().all(|input| self.spender(&input.coin) == Some(*id)),
-                "`spenders` must have the payment's id"
+                entry.tx.inputs.iter().all(|input| self.spender(&input.coin) == Some(id)),
+                "a payment must be the spender of its coins"
             );
             let ancestors = self.ancestors(&entry.tx);
             assert!(
@@ -293,7 +287,7 @@ impl Mempool {
             pinned,
             protected_outputs,
             ancestors_bound,
-            spent_stakes,
+            spent_stakes: spent_stakes.into(),
         });
         Ok(evicted)
     }
@@ -334,6 +328,9 @@ impl Mempool {
     /// Evicts payments with a lower fee rate until `tx` fits. If that is not possible, evicts
     /// nothing and returns an error.
     fn make_room(&mut self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
+        if !self.has_room(self.len(), self.bytes.saturating_add(tx.len())) {
+            self.keep_order();
+        }
         let evicted = self.find_room(tx, rate)?;
         for payment in &evicted {
             self.remove_entry(payment);
@@ -364,7 +361,7 @@ impl Mempool {
         let mut evicted = Vec::new();
         let mut chosen = BTreeSet::new();
         let mut bytes_left = self.bytes;
-        let mut candidates = self.evictable.iter().rev().map(|(rate, tx)| (rate, tx.id()));
+        let mut candidates = self.evictable().map(|(rate, tx)| (rate, tx.id()));
         loop {
             if self.has_room(self.len() - evicted.len(), bytes_left.saturating_add(bytes)) {
                 return Some(evicted);

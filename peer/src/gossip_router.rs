@@ -11,7 +11,9 @@ use synod_consensus::Replica;
 use synod_dht::gossip::{self, GossipItem};
 use synod_dht::{Flood, Mesh, Plumtree, Rumour, flood, mesh, rumour};
 use synod_ledger::{Block, Tx};
-use synod_machine::{Bytes, Input, Out, Parent, PeerId, Protocol, Reject, Time, Wire};
+use synod_machine::{
+    Bytes, Input, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, Wire,
+};
 
 use crate::{Event, Message, Peer, Record, Timer};
 
@@ -190,6 +192,15 @@ impl GossipRouter {
             Self::Host => false,
             Self::Mesh(protocol) => protocol.is_recent(item),
             Self::Rumour(protocol) => protocol.is_recent(item),
+        }
+    }
+
+    /// Names the memory of the gossip protocol that a new item needs.
+    pub(crate) fn prefetch(&self, message: &gossip::Message<Item>, fetch: impl FnMut(*const u8)) {
+        match self {
+            Self::Flood(protocol) => protocol.prefetch(message, PrefetchHint::Second, fetch),
+            Self::Mesh(protocol) => protocol.prefetch(message, PrefetchHint::Second, fetch),
+            Self::Host | Self::Rumour(_) => {}
         }
     }
 

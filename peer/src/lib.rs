@@ -487,7 +487,7 @@ impl Protocol for Peer {
     }
 
     /// A duplicate needs no more than the beginning of the peer.
-    fn prefetch(&self, message: &Message, hint: PrefetchHint, prefetch: impl FnMut(*const u8)) {
+    fn prefetch(&self, message: &Message, hint: PrefetchHint, mut prefetch: impl FnMut(*const u8)) {
         match message {
             Message::Discovery(message) => return self.prefetch_overlay(message, hint, prefetch),
             Message::Gossip(synod_dht::gossip::Message::Push(item))
@@ -502,8 +502,15 @@ impl Protocol for Peer {
                 own.chain(cache_lines(core::slice::from_ref(chain))).for_each(prefetch);
             }
             PrefetchHint::Second => {
-                if let ChainNode::Full(replica) = &chain.node {
-                    replica.hot_memory().for_each(prefetch);
+                let ChainNode::Full(replica) = &chain.node else { return };
+                if let Message::Gossip(message) = message {
+                    self.gossip_router().prefetch(message, &mut prefetch);
+                }
+                match message {
+                    Message::Gossip(synod_dht::gossip::Message::Push(Item::Payment(tx))) => {
+                        replica.mempool().hot_memory(tx).for_each(prefetch);
+                    }
+                    _ => replica.hot_memory().for_each(prefetch),
                 }
             }
         }

@@ -94,6 +94,17 @@ impl SeenCache {
         Some((&raw const self.current.keys[key(self.salt, id) as usize & mask]).cast())
     }
 
+    /// The addresses that the lookup and the insertion of a new id touch, for prefetching.
+    pub(crate) fn hot_memory(&self, id: &ItemId) -> [*const u8; 3] {
+        let key = key(self.salt, id) as usize;
+        let slot = |table: &Table| key & table.keys.len().saturating_sub(1);
+        [
+            self.current.keys.as_ptr().wrapping_add(slot(&self.current)).cast(),
+            self.current.tags.as_ptr().wrapping_add(slot(&self.current)).cast(),
+            self.previous.keys.as_ptr().wrapping_add(slot(&self.previous)).cast(),
+        ]
+    }
+
     /// The tag that is stored with an id, or `None` if the id is unknown.
     pub(crate) fn get(&mut self, now: Time, id: &ItemId) -> Option<SeenTag> {
         self.rotate_if_due(now);

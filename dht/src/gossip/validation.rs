@@ -7,7 +7,7 @@ use core::num::NonZeroU32;
 use synod_machine::{PeerId, Rng, Time};
 
 use super::seen_cache::SeenCache;
-use super::{Event, GossipItem, GossipVerdict, ItemId, SeenTag};
+use super::{Event, GossipItem, GossipVerdict, ItemId, Message, SeenTag};
 
 /// The maximum number of items that wait for a verdict. A further item replaces the oldest. A host
 /// that answers at once needs one place. The other places are for hosts that first have to read
@@ -104,6 +104,13 @@ impl<T: GossipItem> ValidationQueue<T> {
     /// Whether an item is a duplicate of one of the latest few.
     pub(crate) fn is_recent(&self, item: &T) -> bool {
         self.seen.is_recent(&item.fingerprint())
+    }
+
+    /// Names the memory that a message needs if it has a new item.
+    pub(crate) fn prefetch(&self, message: &Message<T>, fetch: impl FnMut(*const u8)) {
+        let Message::Push(item) = message else { return };
+        let seen = self.seen.hot_memory(&item.fingerprint());
+        seen.into_iter().chain([self.pending.as_ptr().cast()]).for_each(fetch);
     }
 
     /// The tag that is stored with an id, or `None` if the id is unknown.

@@ -125,8 +125,9 @@ impl Mempool {
     fn trim(&mut self) -> Vec<TxId> {
         let mut dropped = Vec::new();
         while self.bytes > self.limits.bytes_max || self.len() > self.limits.payments_max {
-            let Some((_, worst)) = self.evictable.last_key_value() else { break };
-            dropped.extend(self.remove_with_descendants(worst.id()));
+            self.keep_order();
+            let Some(worst) = self.evictable().next().map(|(_, tx)| tx.id()) else { break };
+            dropped.extend(self.remove_with_descendants(worst));
         }
         dropped
     }

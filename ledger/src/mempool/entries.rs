@@ -1,49 +1,19 @@
-//! The mempool's indexes, and the relations between its payments.
+//! The relations between the mempool's payments.
 //!
 //! Parents and children are not stored. A payment's inputs name its parents, and the spenders of
 //! its outputs are its children.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::{FeeRate, Mempool};
-use crate::{OutPoint, Tx, TxError, TxId};
-
-/// A payment in the mempool.
-#[derive(Clone, Debug)]
-pub(super) struct Entry {
-    pub(super) tx: Tx,
-    pub(super) rate: FeeRate,
-    pub(super) pinned: bool,
-    /// The number of its outputs that protected payments spend.
-    pub(super) protected_outputs: u32,
-    /// At least the number of unconfirmed payments on which it depends.
-    pub(super) ancestors_bound: usize,
-    /// The staked coins that it spends.
-    pub(super) spent_stakes: Vec<OutPoint>,
-}
-
-impl Entry {
-    /// Whether the payment must not be evicted: it is pinned, or a protected payment depends on it.
-    pub(super) const fn is_protected(&self) -> bool {
-        self.pinned || self.protected_outputs > 0
-    }
-}
+use super::Mempool;
+use super::order::UNORDERED_MAX;
+use super::table::Entry;
+use crate::{Tx, TxError, TxId};
 
 impl Mempool {
     pub(super) fn entry(&self, id: &TxId) -> &Entry {
         self.entries.get(id).expect("the indexes contain only payments in the mempool")
-    }
-
-    /// All payments, highest fee rate first.
-    pub(super) fn by_fee_rate(&self) -> impl Iterator<Item = (&FeeRate, &Tx)> {
-        let mut protected = self.protected.iter().peekable();
-        let mut evictable = self.evictable.iter().peekable();
-        core::iter::from_fn(move || {
-            let other = evictable.peek().map(|(rate, _)| *rate);
-            let next = protected.next_if(|(rate, _)| other.is_none_or(|other| *rate < other));
-            next.or_else(|| evictable.next())
-        })
     }
 
     /// The parent in the mempool of each input that has one.
@@ -103,11 +73,15 @@ impl Mempool {
             entry.protected_outputs += u32::from(self.entry(&child).is_protected());
             self.forget_ancestors_bounds(child);
         }
-        self.spenders.extend(tx.inputs.iter().map(|input| (input.coin, tx.id())));
         self.bytes += tx.len();
         let is_protected = entry.is_protected();
-        self.index(is_protected).insert(entry.rate, tx.clone());
-        self.entries.insert(tx.id(), entry);
+        if let Some(order) = &mut self.order {
+            order.part(is_protected).insert(entry.rate, tx.clone());
+        }
+        self.entries.insert(entry);
+        if self.len() > UNORDERED_MAX {
+            self.keep_order();
+        }
         if is_protected {
             self.count_in_parents(tx, 1);
         }
@@ -116,11 +90,12 @@ impl Mempool {
     /// Removes a payment, but not its children.
     pub(super) fn remove_entry(&mut self, id: &TxId) -> Option<Tx> {
         let entry = self.entries.remove(id)?;
-        for input in &entry.tx.inputs {
-            self.spenders.remove(&input.coin);
-        }
         self.bytes -= entry.tx.len();
-        self.index(entry.is_protected()).remove(&entry.rate);
+        if self.is_empty() {
+            self.order = None;
+        } else if let Some(order) = &mut self.order {
+            order.part(entry.is_protected()).remove(&entry.rate);
+        }
         if entry.is_protected() {
             self.count_in_parents(entry.tx.clone(), -1);
         }
@@ -156,20 +131,19 @@ impl Mempool {
         if entry.is_protected() == was_protected {
             return None;
         }
-        let rate = entry.rate;
-        let tx = self.index(was_protected).remove(&rate).expect("each payment is in one index");
-        self.index(!was_protected).insert(rate, tx.clone());
-        Some(tx)
+        if let Some(order) = &mut self.order {
+            order.part(was_protected).remove(&entry.rate);
+            order.part(!was_protected).insert(entry.rate, entry.tx.clone());
+        }
+        Some(entry.tx.clone())
     }
 
     /// A payment and its descendants have got further ancestors.
     fn forget_ancestors_bounds(&mut self, id: TxId) {
         for id in self.with_descendants(id) {
-            self.entries.entry(id).and_modify(|entry| entry.ancestors_bound = usize::MAX);
+            if let Some(entry) = self.entries.get_mut(&id) {
+                entry.ancestors_bound = usize::MAX;
+            }
         }
-    }
-
-    const fn index(&mut self, is_protected: bool) -> &mut BTreeMap<FeeRate, Tx> {
-        if is_protected { &mut self.protected } else { &mut self.evictable }
     }
 }

@@ -602,7 +602,13 @@ proptest! {
                 Step::Pay { user, pick, to, fee, pinned } => peer.pay(user, pick, to, fee, pinned),
             }
             peer.pool.check();
-            let protected = peer.pool.entries.values().filter(|entry| entry.is_protected()).count();
+            let mut other = peer.pool.clone();
+            if other.order.take().is_none() {
+                other.keep_order();
+            }
+            prop_assert!(other.ids().eq(peer.pool.ids()), "a kept order must be the sorted one");
+            prop_assert!(other.evictable().eq(peer.pool.evictable()));
+            let protected = peer.pool.entries.iter().filter(|entry| entry.is_protected()).count();
             prop_assert!(peer.pool.len() <= payments_max.max(protected));
         }
     }
