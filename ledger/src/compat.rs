@@ -257,3 +257,9 @@ impl Tx {
         self.created_outputs()
     }
 }
+
+#[deprecated(note = "use `accept_keyed_hashes` and `SecretKey::simulated`")]
+#[doc(hidden)]
+pub fn remember_valid_signatures() {
+    crate::accept_keyed_hashes();
+}

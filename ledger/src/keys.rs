@@ -4,7 +4,6 @@
 //! single and batch verification always agree. Otherwise two peers could disagree on whether a
 //! block is valid.
 
-use alloc::vec::Vec;
 use core::fmt;
 
 use ed25519_dalek::{Signer, SigningKey};
@@ -16,8 +15,7 @@ use sha2::{Digest, Sha256};
 use synod_machine::Bytes;
 use zeroize::Zeroizing;
 
-use crate::signature_memo::{self, SignatureDigest};
-use crate::{Address, digest, signature_count};
+use crate::{Address, digest, keyed_hash, signature_count};
 
 /// An ed25519 public key. Bytes that do not encode a point of the curve are allowed, but no
 /// signature is valid under them.
@@ -40,14 +38,11 @@ impl PublicKey {
     /// of ZIP-215.
     pub fn verify(&self, message: &[u8], signature: &Signature) -> bool {
         signature_count::count_verified(1);
-        let digest = signature_memo::digest(*self, *signature, message);
-        if digest.as_ref().is_some_and(SignatureDigest::is_known) {
+        if keyed_hash::is_valid(self, message, signature) {
             return true;
         }
         let Ok(key) = VerificationKey::try_from(self.0.0) else { return false };
-        let is_valid = key.verify(&signature.to_zebra(), message).is_ok();
-        digest.iter().filter(|_| is_valid).for_each(SignatureDigest::remember);
-        is_valid
+        key.verify(&signature.to_zebra(), message).is_ok()
     }
 }
 
@@ -69,23 +64,34 @@ impl Signature {
 
 /// An ed25519 secret key. Its memory is erased when it is dropped.
 #[derive(Clone)]
-pub struct SecretKey(SigningKey);
+pub struct SecretKey {
+    key: SigningKey,
+    is_simulated: bool,
+}
 
 impl SecretKey {
     /// Creates the key from a 32-byte seed. Every seed is valid.
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         let bytes = Zeroizing::new(bytes);
-        Self(SigningKey::from_bytes(&bytes))
+        Self { key: SigningKey::from_bytes(&bytes), is_simulated: false }
+    }
+
+    /// The same key for a simulation. It signs with a keyed hash, which is a hundred times as fast,
+    /// if the process [accepts that](crate::accept_keyed_hashes).
+    #[must_use]
+    pub const fn simulated(mut self) -> Self {
+        self.is_simulated = true;
+        self
     }
 
     /// Returns the seed from which the key was created.
     pub fn to_bytes(&self) -> Zeroizing<[u8; 32]> {
-        Zeroizing::new(self.0.to_bytes())
+        Zeroizing::new(self.key.to_bytes())
     }
 
     /// Returns the public key.
     pub fn public(&self) -> PublicKey {
-        PublicKey(Bytes(self.0.verifying_key().to_bytes()))
+        PublicKey(Bytes(self.key.verifying_key().to_bytes()))
     }
 
     /// Returns the address that belongs to this key.
@@ -97,11 +103,8 @@ impl SecretKey {
     /// signature.
     pub fn sign(&self, message: &[u8]) -> Signature {
         signature_count::count_signed();
-        let signature = Signature(Bytes(self.0.sign(message).to_bytes()));
-        signature_memo::digest(self.public(), signature, message)
-            .iter()
-            .for_each(SignatureDigest::remember);
-        signature
+        let keyed = self.is_simulated.then(|| keyed_hash::make(&self.public(), message));
+        keyed.flatten().unwrap_or_else(|| Signature(Bytes(self.key.sign(message).to_bytes())))
     }
 }
 
@@ -122,10 +125,8 @@ pub struct SignatureBatch {
     verifier: batch::Verifier,
     seed: Sha256,
     len: usize,
-    /// Whether the verifier has signatures. It has none if all are remembered to be valid.
+    /// Whether the verifier has signatures. It has none if all are valid keyed hashes.
     needs_verifier: bool,
-    /// The queued signatures, if valid ones are remembered.
-    unknown: Vec<SignatureDigest>,
 }
 
 impl SignatureBatch {
@@ -137,11 +138,9 @@ impl SignatureBatch {
     /// Adds one signature.
     pub fn queue(&mut self, key: PublicKey, signature: Signature, message: &[u8]) {
         self.len += 1;
-        let digest = signature_memo::digest(key, signature, message);
-        if digest.as_ref().is_some_and(SignatureDigest::is_known) {
+        if keyed_hash::is_valid(&key, message, &signature) {
             return;
         }
-        self.unknown.extend(digest);
         self.needs_verifier = true;
         self.seed.update(key.0);
         self.seed.update(signature.0);
@@ -168,15 +167,14 @@ impl SignatureBatch {
             return true;
         }
         let rng = ChaCha20Rng::from_seed(self.seed.finalize().into());
-        let is_valid = self.verifier.verify(rng).is_ok();
-        self.unknown.iter().filter(|_| is_valid).for_each(SignatureDigest::remember);
-        is_valid
+        self.verifier.verify(rng).is_ok()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use alloc::format;
+    use alloc::vec::Vec;
 
     use proptest::prelude::*;
 

@@ -2,8 +2,8 @@
 //! the block tree.
 //!
 //! The functions here are pure: they use neither the clock nor randomness nor the disk. (The only
-//! global state is a [count of signatures](SignatureCount) for benchmarks, and a [memo of valid
-//! ones](remember_valid_signatures) for simulations.) The consensus engines decide what else a
+//! global state is a [count of signatures](SignatureCount) for benchmarks, and whether [keyed
+//! hashes](accept_keyed_hashes) stand for them.) The consensus engines decide what else a
 //! chain requires of a block, such as its seal, target and time.
 
 #![no_std]
@@ -30,6 +30,7 @@ mod hash;
 mod header;
 mod id_map;
 mod ids;
+mod keyed_hash;
 mod keyfile;
 mod keys;
 mod mempool;
@@ -39,7 +40,6 @@ mod payment;
 mod payment_builder;
 mod rules;
 mod signature_count;
-mod signature_memo;
 mod stake;
 mod state;
 mod target;
@@ -58,7 +58,7 @@ pub use coinbase::Coinbase;
 #[expect(deprecated, reason = "previous names stay available")]
 pub use compat::{
     Batch, Connected, Inserted, Loss, Node, Outcome, Outlook, Overlay, Place, Status, WINDOW_MAX,
-    check_alone, kernel, seal, threshold,
+    check_alone, kernel, remember_valid_signatures, seal, threshold,
 };
 pub use connect_cache::ConnectedBlock;
 pub use errors::{BlockError, TxError};
@@ -74,6 +74,7 @@ pub use header::{Header, NextBlockLimits, Seal, SharedHeader};
 #[doc(hidden)]
 pub use id_map::{IdHasher, IdMap, IdSet};
 pub use ids::{BlockId, ChainId, Height, TxId};
+pub use keyed_hash::{accept_keyed_hashes, verify_every_signature};
 pub use keyfile::{KdfCost, KeyFile, KeyFileError, encrypt_key};
 pub use keys::{PublicKey, SecretKey, Signature, SignatureBatch};
 pub use mempool::{
@@ -84,7 +85,6 @@ pub use payment::{OutPoint, Output, OutputKind, Payment, TX_BYTES_MAX, Tx, TxInp
 pub use payment_builder::{PaymentBuilder, PaymentError, choose_coins, lock_stake, unlock_stake};
 pub use rules::{LedgerParams, Rules, StakeRules};
 pub use signature_count::SignatureCount;
-pub use signature_memo::{remember_valid_signatures, verify_every_signature};
 pub use stake::{
     STAKE_HISTORY_BLOCKS, SlashedStake, StakeHistory, StoredStakeHistory, StoredStakes, stake_draw,
     stake_threshold,

@@ -67,6 +67,14 @@ impl Counters {
         self.traffic.merge(&other.traffic);
     }
 
+    /// Counts a message that a host did not pass to its protocol, because it would have had no
+    /// effect, as if it had.
+    #[inline]
+    pub fn count_ignored(&mut self, kind: &'static str, len: usize) {
+        self.steps += 1;
+        self.traffic.count_received(kind, len);
+    }
+
     pub(crate) fn count_reject(&mut self, reason: Reject) {
         *self.rejects.entry(reason).or_default() += 1;
     }

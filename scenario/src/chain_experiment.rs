@@ -17,11 +17,12 @@ use synod_consensus::{
     Chain, Command as ReplicaCommand, Event as ReplicaEvent, PaymentRoute, SafetyViolation,
     Solution, WaitingFor,
 };
+use synod_dht::gossip::{self, GossipItem};
 use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
 use synod_ledger::{Block, BlockId, CompactTarget, PublicKey, Tx, TxId, digest};
 use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time};
-use synod_peer::{Behaviour, Command, Event, Message, Params, Peer, Record};
+use synod_peer::{Behaviour, Command, Event, GossipParams, Message, Params, Peer, Record};
 use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
@@ -146,8 +147,8 @@ impl Trial {
     }
 
     fn new(plan: RunPlan) -> Self {
-        // This saves real time only: a peer's simulated processor pays for every signature.
-        synod_ledger::remember_valid_signatures();
+        // This saves real time only: a peer's simulated processor pays for ed25519.
+        synod_ledger::accept_keyed_hashes();
         // Only proof of work has a mining race.
         let (rate, target) = match plan.chain.pow() {
             Some(pow) => (plan.hash_rate / pow.block_time().as_secs_f64(), pow.params().target),
@@ -159,7 +160,7 @@ impl Trial {
             seal_timer: 0,
             is_over: false,
             ends_at_height: true,
-            payer: Payer::new(plan.seed, &plan.chain, &plan.load),
+            payer: Payer::new(&plan),
             rng: Rng::new(plan.seed, 0, "trial"),
             submitted: HashMap::new(),
             submitted_at: HashMap::new(),
@@ -537,6 +538,15 @@ impl Experiment for Trial {
             net.command(net.now(), peer, Command::Replica(ReplicaCommand::SuspendMinting(true)));
         }
         self.overlays.iter_mut().for_each(|overlays| overlays.on_start(net, peer));
+    }
+
+    /// Rumours and trees answer a duplicate.
+    #[inline]
+    fn flooded_id(&self, message: &Message) -> Option<u64> {
+        let is_flood = matches!(self.plan.gossip, GossipParams::Flood(_) | GossipParams::Mesh(_));
+        let Message::Gossip(gossip::Message::Push(item)) = message else { return None };
+        let [a, b, c, d, e, f, g, h, ..] = item.fingerprint().0;
+        (is_flood && self.plan.tree.is_none()).then(|| u64::from_le_bytes([a, b, c, d, e, f, g, h]))
     }
 
     /// Equal blocks that are no clones of each other have different caches, which decide whether a

@@ -69,6 +69,9 @@ pub fn examine_observed(
 ) -> CheckedRun {
     let started_at = Instant::now();
     let mut world = Trial::world(plan);
+    if options.steps_max.is_some() || options.record.is_some() {
+        world.net_mut().deliver_duplicates();
+    }
     prepare(&mut world);
     if options.checks.contains(&Check::Oracles) {
         return run_with_oracles(world, options, started_at, watch);

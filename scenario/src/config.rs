@@ -75,6 +75,10 @@ pub struct Scenario {
     /// Slower, with the same result.
     #[serde(default)]
     pub codec: bool,
+    /// Whether simulated peers and users sign with ed25519, as real ones always do. Otherwise a
+    /// keyed hash of the same size stands for a signature, which makes a run several times as fast.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub real_signatures: bool,
     /// The depth at which a payment counts as confirmed. The default is Bitcoin's custom. If the
     /// engine makes blocks final, a payment counts when it is final instead.
     #[serde(default = "six_blocks")]
@@ -263,7 +267,9 @@ impl Scenario {
         };
         let has_chain = self.chain.enabled;
         let (light, overlays) = (drawn.light, drawn.overlays);
-        let mut plan = RunPlan { has_chain, light, tree, overlays, ..base.into() };
+        let has_real_signatures = self.real_signatures;
+        let mut plan =
+            RunPlan { has_chain, light, tree, overlays, has_real_signatures, ..base.into() };
         drawn.actions.into_iter().for_each(|action| plan.add_action(action));
         Ok(plan)
     }

@@ -104,8 +104,7 @@ impl DirectReplica {
     }
 
     fn start(chain: &Arc<Chain>, own: PeerId, signer: Option<SecretKey>, now: Time) -> Self {
-        // This saves real time only, and changes no result.
-        synod_ledger::remember_valid_signatures();
+        synod_ledger::accept_keyed_hashes();
         // All blocks stay in memory, because there is no disk to read them from.
         let limits =
             Limits { bodies_max: BLOCKS_MAX, bodies_bytes_max: usize::MAX, ..Limits::default() };
@@ -113,7 +112,7 @@ impl DirectReplica {
             chain: chain.clone(),
             limits,
             miner: Some(unspendable_reward_address(own.0)),
-            signer,
+            signer: signer.map(SecretKey::simulated),
             behaviour: Default::default(),
             extra: u64::from(own.0),
         };

@@ -13,6 +13,7 @@ mod model;
 mod payments;
 mod run;
 mod scope;
+mod signatures;
 mod stakes;
 mod validators;
 mod votes;
@@ -22,7 +23,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use synod_consensus::Chain;
-use synod_ledger::{BlockId, BlockStatus, PublicKey, State, TxId};
+use synod_ledger::{BlockId, BlockStatus, IdMap, IdSet, PublicKey, State, TxId};
 use synod_machine::{PeerId, Time};
 use synod_peer::Peer;
 use synod_sim::World;
@@ -181,7 +182,7 @@ pub struct Oracles {
     /// Observations by peer.
     peers: Vec<PeerHistory>,
     /// The total work of chains, by their last block.
-    total_work: BTreeMap<BlockId, Wide>,
+    total_work: IdMap<BlockId, Wide>,
     /// Blocks that were deep enough in some peer's chain for their payments to count as confirmed,
     /// as indices in `model`.
     confirmed: BTreeSet<usize>,
@@ -193,8 +194,8 @@ pub struct Oracles {
     payment_count: usize,
     /// The time of the last check.
     last_check: Time,
-    /// The keys of all peers. Nobody else has stake.
-    signers: BTreeSet<PublicKey>,
+    /// The key of each peer. Nobody else has stake.
+    signers: Vec<PublicKey>,
 }
 
 /// Observations of a peer.
@@ -203,9 +204,11 @@ struct PeerHistory {
     /// The number of blocks in the peer's tree at the last check.
     block_count: usize,
     /// Blocks whose content has been checked.
-    checked_blocks: BTreeSet<BlockId>,
+    checked_blocks: IdSet<BlockId>,
     /// Headers whose certificates have been checked.
-    checked_certificates: BTreeSet<BlockId>,
+    checked_certificates: IdSet<BlockId>,
+    /// The tip at the last check of the coins, as an index in the model.
+    coins_checked_at: usize,
     /// The last tip that was on the peer's disk, and the total work of its chain.
     tip: Option<(BlockId, Wide)>,
     /// The time at which the peer's disk was last wiped.
@@ -220,7 +223,7 @@ impl Oracles {
     /// The oracles for a new run of `plan`.
     pub fn new(plan: &Arc<Plan>) -> Self {
         let model = Model::new(&plan.chain);
-        let total_work = BTreeMap::from([(plan.chain.id(), Wide::ZERO)]);
+        let total_work = IdMap::from_iter([(plan.chain.id(), Wide::ZERO)]);
         let peers = (0..plan.graph.peer_count()).map(|_| PeerHistory::default()).collect();
         let signers =
             (0..plan.graph.peer_count()).map(|peer| signer(PeerId(peer)).public()).collect();
@@ -244,8 +247,8 @@ impl Oracles {
         self.check_within(world, Scope::All)
     }
 
-    /// Like [`Self::check`], for the check with this number in a long row. Most of the later ones
-    /// look only at recent blocks and payments, so that the row takes linear time. End it with a
+    /// Like [`Self::check`], for the check with this number in a long row. Most of them
+    /// look only at what has changed, so that the row takes linear time. End it with a
     /// full check.
     pub fn check_in_row(&mut self, world: &World<Trial>, number: u64) -> CheckResult {
         self.check_within(world, Scope::of_check(number))
@@ -412,7 +415,7 @@ impl Oracles {
         };
         let is_honest = |peer: &PeerId| !dishonest.contains(peer) && !may_forget(peer);
         for (owner, height) in self.model.slashings() {
-            let is_owner = |peer: &PeerId| signer(*peer).address().0 == owner;
+            let is_owner = |peer: &PeerId| self.signers[peer.0 as usize].address().0 == owner;
             if let Some(peer) = world.net().peers().filter(is_honest).find(is_owner) {
                 let reason =
                     format!("peer {}, which is honest, loses its stake at height {height}", peer.0);
@@ -425,7 +428,11 @@ impl Oracles {
     fn check_limits(&self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
         let pool = host.replica().mempool();
         let limits = &self.plan.limits.mempool;
-        let unpinned: Vec<TxId> = pool.ids().filter(|id| !pool.is_pinned(id)).collect();
+        // Pinned payments may exceed the limits.
+        let mut unpinned: Vec<TxId> = Vec::new();
+        if pool.len() > limits.payments_max || pool.bytes() > limits.bytes_max {
+            unpinned.extend(pool.ids().filter(|id| !pool.is_pinned(id)));
+        }
         if unpinned.len() > limits.payments_max {
             return Err(Verdict::OverBounds(format!(
                 "peer {} has {} payments in its mempool",

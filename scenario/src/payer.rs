@@ -1,5 +1,4 @@
-//! Generates the payments of a scenario's users in both hosts, with real keys, coins and
-//! signatures.
+//! Generates the payments of a scenario's users in both hosts, with keys, coins and signatures.
 //!
 //! Each user spends the oldest coins first, so most payments spend confirmed coins. The others form
 //! chains of unconfirmed payments. A configurable share of the payments are double spends: a
@@ -69,8 +68,9 @@ struct SpentCoins {
 }
 
 impl Payer {
-    pub(crate) fn new(seed: u64, chain: &Chain, load: &crate::Load) -> Self {
-        Self::with_keys(std::array::from_fn(|user| key(user as u8)), seed, chain, load)
+    pub(crate) fn new(plan: &crate::RunPlan) -> Self {
+        let keys = std::array::from_fn(|user| plan.simulated(key(user as u8)));
+        Self::with_keys(keys, plan.seed, &plan.chain, &plan.load)
     }
 
     /// The users that have these keys, with their coins in the genesis of `chain`.
@@ -217,7 +217,12 @@ mod tests {
     fn a_larger_exponent_makes_the_first_user_pay_more_often() {
         let chain = crate::testing::chain();
         let payments_of_first_user = |hot: f64| {
-            let mut payer = Payer::new(1, &chain, &Load { hot, ..Load::NONE });
+            let mut payer = Payer::with_keys(
+                std::array::from_fn(|user| key(user as u8)),
+                1,
+                &chain,
+                &Load { hot, ..Load::NONE },
+            );
             (0..8_000).filter(|_| payer.draw_payer() == 0).count()
         };
         // The first user's share is 1 over the sum of n^-hot for n from 1 to 8, which is 8, 761/280

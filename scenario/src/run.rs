@@ -118,6 +118,8 @@ pub fn advance(
     // After a panic the world is only read: its time, its statistics and its trace.
     let result = catch_unwind(AssertUnwindSafe(|| world.run(until, events_max)));
     result.map_err(|panic| {
+        // A replay finds the violation by the exact number of its step.
+        world.net_mut().deliver_duplicates();
         let net = world.net();
         Broken { step: net.stats().steps, at: net.now(), reason: reason_of(&*panic) }
     })

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 
+use synod_ledger::SecretKey;
 use synod_machine::{PeerId, Rng};
 use synod_peer::{Gossip, GossipParams};
 
@@ -23,6 +24,8 @@ pub struct RunPlan {
     pub(crate) overlays: Option<OverlayPlan>,
     /// The actions that [`Plan::deeds`] cannot express, each with the number of deeds before it.
     pub(crate) further_actions: Vec<(usize, Action)>,
+    /// See [`Scenario::real_signatures`](crate::Scenario::real_signatures).
+    pub(crate) has_real_signatures: bool,
 }
 
 impl RunPlan {
@@ -62,6 +65,11 @@ impl RunPlan {
             _ => {}
         }
         gossip
+    }
+
+    /// A key as it signs in the simulator.
+    pub(crate) fn simulated(&self, key: SecretKey) -> SecretKey {
+        if self.has_real_signatures { key } else { key.simulated() }
     }
 
     /// Adds a drawn action, which is due after all others.
@@ -126,6 +134,7 @@ impl From<Plan> for RunPlan {
             tree: None,
             overlays: None,
             further_actions: Vec::new(),
+            has_real_signatures: false,
         }
     }
 }

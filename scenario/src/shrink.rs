@@ -173,7 +173,7 @@ fn half_load(load: &LoadConfig) -> Option<LoadConfig> {
 const RATE_MIN: f64 = 1e-3;
 
 /// Simplifications of one setting each, the most helpful for a reader first.
-const SIMPLIFICATIONS: [fn(&mut Scenario); 18] = [
+const SIMPLIFICATIONS: [fn(&mut Scenario); 19] = [
     |scenario| scenario.churn = None,
     |scenario| scenario.load = None,
     |scenario| scenario.absent = PeerSelection::Listed(Vec::new()),
@@ -187,6 +187,7 @@ const SIMPLIFICATIONS: [fn(&mut Scenario); 18] = [
     |scenario| scenario.gossip = GossipConfig::Flood(FloodConfig {}),
     |scenario| scenario.disk = DiskConfig::default(),
     |scenario| scenario.codec = false,
+    |scenario| scenario.real_signatures = false,
     |scenario| scenario.limits = LimitsConfig::default(),
     |scenario| scenario.chain.retarget = Retarget::Off,
     |scenario| scenario.mining.power = Power::Equal {},

@@ -25,6 +25,11 @@ pub use crate::compat::swarm::*;
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{RunReport, Verdict, run_with_oracles};
 
+/// One of this many seeds signs with ed25519, unless that would take fifty times as long: with more
+/// than [`REAL_SIGNATURES_PEERS_MAX`] peers, or with peers that share no decoded payments.
+const SEEDS_PER_REAL_SIGNATURES: u64 = 16;
+const REAL_SIGNATURES_PEERS_MAX: u32 = 7;
+
 /// The consensus engine that a swarm test runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Swarm {
@@ -59,9 +64,13 @@ impl Swarm {
     }
 
     /// Generates the scenario that the swarm runs for a seed: that of [`scenario`](Self::scenario),
-    /// for some seeds with a light peer, and with this kind of gossip or else a random one.
+    /// for some seeds with a light peer or with real signatures, and with this kind of gossip or
+    /// else a random one.
     pub fn varied_scenario(self, seed: u64, gossip: Option<&GossipConfig>) -> Scenario {
-        trees::vary(self.scenario(seed), gossip)
+        let mut scenario = self.scenario(seed);
+        let is_small = scenario.peers <= REAL_SIGNATURES_PEERS_MAX && !scenario.codec;
+        scenario.real_signatures = is_small && seed.is_multiple_of(SEEDS_PER_REAL_SIGNATURES);
+        trees::vary(scenario, gossip)
     }
 
     /// Generates a scenario of full peers with plain gossip.

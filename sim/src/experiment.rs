@@ -72,6 +72,15 @@ pub trait Experiment: Sized {
     /// Called after each start of a peer, before its connections open.
     fn on_start(&mut self, _net: &mut NetOf<Self>, _peer: PeerId) {}
 
+    /// The id of the item that a broadcast floods, if every peer that has received a message with
+    /// this id ignores all others with it for a second. Such duplicates are counted, but not
+    /// handled, unless a fault, a line or a processor can make a difference. They do not count
+    /// towards the maximum number of events of [`World::run`](crate::World::run). By default, no
+    /// message has an id.
+    fn flooded_id(&self, _message: &<Self::Protocol as Protocol>::Message) -> Option<u64> {
+        None
+    }
+
     /// Whether a protocol cannot tell two records apart, not even by their caches. Peers that write
     /// such records under the same key at about the same time share one copy. By default, none are
     /// shared.

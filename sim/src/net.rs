@@ -1,5 +1,6 @@
 //! The simulated network: all peers, the links between them, and everything that is scheduled.
 
+mod duplicates;
 mod envelopes;
 mod faults;
 mod links;
@@ -21,7 +22,8 @@ pub use crate::peer_state::PeerTraffic;
 use crate::processors::Processors;
 use crate::queue::{Entry, Queue};
 use crate::slab::Slab;
-use crate::trace::{Digest, TraceRecorder};
+use crate::trace::{Digest, TraceRecorder, name_word};
+use duplicates::Duplicates;
 use envelopes::Envelopes;
 pub(crate) use faults::Cut;
 pub use faults::{CutId, Direction};
@@ -104,7 +106,10 @@ pub struct NetStats {
 /// Peers have the numbers 0, 1, 2 and so on. A peer is *up* between a start and the next crash.
 pub struct Net<P: Protocol, A> {
     pub(crate) now: Time,
+    /// The sequence number of the current event.
+    pub(crate) sequence: u64,
     pub(crate) queue: Queue,
+    duplicates: Duplicates,
     pub(crate) peer_states: Vec<PeerState<P>>,
     pub(crate) envelopes: Envelopes<P::Message>,
     pub(crate) actions: Slab<Action<P, A>>,
@@ -147,9 +152,13 @@ impl<P: Protocol, A> Net<P, A> {
         let has_processors = links.places().iter().any(|place| place.processor.is_some());
         let processors =
             has_processors.then(|| Box::new(Processors::new(regions.len(), links.places())));
+        let mut duplicates = Duplicates::default();
+        duplicates.is_skipping = lines.is_empty() && !has_processors && !codec;
         let mut net = Self {
             now: Time::ZERO,
+            sequence: 0,
             queue: Queue::new(),
+            duplicates,
             peer_states: Vec::new(),
             envelopes: Envelopes::new(),
             actions: Slab::new(),
@@ -254,7 +263,10 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// The messages that a peer has sent and received since the start of the run, across restarts.
     pub fn traffic(&self, peer: PeerId) -> PeerTraffic {
-        self.peer_states[peer.0 as usize].traffic
+        let mut traffic = self.peer_states[peer.0 as usize].traffic;
+        let duplicates = self.duplicates.received_by(peer);
+        traffic.received.add(duplicates.messages, duplicates.bytes);
+        traffic
     }
 
     /// The region of a peer, as an index into the regions of the link model.
@@ -264,11 +276,12 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// The number of scheduled events, including messages in transit.
     pub const fn scheduled(&self) -> usize {
-        self.queue.len()
+        self.queue.len() + self.duplicates.skipped_count()
     }
 
     /// Stops the run. If it is called several times, the first reason counts.
     pub fn stop(&mut self, reason: impl Into<String>) {
+        self.deliver_duplicates();
         self.stop_reason.get_or_insert(reason.into());
     }
 
@@ -288,7 +301,7 @@ impl<P: Protocol, A> Net<P, A> {
     /// Has no effect if `from` is down.
     pub fn send(&mut self, from: PeerId, to: PeerId, message: P::Message) {
         if self.is_up(from) {
-            self.transmit(from.0, &[to], message);
+            self.transmit(from.0, &[to], message, None);
         }
     }
 
@@ -324,8 +337,8 @@ impl<P: Protocol, A> Net<P, A> {
         if let Some(processors) = &mut self.processors {
             processors.forget(peer.0);
         }
-        self.has_faults = true;
-        self.digest.crash(self.now, peer.0);
+        self.expect_faults();
+        self.digest.step(self.now, self.sequence, peer.0, name_word("crash"));
         if let Some(recorder) = &mut self.recorder {
             recorder.crashed(self.now, peer.0);
         }
@@ -369,6 +382,12 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
+    /// Must be called for each fault that can lose or delay a message that is on its way.
+    fn expect_faults(&mut self) {
+        self.has_faults = true;
+        self.deliver_duplicates();
+    }
+
     pub(crate) fn link_end(&self, peer: u32) -> LinkEnd {
         LinkEnd { peer, region: self.regions[peer as usize] }
     }
@@ -390,6 +409,7 @@ impl<P: Protocol, A> Net<P, A> {
         let entry = self.queue.pop(end)?;
         debug_assert!(entry.at >= self.now, "time must not run backwards");
         self.now = entry.at;
+        self.sequence = entry.sequence;
         self.stats.events += 1;
         Some(entry)
     }

@@ -36,6 +36,7 @@ pub enum NetEvent<'a, P: Protocol> {
 impl<P: Protocol, A> Net<P, A> {
     /// Calls `observer` for everything that happens from now on, with its time.
     pub fn observe(&mut self, observer: impl FnMut(Time, NetEvent<'_, P>) + Send + 'static) {
+        self.deliver_duplicates();
         self.observer = Some(Observer(Box::new(observer)));
     }
 

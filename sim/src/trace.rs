@@ -8,7 +8,7 @@ mod recorder;
 mod shiviz;
 mod text;
 
-use synod_machine::Time;
+use synod_machine::{PeerId, Time};
 
 #[expect(deprecated, reason = "old names stay reachable at their old paths")]
 pub use crate::compat::{Filter, Happening, Loss, PEERS_MAX, Recorder, What, chrome, shiviz};
@@ -19,7 +19,7 @@ pub(crate) use recorder::Origin;
 pub use recorder::TraceRecorder;
 pub use shiviz::shiviz_log;
 
-/// A running hash over all steps: their times, peers and inputs.
+/// A hash over all steps: their times, order, peers and inputs.
 ///
 /// If two runs differ although they should be equal, so do their digests. It is not a cryptographic
 /// hash.
@@ -35,24 +35,28 @@ impl Digest {
         self.0
     }
 
+    /// Adds a step, with the sequence number of its event. That number stands for the order, so
+    /// the steps can be added in any.
     #[inline]
-    pub(crate) fn step(&mut self, at: Time, peer: u32, input: u64) {
-        self.add(at.0);
-        self.add(u64::from(peer) << 32 ^ input);
+    pub(crate) fn step(&mut self, at: Time, sequence: u64, peer: u32, input: u64) {
+        let words = [at.0, sequence, u64::from(peer) << 32 ^ input];
+        self.0 = self.0.wrapping_add(words.into_iter().fold(0, mix));
     }
+}
 
-    pub(crate) fn crash(&mut self, at: Time, peer: u32) {
-        self.step(at, peer, name_word("crash"));
-    }
+/// Mixes a number into a hash, as wyhash does (Wang Yi 2019): multiplies and folds the 128-bit
+/// product. The factor is one of wyhash's constants, and the number added at the end is 2^64
+/// divided by the golden ratio.
+#[inline]
+const fn mix(hash: u64, number: u64) -> u64 {
+    let product = (hash ^ number) as u128 * 0xe703_7ed1_a0b4_28db;
+    (product as u64 ^ (product >> 64) as u64).wrapping_add(0x9e37_79b9_7f4a_7c15)
+}
 
-    /// Mixes a number into the hash, as wyhash does (Wang Yi 2019): multiplies and folds the
-    /// 128-bit product. The factor is one of wyhash's constants, and the number added at the end is
-    /// 2^64 divided by the golden ratio.
-    #[inline]
-    pub(crate) fn add(&mut self, number: u64) {
-        let product = u128::from(self.0 ^ number) * 0xe703_7ed1_a0b4_28db;
-        self.0 = (product as u64 ^ (product >> 64) as u64).wrapping_add(0x9e37_79b9_7f4a_7c15);
-    }
+/// What a message adds to the digest.
+#[inline]
+pub(crate) fn message_word(kind: &str, from: PeerId, bytes: u32) -> u64 {
+    name_word(kind) ^ u64::from(bytes) << 40 ^ u64::from(from.0).rotate_left(16)
 }
 
 /// The first eight bytes of a name as a number. Shorter names are padded with zeroes.

@@ -12,7 +12,7 @@ use crate::disk::RecentWrites;
 use crate::net::{Action, EntryKind, Setup, encode_and_decode};
 use crate::peer_state::DelayedInput;
 use crate::queue::Entry;
-use crate::trace::{TraceFilter, TraceRecorder, name_word};
+use crate::trace::{TraceFilter, TraceRecorder, message_word, name_word};
 use crate::{Experiment, Net, NetEvent, NetOf, Work};
 
 /// Why [`World::run`] returned.
@@ -20,7 +20,8 @@ use crate::{Experiment, Net, NetEvent, NetOf, Work};
 pub enum RunStatus {
     /// No more events are scheduled.
     Idle,
-    /// The maximum number of events was processed. Another call continues the run.
+    /// The maximum number of events was processed. Another call continues the run. The latest
+    /// [duplicates](Experiment::flooded_id) may not be counted yet.
     Paused,
     /// The experiment called [`Net::stop`].
     Stopped,
@@ -96,6 +97,7 @@ impl<E: Experiment> World<E> {
     pub fn record(&mut self, filter: TraceFilter) {
         let peers = self.net.len();
         assert_eq!(filter.check(peers), Ok(()), "the trace filter must be valid");
+        self.net.deliver_duplicates();
         self.net.recorder = Some(Box::new(TraceRecorder::new(filter, peers)));
     }
 
@@ -148,6 +150,7 @@ impl<E: Experiment> World<E> {
                 return RunStatus::Stopped;
             }
             let Some(entry) = self.net.pop(until) else {
+                self.net.count_duplicates_until(until);
                 let is_idle = self.net.scheduled() == 0;
                 // If later events are scheduled, the time advances to `until`. Otherwise it stays
                 // the same.
@@ -180,7 +183,7 @@ impl<E: Experiment> World<E> {
         let is_stale = entry.sequence < first_sequence;
         match self.net.actions.remove(index) {
             Action::Alarm(alarm) => {
-                self.net.digest.step(entry.at, entry.peer, name_word("alarm"));
+                self.net.digest.step(entry.at, entry.sequence, entry.peer, name_word("alarm"));
                 self.experiment.on_alarm(&mut self.net, alarm);
             }
             Action::Command { peer, command } => {
@@ -232,7 +235,12 @@ impl<E: Experiment> World<E> {
             }
             now = faults.clock.at(now);
         }
-        self.net.digest.step(self.net.now, peer, message_word(message.kind(), from, bytes));
+        self.net.digest.step(
+            self.net.now,
+            self.net.sequence,
+            peer,
+            message_word(message.kind(), from, bytes),
+        );
         if let Some(recorder) = &mut self.net.recorder {
             recorder.received(self.net.now, peer, from, &message, bytes);
         }
@@ -274,7 +282,7 @@ impl<E: Experiment> World<E> {
             }
             now = faults.clock.at(now);
         }
-        self.net.digest.step(self.net.now, peer, input_word(&input, bytes));
+        self.net.digest.step(self.net.now, self.net.sequence, peer, input_word(&input, bytes));
         if let Some(recorder) = &mut self.net.recorder {
             recorder.step(self.net.now, peer, &input, bytes.unwrap_or_default());
         }
@@ -349,7 +357,7 @@ impl<E: Experiment> World<E> {
             observer.notify(self.net.now, NetEvent::State(PeerId(peer), host.protocol()));
         }
         self.net.stats.steps += 1;
-        self.net.digest.step(self.net.now, peer, name_word("timer"));
+        self.net.digest.step(self.net.now, self.net.sequence, peer, name_word("timer"));
         if let Some(recorder) = &mut self.net.recorder {
             recorder.step::<E::Protocol>(self.net.now, peer, &Input::Timer(timer), 0);
         }
@@ -364,7 +372,7 @@ impl<E: Experiment> World<E> {
         }
         let records = self.net.peer_states[peer as usize].disk.hot();
         let protocol = self.experiment.restore(&self.net, id, records);
-        self.net.digest.step(self.net.now, peer, name_word("start"));
+        self.net.digest.step(self.net.now, self.net.sequence, peer, name_word("start"));
         if let Some(recorder) = &mut self.net.recorder {
             recorder.started(self.net.now, peer);
         }
@@ -469,7 +477,8 @@ impl<E: Experiment> World<E> {
         match effect {
             Effect::Broadcast { to, message } => {
                 self.experiment.on_send(PeerId(peer), &to, &message);
-                self.net.broadcast(peer, to, message);
+                let flooded_id = self.experiment.flooded_id(&message);
+                self.net.broadcast(peer, to, message, flooded_id);
             }
             Effect::Emit(event) => self.experiment.on_event(&mut self.net, PeerId(peer), event),
             Effect::Forget(_) => state.write(effect),
@@ -482,7 +491,7 @@ impl<E: Experiment> World<E> {
             }
             Effect::Send { to, message } => {
                 self.experiment.on_send(PeerId(peer), &[to], &message);
-                self.net.transmit(peer, &[to], message);
+                self.net.transmit(peer, &[to], message, None);
             }
             Effect::Cancel(_) | Effect::Set { .. } => unreachable!("`Host` keeps the timers"),
         }
@@ -502,10 +511,6 @@ fn input_word<P: Protocol>(input: &Input<P>, bytes: Option<u32>) -> u64 {
         Input::PeerUp(peer) => name_word("up") ^ u64::from(peer.0) << 32,
         Input::Timer(_) => name_word("timer"),
     }
-}
-
-fn message_word(kind: &str, from: PeerId, bytes: u32) -> u64 {
-    name_word(kind) ^ u64::from(bytes) << 40 ^ u64::from(from.0).rotate_left(16)
 }
 
 #[cfg(test)]

@@ -136,7 +136,7 @@ impl Cluster {
         settings: Settings,
         seed: u64,
     ) -> Self {
-        synod_ledger::remember_valid_signatures();
+        synod_ledger::accept_keyed_hashes();
         let node = |(validator, behaviour)| ClusterNode {
             host: None,
             disk: BTreeMap::new(),

@@ -3,7 +3,7 @@
 //! Unlike Eyal and Sirer's pool, this one may go on mining while it is behind. Its replica would
 //! follow the longer branch, so it gets the public blocks only when the pool adopts them.
 //!
-//! Two replicas stand for the honest miners, as in [`selfish`](super::selfish). In a match, the one
+//! Two replicas stand for the honest miners, as in [`selfish`]. In a match, the one
 //! that has not found the last block receives the pool's block first.
 
 mod policy;

@@ -49,7 +49,7 @@ impl Trial {
                 limits: plan.limits.clone(),
                 miner: (plan.power[peer.0 as usize] > 0).then(|| self.payer.reward_address(peer)),
                 signer: (plan.chain.about().makers() != Makers::Miners)
-                    .then(|| signer(self.twins.original(peer))),
+                    .then(|| plan.simulated(signer(self.twins.original(peer)))),
                 // Each twin is honest.
                 behaviour: (plan.adversaries.get(&peer).copied())
                     .filter(|_| !self.twins.contains(peer))

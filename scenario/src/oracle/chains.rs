@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use synod_ledger::{Block, BlockId, BlockNode, BlockStatus, BlockTree, Engine, State};
+use synod_ledger::{Block, BlockId, BlockNode, BlockStatus, BlockTree, Coin, Engine, OutPoint};
 use synod_machine::PeerId;
 use synod_peer::{Peer, Record};
 use synod_sim::World;
@@ -222,30 +222,35 @@ impl Oracles {
         if state.coin_count() != count {
             return wrong(format!("it has {} coins, expected {count}", state.coin_count()));
         }
-        // Replicas that connected the same block share the result.
-        let is_shared =
-            |(at, checked): &(usize, State)| *at == index && checked.shares_coins(state);
-        if self.scope == Scope::Recent || self.checked_state.as_ref().is_some_and(is_shared) {
-            return Ok(());
-        }
-        let coins = state.coins();
-        if coins.len() != count || !coins.is_sorted_by(|one, next| one.0 < next.0) {
-            return wrong(format!("it does not list {count} different coins in order"));
-        }
+        let previous = std::mem::replace(&mut self.peers[peer.0 as usize].coins_checked_at, index);
+        let coins: Vec<(OutPoint, Option<Coin>)> = if self.scope == Scope::Recent {
+            let changed = self.model.coins.changed_between(previous, index).into_iter();
+            changed.filter(|at| state.is_loaded(at)).map(|at| (at, state.coin(&at))).collect()
+        } else {
+            // Replicas that connected the same block share the result.
+            let checked = self.checked_state.replace((index, state.clone()));
+            if checked.is_some_and(|(at, checked)| at == index && checked.shares_coins(state)) {
+                return Ok(());
+            }
+            let all = state.coins();
+            if all.len() != count || !all.is_sorted_by(|one, next| one.0 < next.0) {
+                return wrong(format!("it does not list {count} different coins in order"));
+            }
+            all.into_iter().map(|(at, coin)| (at, Some(coin))).collect()
+        };
         for (outpoint, coin) in coins {
-            let got = ModelCoin {
+            let got = coin.map(|coin| ModelCoin {
                 amount: coin.output.amount.0,
                 owner: coin.output.to.0,
                 kind: coin.output.kind,
                 height: coin.height.0,
                 is_reward: coin.coinbase,
-            };
+            });
             let expected = self.model.coins.coin(index, outpoint);
-            if expected != Some(got) {
+            if got != expected {
                 return wrong(format!("it has {got:?} as {outpoint}, expected {expected:?}"));
             }
         }
-        self.checked_state = Some((index, state.clone()));
         Ok(())
     }
 

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_ledger::{OutPoint, OutputKind};
+use synod_ledger::{IdMap, OutPoint, OutputKind};
 use synod_machine::Bytes;
 
 /// A coin of the reference ledger.
@@ -26,8 +26,11 @@ pub(super) struct ModelCoin {
 #[derive(Default)]
 pub(super) struct CoinHistory {
     blocks: Vec<Node>,
-    /// By coin and block: the coin that the block created, or `None` if it removed the coin.
-    changes: BTreeMap<(OutPoint, usize), Option<ModelCoin>>,
+    /// By coin, in the order of blocks: a block, and the coin that it created, or `None` if it
+    /// removed the coin.
+    changes: IdMap<OutPoint, Vec<(usize, Option<ModelCoin>)>>,
+    /// By block: the coins that it changed.
+    changed: Vec<Vec<OutPoint>>,
     /// By owner: the coins that are locked in any branch.
     locked: BTreeMap<Bytes<20>, BTreeSet<OutPoint>>,
 }
@@ -70,19 +73,32 @@ impl CoinHistory {
             node.shortcut = self.ancestor(parent, without_lowest_bit(node.height));
         }
         self.blocks.push(node);
+        self.changed.push(draft.changes.keys().copied().collect());
         for (outpoint, coin) in draft.changes {
             if let Some(coin) = coin.filter(|coin| coin.kind != OutputKind::Plain) {
                 self.locked.entry(coin.owner).or_default().insert(outpoint);
             }
-            self.changes.insert((outpoint, index), coin);
+            self.changes.entry(outpoint).or_default().push((index, coin));
         }
         index
     }
 
     /// A coin after the block `tip`.
     pub(super) fn coin(&self, tip: usize, outpoint: OutPoint) -> Option<ModelCoin> {
-        let mut changes = self.changes.range((outpoint, 0)..=(outpoint, tip)).rev();
-        *changes.find(|((_, block), _)| self.is_in_chain(*block, tip))?.1
+        let mut changes = self.changes.get(&outpoint)?.iter().rev();
+        changes.find(|(block, _)| *block <= tip && self.is_in_chain(*block, tip))?.1
+    }
+
+    /// The coins in which the states after two blocks can differ. Some may come several times.
+    pub(super) fn changed_between(&self, mut one: usize, mut other: usize) -> Vec<OutPoint> {
+        let mut changed = Vec::new();
+        while one != other {
+            // A block has a greater number than its ancestors.
+            let later = if one > other { &mut one } else { &mut other };
+            changed.extend(&self.changed[*later]);
+            *later = self.blocks[*later].parent;
+        }
+        changed
     }
 
     /// The number of coins after the block `tip`.

@@ -6,17 +6,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ed25519_zebra::VerificationKey;
 use sha2::{Digest, Sha256};
 use synod_consensus::Chain;
 use synod_ledger::{
-    Block, BlockId, Engine, Header, LedgerParams, OutPoint, OutputKind, Payment, PowParams,
-    RulesVersion, Seal, SharedHeader, Tx, TxId,
+    Block, BlockId, Engine, Header, IdMap, IdSet, LedgerParams, OutPoint, OutputKind, Payment,
+    PowParams, RulesVersion, Seal, SharedHeader, Tx, TxId,
 };
 use synod_machine::{Bytes, wire};
 
 use super::coins::{CoinHistory, Draft, ModelCoin};
 use super::headers::{self, HeaderSummary, StakeRule, Wide};
+use super::signatures::is_signed;
 use super::votes::CertificateChecker;
 use super::{Oracle, stakes};
 
@@ -67,11 +67,11 @@ pub(super) struct Model {
     pub(super) coins: CoinHistory,
     /// The owners whose stakes are slashed, each with the block that does it.
     slashed: BTreeSet<(Bytes<20>, usize)>,
-    index: BTreeMap<BlockId, usize>,
+    index: IdMap<BlockId, usize>,
     /// By payment: the blocks that contain it.
-    blocks_with: BTreeMap<TxId, Vec<usize>>,
+    blocks_with: IdMap<TxId, Vec<usize>>,
     /// Payments with valid signatures, as hashes over the payment and its signatures.
-    signed: BTreeSet<Bytes<32>>,
+    signed: IdSet<Bytes<32>>,
 }
 
 /// The oracle of the violated rule, and the reason.
@@ -100,7 +100,7 @@ impl Model {
         let supply = u64::try_from(draft.sum()).expect("the genesis has been checked");
         coins.add(draft);
         let summary = HeaderSummary::of(block.header());
-        let index = BTreeMap::from([(block.id(), 0)]);
+        let index = IdMap::from_iter([(block.id(), 0)]);
         let genesis_block = ModelBlock { block, height: 0, summary, work: Wide::ZERO, supply };
         Self {
             ledger: genesis.ledger,
@@ -110,8 +110,8 @@ impl Model {
             coins,
             slashed: BTreeSet::new(),
             index,
-            blocks_with: BTreeMap::new(),
-            signed: BTreeSet::new(),
+            blocks_with: IdMap::default(),
+            signed: IdSet::default(),
         }
     }
 
@@ -357,16 +357,12 @@ impl Model {
             return true;
         }
         let id = tx.digest();
-        let is_valid = |input: &synod_ledger::TxInput| {
-            let signature = ed25519_zebra::Signature::from_bytes(&input.signature.0.0);
-            VerificationKey::try_from(input.key.0.0)
-                .is_ok_and(|key| key.verify(&signature, id.0.as_slice()).is_ok())
-        };
-        let is_signed = tx.inputs.iter().all(is_valid);
-        if is_signed {
+        let is_valid =
+            tx.inputs.iter().all(|it| is_signed(&it.key, id.0.as_slice(), &it.signature));
+        if is_valid {
             self.signed.insert(content);
         }
-        is_signed
+        is_valid
     }
 }
 

@@ -330,13 +330,13 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
                     continue;
                 }
                 let status = self.run_to(Time(at as u64))?;
-                self.check_all()?;
                 if status == RunStatus::Stopped {
-                    return Ok(status);
+                    return self.check_all().map(|()| status);
                 }
+                self.check()?;
             }
             if until == end {
-                return Ok(RunStatus::Until);
+                return self.check_all().map(|()| RunStatus::Until);
             }
             from = until;
             until = end.min(2 * until);

@@ -18,16 +18,19 @@ pub(super) enum Scope {
     /// Everything.
     All,
     /// The blocks and payments since the last check and some before them, the tips, the mempools,
-    /// and the number and sum of the coins.
+    /// the number and sum of the coins, and those that have changed.
     Recent,
 }
 
 impl Scope {
-    /// The scope of the check with this number in a row of checks. Everything is read in the first
-    /// 128, and then in 64 whenever the number doubles.
-    pub(super) fn of_check(number: u64) -> Self {
-        let spacing = 1 << (number / FULL_CHECKS_PER_DOUBLING).max(1).ilog2();
-        if number.is_multiple_of(spacing) { Self::All } else { Self::Recent }
+    /// The scope of the check with this number in a row of checks. Everything is read whenever the
+    /// number has doubled.
+    pub(super) const fn of_check(number: u64) -> Self {
+        if number >= FULL_CHECK_FIRST && number.is_power_of_two() {
+            Self::All
+        } else {
+            Self::Recent
+        }
     }
 
     /// The index of the first item that is checked, if there were `count` at the last check.
@@ -39,7 +42,8 @@ impl Scope {
     }
 }
 
-const FULL_CHECKS_PER_DOUBLING: u64 = 64;
+/// The number of the first check in a row that reads everything.
+const FULL_CHECK_FIRST: u64 = 16;
 /// The number of blocks, and of payments, from before the last check that are checked again.
 const RECENT_ITEMS: usize = 64;
 
@@ -67,11 +71,10 @@ mod tests {
 
     #[test]
     fn the_work_of_full_checks_grows_linearly() {
-        assert!((0..128).all(|number| Scope::of_check(number) == Scope::All));
         // A full check takes time in proportion to its number.
         let work = |checks: u64| -> u64 {
             (0..checks).filter(|number| Scope::of_check(*number) == Scope::All).sum()
         };
-        assert_eq!([1 << 10, 1 << 13, 1 << 16].map(|checks| work(checks) / checks), [91, 95, 95]);
+        assert_eq!([1 << 10, 1 << 16].map(work), [(1 << 10) - 16, (1 << 16) - 16]);
     }
 }

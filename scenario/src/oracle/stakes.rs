@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use ed25519_zebra::VerificationKey;
 use synod_ledger::{BlockId, Evidence, Header, OutputKind, PosParams, PublicKey, Seal};
 use synod_machine::{Bytes, PeerId, Time};
 use synod_peer::Peer;
@@ -136,7 +135,5 @@ pub(super) fn is_signed(header: &Header) -> bool {
     else {
         return false;
     };
-    let signature = ed25519_zebra::Signature::from_bytes(&signature.0.0);
-    VerificationKey::try_from(key.0.0)
-        .is_ok_and(|key| key.verify(&signature, digest.as_slice()).is_ok())
+    super::signatures::is_signed(key, digest.as_slice(), signature)
 }

@@ -5,15 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use ed25519_zebra::VerificationKey;
 use synod_ledger::{
-    BlockId, Certificate, ChainId, Header, PbftParams, Seal, Signature, commit_digest,
+    BlockId, Certificate, ChainId, Header, PbftParams, PublicKey, Seal, Signature, commit_digest,
 };
 use synod_machine::wire;
 
+use super::signatures::is_signed;
+
 /// Checks the certificates of one chain, and remembers valid votes.
 pub(super) struct CertificateChecker {
-    keys: Vec<VerificationKey>,
+    keys: Vec<PublicKey>,
     quorum: usize,
     chain: ChainId,
     valid_votes: BTreeSet<Vote>,
@@ -32,10 +33,7 @@ struct Vote {
 
 impl CertificateChecker {
     pub(super) fn new(params: &PbftParams, chain: ChainId) -> Self {
-        let key =
-            |validator: &synod_ledger::Validator| VerificationKey::try_from(validator.key.0.0);
-        let keys: Result<Vec<VerificationKey>, _> = params.validators.iter().map(key).collect();
-        let keys = keys.expect("simulated validators have valid keys");
+        let keys: Vec<PublicKey> = params.validators.iter().map(|it| it.key).collect();
         let quorum = quorum(keys.len());
         Self { keys, quorum, chain, valid_votes: BTreeSet::new(), first_certified: BTreeMap::new() }
     }
@@ -63,8 +61,7 @@ impl CertificateChecker {
                     .keys
                     .get(usize::from(*validator))
                     .ok_or_else(|| format!("there is no validator {validator}"))?;
-                let signature = ed25519_zebra::Signature::from_bytes(&signature.0.0);
-                if key.verify(&signature, message.as_slice()).is_err() {
+                if !is_signed(key, message.as_slice(), signature) {
                     return Err(format!("the signature of validator {validator} is invalid"));
                 }
                 self.valid_votes.insert(vote);

@@ -49,6 +49,7 @@ pub(crate) fn draw(overlay: Overlay, seed: u64) -> Scenario {
         seed,
         peers,
         codec: true,
+        real_signatures: false,
         absent: PeerSelection::of(absent),
         topology: topology(sampler, peers),
         links: links(sampler, is_added),

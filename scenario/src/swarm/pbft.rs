@@ -57,6 +57,7 @@ pub(super) fn draw_plain(seed: u64) -> (Scenario, Vec<PeerId>) {
         // If messages are encoded and decoded, each receiver must verify each signature itself,
         // which is slow.
         codec: sampler.one_in(20),
+        real_signatures: false,
         confirmations: 1,
         absent: PeerSelection::of(absent),
         topology: Topology::Complete {},

@@ -57,6 +57,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
         seed,
         peers,
         codec: sampler.one_in(5),
+        real_signatures: false,
         confirmations: sampler.within(2..=6),
         absent: PeerSelection::of(absent),
         topology,

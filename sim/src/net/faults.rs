@@ -97,7 +97,7 @@ impl<P: Protocol, A> Net<P, A> {
         direction: Direction,
         notice: Option<Duration>,
     ) -> CutId {
-        self.has_faults = true;
+        self.expect_faults();
         let id = CutId(self.next_cut);
         self.next_cut += 1;
         let across = self.links_across(&group);
@@ -140,7 +140,7 @@ impl<P: Protocol, A> Net<P, A> {
     /// Makes a peer omit messages. `sent` is the probability, from 0 to 1, that the peer fails to
     /// send a message, and `received` that it fails to receive one.
     pub fn omit(&mut self, peer: PeerId, sent: f64, received: f64) {
-        self.has_faults = true;
+        self.expect_faults();
         let faults = self.peer_states[peer.0 as usize].faults_mut();
         faults.send_omission = Chance::new(sent);
         faults.receive_omission = Chance::new(received);
@@ -150,7 +150,7 @@ impl<P: Protocol, A> Net<P, A> {
     /// Pauses a peer: its inputs and timers wait until it resumes. Has no effect if the peer is
     /// down.
     pub fn pause(&mut self, peer: PeerId) {
-        self.has_faults = true;
+        self.expect_faults();
         if self.is_up(peer) {
             let faults = self.peer_states[peer.0 as usize].faults_mut();
             faults.is_paused = true;
@@ -175,7 +175,7 @@ impl<P: Protocol, A> Net<P, A> {
     /// backwards: after its clock was set back, its time stands still until the clock has caught
     /// up.
     pub fn adjust_clock(&mut self, peer: PeerId, ahead_ns: i64, drift_ppm: i64) {
-        self.has_faults = true;
+        self.expect_faults();
         let now = self.now;
         let faults = self.peer_states[peer.0 as usize].faults_mut();
         faults.clock = faults.clock.adjusted(now, ahead_ns, drift_ppm);

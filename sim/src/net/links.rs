@@ -30,7 +30,7 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// Removes the link between two peers and closes its connection.
     pub fn disconnect(&mut self, one: PeerId, other: PeerId) {
-        self.has_faults = true;
+        self.expect_faults();
         self.close(one.0, other.0, None);
         for (from, to) in [(one.0, other.0), (other.0, one.0)] {
             if let Some(link) = self.peer_states[from as usize].link_mut(to) {

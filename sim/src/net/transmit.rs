@@ -6,6 +6,7 @@
 
 use synod_machine::{PeerId, Protocol, Time, Wire, wire};
 
+use super::duplicates::Flooded;
 use super::envelopes::Header;
 use super::{EntryKind, Net};
 use crate::model::{Chance, CounterRng};
@@ -28,17 +29,30 @@ impl<P: Protocol, A> Net<P, A> {
     /// Sends one message to several peers, in random order. The order matters where they share the
     /// sender's line or a processor, and where equal delays make messages arrive at the same time.
     #[inline]
-    pub(crate) fn broadcast(&mut self, from: u32, mut to: Vec<PeerId>, message: P::Message) {
+    pub(crate) fn broadcast(
+        &mut self,
+        from: u32,
+        mut to: Vec<PeerId>,
+        message: P::Message,
+        flooded_id: Option<u64>,
+    ) {
         self.shuffle(from, self.peer_states[from as usize].traffic.sent.messages, &mut to);
-        self.transmit(from, &to, message);
+        self.transmit(from, &to, message, flooded_id);
     }
 
     /// Sends one message to any number of peers. The message is stored only once.
     #[inline(never)]
-    pub(crate) fn transmit(&mut self, from: u32, to: &[PeerId], message: P::Message) {
+    pub(crate) fn transmit(
+        &mut self,
+        from: u32,
+        to: &[PeerId],
+        message: P::Message,
+        flooded_id: Option<u64>,
+    ) {
         if to.len() > 1 {
             self.peer_states[from as usize].prefetch_links();
         }
+        let item = flooded_id.and_then(|id| self.flooded(id));
         let len = message.encoded_len() as u32;
         let envelope = self.envelopes.insert(message, from, len);
         if let Some(recorder) = &mut self.recorder {
@@ -50,13 +64,13 @@ impl<P: Protocol, A> Net<P, A> {
             .sent
             .add(to.len() as u64, u64::from(len) * to.len() as u64);
         for to in to {
-            self.transmit_one(from, to.0, envelope, len);
+            self.transmit_one(from, to.0, envelope, len, item);
         }
         self.finish_delivery(envelope);
     }
 
     #[inline]
-    fn transmit_one(&mut self, from: u32, to: u32, envelope: u32, len: u32) {
+    fn transmit_one(&mut self, from: u32, to: u32, envelope: u32, len: u32, item: Option<Flooded>) {
         let sequence = self.queue.next_sequence();
         if let Some(cause) = self.loss_at_sender(from, to, sequence) {
             // A lost message uses up its sequence number. Otherwise the next message to this
@@ -71,7 +85,10 @@ impl<P: Protocol, A> Net<P, A> {
         let sent_at =
             if self.shaped.is_empty() { sent_at } else { self.pass_shapes(from, to, len, sent_at) };
         let jitter = self.link_model.jitter(self.random(Purpose::Jitter, to, sequence));
-        let mut at = match self.peer_states[from as usize].link_mut(to) {
+        let link = self.peer_states[from as usize].link_mut(to);
+        // Without a connection, the receiver may not have started.
+        let item = item.filter(|_| link.as_ref().is_some_and(|link| link.is_connected));
+        let mut at = match link {
             Some(link) if is_reordered => Time(sent_at.0 + link.latency + jitter),
             Some(link) => {
                 link.last_arrival = link.last_arrival.max(Time(sent_at.0 + link.latency + jitter));
@@ -85,12 +102,13 @@ impl<P: Protocol, A> Net<P, A> {
         };
         for _ in 0..=u32::from(is_duplicated) {
             self.envelopes.add_delivery(envelope);
-            let kind = if self.lines.is_empty() {
-                EntryKind::Delivery(envelope)
+            if item.is_some_and(|item| self.duplicates.is_duplicate(item, to, at)) {
+                self.skip_duplicate(at, to, envelope);
+            } else if self.lines.is_empty() {
+                self.push(at, to, EntryKind::Delivery(envelope));
             } else {
-                EntryKind::Arrival(envelope)
-            };
-            self.push(at, to, kind);
+                self.push(at, to, EntryKind::Arrival(envelope));
+            }
             // The duplicate arrives one nanosecond later.
             at = Time(at.0 + 1);
         }
@@ -156,7 +174,7 @@ impl<P: Protocol, A> Net<P, A> {
         self.envelopes.message(envelope).clone()
     }
 
-    fn finish_delivery(&mut self, envelope: u32) {
+    pub(super) fn finish_delivery(&mut self, envelope: u32) {
         if self.envelopes.finish_delivery(envelope) {
             self.remove(envelope);
         }

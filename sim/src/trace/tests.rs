@@ -241,8 +241,8 @@ fn messages_sent_before_the_trace_began_have_no_cause() {
 fn the_digest_depends_on_times_peers_inputs_and_their_order() {
     let digest = |steps: &[(u64, u32, &str)]| {
         let mut digest = Digest::new(7);
-        for (at, peer, input) in steps {
-            digest.step(Time(*at), *peer, name_word(input));
+        for (sequence, (at, peer, input)) in (0..).zip(steps) {
+            digest.step(Time(*at), sequence, *peer, name_word(input));
         }
         digest.value()
     };

@@ -58,7 +58,7 @@ pub(crate) const GENESIS: BlockId = BlockId(Bytes([0xaa; 32]));
 
 /// The secret key of a validator.
 pub(crate) fn secret(validator: usize) -> SecretKey {
-    SecretKey::from_bytes([validator as u8 + 1; 32])
+    SecretKey::from_bytes([validator as u8 + 1; 32]).simulated()
 }
 
 /// The rules of a chain with `count` validators.
