@@ -134,7 +134,9 @@ export function attacks(page) {
         ? "its payment is gone: the coin went to the attacker"
         : `its payment with ${count(paid, "confirmation")}; it delivers at ${last.confirmations}`;
     const power = `${percent(last.share)} of the ${model.header.engine === "pos" ? "stake" : "hash rate"}`;
-    const means = hasValidators ? "no validator" : `${model.names(last.attackers) || "a node of its own"}, with ${power}`;
+    const means = hasValidators
+      ? "no validator"
+      : `${model.names(last.attackers) || "a node of its own"}, with ${power}`;
     terms("merchant", [
       ["Attacker", `${means}; strategy: ${last.strategy}`],
       ["Merchant", `${model.name(last.merchant)} sees ${sees}`],
