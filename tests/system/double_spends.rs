@@ -16,7 +16,7 @@ async fn network(engine: &str, nodes: usize) -> Net {
 }
 
 fn double_spend(net: &Net, args: &[&str]) -> Value {
-    net.synod_json(&[&["attack", "double-spend", "--timeout", "2m"], args].concat())
+    net.synod_json(&[&["attack", "double-spend", "--timeout", "1m"], args].concat())
 }
 
 /// The default attack takes the merchant's coin in a copy. With one colluder fewer, it does not.
@@ -53,13 +53,20 @@ async fn two_of_four_fork_pbft_and_one_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_series_in_place_is_complete_once_the_network_has_halted() {
+    let report = double_spend(&network("pbft", 4).await, &["--in-place", "--runs", "2"]);
+    assert_eq!((&report["tried"], &report["is_complete"]), (&json!(1), &json!(true)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn two_of_four_fork_tendermint_and_one_does_not() {
     check_final_blocks("tendermint", 4, &["peer1", "peer2"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_three_forks_raft_and_a_partition_alone_does_not() {
-    check_final_blocks("raft", 3, &["peer1"]).await;
+    let report = check_final_blocks("raft", 3, &["peer1"]).await;
+    assert!(report.to_string().contains("do not carry all their votes"), "{report:#}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,6 +94,25 @@ async fn ctrl_c_brings_the_far_side_back() {
     ]);
     net.wait_same_tip(1).await;
     assert_eq!(net.network.running_count(), 4);
+}
+
+#[test]
+fn a_simulated_merchant_has_the_chosen_peer_and_may_wait_long() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let story = |options: &str| {
+        let line = format!("attack double-spend --sim {options}");
+        let output = synod_in(folder.path(), &line.split(' ').collect::<Vec<_>>());
+        String::from_utf8([output.stdout, output.stderr].concat()).expect("text")
+    };
+    for (options, expected) in [
+        ("--consensus pbft --peer peer3", "the merchant, at peer3,"),
+        ("--consensus pbft --peer peer9", "expected peer1 to peer4"),
+        ("--consensus pbft --colluders 1", "2 of the 3 votes"),
+        ("--consensus slots -z 100", "the payment is reverted"),
+    ] {
+        let story = story(options);
+        assert!(story.contains(expected), "{options}: {story}");
+    }
 }
 
 #[test]

@@ -145,10 +145,20 @@ fn timeline_text(timeline: &[TimelineEntry]) -> String {
     timeline.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-fn status_table(shell: Shell, statuses: &[PairStatus]) -> String {
+fn status_table(
+    shell: Shell,
+    statuses: &[PairStatus],
+    attackers: &[String],
+    halted: &[String],
+) -> String {
     let mut table = shell.table(&["PEER", "TO THE MERCHANT", "TO THE ATTACKER"]);
     for status in statuses {
-        table.add_row([status.peer.as_str(), status.payment.name(), status.rival.name()]);
+        let peer = match &status.peer {
+            peer if attackers.contains(peer) => format!("{peer} (attacker)"),
+            peer if halted.contains(peer) => format!("{peer} (halted)"),
+            peer => peer.clone(),
+        };
+        table.add_row([peer.as_str(), status.payment.name(), status.rival.name()]);
     }
     render(&table)
 }

@@ -94,6 +94,9 @@ pub async fn equivocate(
     let Series { network, attack, mut runs, .. } = series;
     let pairs = runs.len() as u64;
     let validators = attack.target.validators();
+    // One of them may have needed no copy.
+    let count = colluders.unwrap_or(attack.needs.colluders.len());
+    let colluders = (0..validators).filter(|peer| *peer != attack.target.merchant).take(count);
     Ok(EquivocationReport {
         attack: "equivocation",
         dir: network.network.dir().display().to_string(),
@@ -103,7 +106,7 @@ pub async fn equivocate(
             Faults::Crashes => 0,
             faults @ (Faults::Byzantine | Faults::Minority) => faults.faulty_max(validators),
         },
-        colluders: attack.needs.colluders.iter().map(|it| network.name(*it).to_owned()).collect(),
+        colluders: colluders.map(|peer| network.name(peer).to_owned()).collect(),
         forked,
         stopped: violation.as_ref().map_or_else(Vec::new, |it| it.peers.clone()),
         violation: violation.map(|it| it.proof),
@@ -136,7 +139,8 @@ fn attack(
     params.colluders = colluders.map(|count| count - usize::from(is_merchant_alone(count)));
     params.patience = Some(PATIENCE);
     // A pair that was begun in time gets the time that it needs.
-    params.limit = duration.max(LIMIT_MIN);
+    let to_finality = target.chain.rule().time_to_finality().unwrap_or_default();
+    params.limit = duration.max(LIMIT_MIN + 4 * to_finality);
     Attack::new(Strategy::TWINS, target, params).map_err(invalid)
 }
 

@@ -196,6 +196,8 @@ impl DoubleSpendReport {
         let names = &attack.target.names;
         let turned = attackers.iter().chain(&attack.needs.colluders);
         let corrupted_peers: Vec<String> = turned.map(|peer| names[*peer].clone()).collect();
+        // A halted network cannot be attacked again.
+        let is_halted = undone > 0 && attack.forks_final_blocks() && options.is_in_place;
         Self {
             attack: "double-spend",
             strategy: attack.strategy.name,
@@ -214,7 +216,7 @@ impl DoubleSpendReport {
             give_up: attack.params.give_up,
             tries: options.tries,
             joules_per_hash: options.joules_per_hash,
-            is_complete: tried == options.tries,
+            is_complete: tried == options.tries || is_halted,
             tried,
             undone,
             probability_low: interval.low,

@@ -17,7 +17,7 @@ use synod_ledger::Block;
 use synod_machine::{PeerId, Rng, Time};
 
 use self::policy::{Action, Fork, Policy, State};
-use super::case::{Case, PARTS, parts};
+use super::case::{Case, PARTS, Parameter, parts};
 use super::model::{Measure, Model, Prepared};
 use super::selfish::{self, POOL};
 use super::tally::Tally;
@@ -30,7 +30,12 @@ pub(super) const MODEL: Model = Model {
             and Zohar 2016. In a tie, the share GAMMA of the honest miners joins it. THEORY is the \
             revenue of the solved process, and EYAL SIRER that of their simpler strategy.",
     measure: Measure::Revenue,
-    parameters: selfish::MODEL.parameters,
+    parameters: &[
+        // A larger pool often has longer branches than the process allows for.
+        Parameter::ALPHA.within(0.0, 0.45),
+        Parameter::GAMMA,
+        Parameter::BLOCKS.within(1.0, selfish::BLOCKS_MAX as f64),
+    ],
     figures: &[
         selfish::MAIN_BLOCKS,
         ("eyal_sirer", |case, _| Some(theory::selfish_revenue(case.share, case.gamma))),

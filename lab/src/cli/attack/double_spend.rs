@@ -145,6 +145,8 @@ const LONG_RANGE: &str = "long-range";
 /// The maximum number of attacks on a whole network. More would take hours and need more coins than
 /// the wallet has.
 const ATTACKS_MAX: u64 = 100;
+/// The time limit of a simulated attack: a day.
+const SIMULATED_TIME_MAX: Duration = Duration::from_secs(86_400);
 
 fn strategies() -> PossibleValuesParser {
     let long_range =
@@ -208,11 +210,12 @@ impl DoubleSpendArgs {
             single_value(&self.confirmations, "--confirmations")?.unwrap_or(params.confirmations);
         params.give_up = self.give_up.unwrap_or(params.give_up);
         params.colluders = self.colluders;
-        params.limit = self.timeout;
+        params.limit = if self.sim { SIMULATED_TIME_MAX } else { self.timeout };
         let attack = Attack::new(strategy, target, params).map_err(CommandError::usage)?;
         let is_twins = attack.forks_final_blocks();
         let without_effect = [
             (!is_twins && self.colluders.is_some(), "`--colluders` needs `--strategy twins`"),
+            (is_twins && self.give_up.is_some(), "`--give-up` has no effect on twins"),
             (
                 attack.target.validators() > 0 && !self.share.is_empty(),
                 "`--share` has no effect on validators; use `--colluders`",
@@ -251,7 +254,8 @@ fn single_value<T: Copy>(given: &[T], option: &str) -> Result<Option<T>, Command
 fn text(shell: Shell, report: &DoubleSpendReport) -> String {
     let mut parts = vec![wrap(shell, &report.needs)];
     if let [run] = report.runs.as_slice() {
-        parts.extend([timeline_text(&run.timeline), status_table(shell, &run.pair_statuses)]);
+        parts.push(timeline_text(&run.timeline));
+        parts.push(status_table(shell, &run.pair_statuses, &report.corrupted_peers, &run.halted));
     }
     if report.runs.len() > 1 || report.runs.iter().any(|run| run.costs.blocks > 0) {
         parts.push(runs_table(shell, report));
@@ -264,7 +268,7 @@ fn text(shell: Shell, report: &DoubleSpendReport) -> String {
         conclusion += &format!(" {}.", page::summary(report));
     }
     if report.is_on_copy {
-        conclusion += " The attack ran on a clone; your network is as it was.";
+        conclusion += " The attack ran on a copy; your network is as it was.";
     }
     parts.push(wrap(shell, &super::marked(&conclusion, report.is_complete)));
     parts.join("\n\n")

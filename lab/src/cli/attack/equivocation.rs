@@ -60,7 +60,7 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
         format!(
             "{}\n\n{}\n\n{conclusion}",
             timeline_text(&report.timeline),
-            status_table(context.shell, &report.pair_statuses)
+            status_table(context.shell, &report.pair_statuses, &report.colluders, &report.stopped)
         )
     });
     args.page.write(report.attack, &sentence, &report)?;

@@ -277,7 +277,11 @@ impl Stage {
                 return true;
             }
             let is_lost = rival.is_confirmed() || payment.status == PaymentStatus::Conflicted;
-            if self.is_out_of_time() || is_lost && !payment.is_confirmed() {
+            if is_lost && !payment.is_confirmed() {
+                return false;
+            }
+            if self.is_out_of_time() {
+                self.tell("the attack's time is over before the merchant delivers").await;
                 return false;
             }
             self.wait().await;

@@ -91,20 +91,25 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     if !colluders.is_empty() {
         let run = if colluders.len() == 1 { "runs" } else { "each run" };
         let names = target.list(&colluders);
-        stage.tell(format!("the attacker's {names} {run} twice, one copy on each side")).await;
+        stage
+            .tell(format!("the attacker's {names} {run} twice with one key, a copy on each side"))
+            .await;
     }
     stage.submit(&[stage.merchant], Spend::Payment).await;
     stage.submit(&far[..1], Spend::Rival).await;
     stage.tell("the attacker pays the merchant, and on the other side pays itself instead").await;
     let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
-    if !is_rival_final {
-        let (name, votes) = (&target.names[far[0]], far.len() + colluders.len());
+    let votes = far.len() + colluders.len();
+    if votes < quorum(&target) && !is_rival_final {
         let text = format!(
-            "{name} has no final block with the conflicting payment: its side has {votes} votes, \
-             and a block needs {}",
+            "{} has no final block with the conflicting payment: its side has {votes} of the {} \
+             votes that a block needs",
+            target.names[far[0]],
             quorum(&target)
         );
         stage.tell(text).await;
+    } else if !is_rival_final || stage.merchant_wait.is_none() {
+        stage.tell("both sides have enough votes, but the attack's time is over").await;
     }
     stage.ask(Request::Rejoin).await;
     if !is_rival_final || stage.merchant_wait.is_none() {
@@ -190,9 +195,12 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     }
     stage.culprits = culprits(votes);
     let blame = match &stage.culprits[..] {
-        [] => {
-            "the votes prove no guilt: honest validators, too, sign in two different rounds".into()
+        [] if votes.iter().any(|it| it.voters.len() < quorum(&target)) => {
+            "no guilt can be proved, because the blocks do not carry all their votes".into()
         }
+        [] => "no guilt can be proved: the blocks are from two rounds, and honest validators, \
+               too, vote in both"
+            .into(),
         all => {
             format!("the votes prove that {} signed both blocks in one round", target.list(all))
         }

@@ -47,9 +47,12 @@ pub(super) fn run(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandE
         (Makers::Miners, "vector76") => merchant(shell, args, Strategy::Vector76),
         (Makers::Stakers, LONG_RANGE) => long_range(shell, args),
         (Makers::Stakers, "majority") => stake(shell, args),
-        (Makers::Miners, "finney") => Err(CommandError::usage(
-            "`--sim` does not support `--strategy finney`; try it on a network of `synod up`",
-        )),
+        (Makers::Miners, LONG_RANGE) => {
+            Err(CommandError::usage("`--strategy long-range` needs `--consensus pos`"))
+        }
+        (Makers::Miners, strategy) if !is_twins => Err(CommandError::usage(format!(
+            "`--sim` does not support `--strategy {strategy}`; try it on a network of `synod up`"
+        ))),
         (_, strategy) => Err(CommandError::usage(format!(
             "`--strategy {strategy}` does not apply to {}; use `--strategy majority`",
             about.name
@@ -216,7 +219,12 @@ fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Ex
     let scenario = simulated::validators(engine, nodes, Settings::default().block_time)
         .map_err(|error| CommandError::usage(format!("`--nodes {nodes}`: {}", error.unplaced())))?;
     let chain = scenario.chain().map_err(CommandError::usage)?;
-    let attack = args.attack(Target::new(chain, (0..nodes).map(peer_name).collect(), nodes - 1))?;
+    let names: Vec<String> = (0..nodes).map(peer_name).collect();
+    let merchant = args.roles.peer.as_ref().unwrap_or(&names[nodes - 1]);
+    let merchant = names.iter().position(|name| name == merchant).ok_or_else(|| {
+        CommandError::usage(format!("`--peer {merchant}`: expected peer1 to peer{nodes}"))
+    })?;
+    let attack = args.attack(Target::new(chain, names, merchant))?;
     allow(args, attack.strategy.name, &["--colluders", "--confirmations", "--give-up", "--nodes"])?;
     if args.simulation.svg.is_some() {
         return Err(CommandError::usage(
