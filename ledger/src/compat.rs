@@ -258,8 +258,7 @@ impl Tx {
     }
 }
 
-#[deprecated(note = "use `accept_keyed_hashes` and `SecretKey::simulated`")]
+/// Does nothing. It was a cache, so it must not make further signatures valid.
+#[deprecated(note = "simulations use `accept_keyed_hashes` and `SecretKey::simulated`")]
 #[doc(hidden)]
-pub fn remember_valid_signatures() {
-    crate::accept_keyed_hashes();
-}
+pub fn remember_valid_signatures() {}
