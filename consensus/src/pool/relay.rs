@@ -142,27 +142,47 @@ impl PaymentPool {
             return out.reject(from, Reject::Unsolicited);
         }
         let served = self.batches.served_by(from, &batch);
+        let mut has_added = false;
         for tx in batch.payments {
             if self.mempool.contains(&tx.id()) {
                 continue;
             }
             match self.add(store, tx.clone(), false, out) {
-                Ok(()) => self.batches.push(tx, &served),
+                Ok(()) => {
+                    has_added = true;
+                    self.batches.push(tx, &served);
+                }
                 Err(TxError::MissingCoin { .. }) => self.batches.keep_early(tx, &served),
                 Err(error) if error.reason().is_fault() => return out.reject(from, error.reason()),
                 Err(_) => {}
             }
         }
-        for _ in 0..self.batches.early.len() {
-            let Some((tx, served)) = self.batches.early.pop_front() else { break };
-            if !tx.inputs.iter().any(|input| self.mempool.contains(&input.coin.tx)) {
-                self.batches.early.push_back((tx, served));
-            } else if !self.mempool.contains(&tx.id())
-                && self.add(store, tx.clone(), false, out).is_ok()
-            {
-                self.batches.push(tx, &served);
+        // Each pass adds a generation, and the mempool limits their number.
+        while has_added {
+            has_added = self.add_early(store, out);
+        }
+    }
+
+    /// Adds the waiting payments whose parents have come. Returns whether there were any.
+    fn add_early(&mut self, store: &ChainStore, out: &mut Out<Replica>) -> bool {
+        let mut has_added = false;
+        for (tx, served) in core::mem::take(&mut self.batches.early) {
+            if self.mempool.contains(&tx.id()) {
+                continue;
+            }
+            let has_parent = tx.inputs.iter().any(|input| self.mempool.contains(&input.coin.tx));
+            match has_parent.then(|| self.add(store, tx.clone(), false, out)) {
+                Some(Ok(())) => {
+                    has_added = true;
+                    self.batches.push(tx, &served);
+                }
+                Some(Err(TxError::MissingCoin { .. })) | None => {
+                    self.batches.early.push_back((tx, served));
+                }
+                Some(Err(_)) => {}
             }
         }
+        has_added
     }
 
     /// Takes the answer to a request.

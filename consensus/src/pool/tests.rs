@@ -175,13 +175,16 @@ fn a_batch_is_not_passed_on_to_the_neighbours_of_its_sender() {
 }
 
 #[test]
-fn a_child_that_overtakes_its_parent_waits_for_it() {
+fn descendants_that_overtake_a_payment_wait_for_it_in_any_order() {
     let (mut node, txs) = batching_replica();
     let chain = node.peer.chain().clone();
     let child = pay(&chain, 2, output_coin(&txs[0], 0, chain.state()), 3, 5);
     node.name("child", child.id().0);
-    assert_eq!(node.receive(P1, batch(&[child], &[])), [""; 0]);
-    assert_eq!(node.receive(P2, batch(&txs[..1], &[]))[..2], ["pooled t0", "pooled child"]);
+    let grandchild = pay(&chain, 3, output_coin(&child, 0, chain.state()), 1, 2);
+    node.name("grandchild", grandchild.id().0);
+    assert_eq!(node.receive(P1, batch(&[grandchild, child], &[])), [""; 0]);
+    let effects = node.receive(P2, batch(&txs[..1], &[]));
+    assert_eq!(effects[..3], ["pooled t0", "pooled child", "pooled grandchild"]);
 }
 
 /// A busy peer cannot keep all payments of a hundred blocks.
