@@ -86,7 +86,7 @@ const COINS_MAX: usize = 3_500;
 fn backlog_max(status: &Status) -> usize {
     // These engines make a block as soon as payments wait. The others take seconds.
     let is_final = engine::all().any(|it| it.name == status.chain.engine && it.is_final());
-    if is_final { 4_000 } else { 60_000 }
+    if is_final { 4_000 } else { 30_000 }
 }
 
 /// A peer that payments are sent to.

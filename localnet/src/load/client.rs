@@ -362,7 +362,8 @@ impl LoadContext {
             let Ok(result) = answer.await else { return Answer::Unreachable };
             result
         } else {
-            self.targets[peer].client.submit(tx).await
+            // Boxed, so that payments in batches need no room for a request each.
+            Box::pin(self.targets[peer].client.submit(tx)).await
         };
         match result {
             // Another program has made the same payment with the same key.

@@ -100,7 +100,9 @@ const SMALL_MAX: usize = 10_000;
 
 impl SmallCoins {
     fn add(&mut self, coin: OwnCoin) {
-        if coin.amount == Amount::ZERO || !self.coins.insert((coin.amount, coin.point)) {
+        let smallest = self.coins.first().filter(|_| self.coins.len() >= SMALL_MAX);
+        let is_useful = coin.amount > smallest.map_or(Amount::ZERO, |(amount, _)| *amount);
+        if !is_useful || !self.coins.insert((coin.amount, coin.point)) {
             return;
         }
         self.sum.0 += coin.amount.0;

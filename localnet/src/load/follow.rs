@@ -1,6 +1,8 @@
 //! Follows the active chain, also through reorganisations, and reports the payments of connected
 //! and disconnected blocks.
 
+use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +40,9 @@ struct FollowedChain {
     blocks: Vec<(BlockId, Vec<TxId>)>,
 }
 
+/// When the peer's events named each block as its tip.
+type AnnouncedTips = BTreeMap<BlockId, Instant>;
+
 /// The last block of a peer whose payments count as confirmed.
 pub(super) fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
     status.last_final.filter(|_| plan.waits_for_finality).map_or(status.tip, |last| last.id)
@@ -53,6 +58,7 @@ pub(super) async fn run(
     let mut followed = FollowedChain { base, blocks: Vec::new() };
     let mut peer = 0;
     let mut events = None;
+    let mut tips = AnnouncedTips::new();
     loop {
         // Subscribe before requesting the tip, so that no change is missed.
         if events.is_none() {
@@ -60,7 +66,15 @@ pub(super) async fn run(
             let subscription = tokio::time::timeout(SUBSCRIBE_TIMEOUT, subscribing).await;
             events = subscription.ok().and_then(Result::ok);
         }
-        match followed.catch_up(&common.plan, &common.targets[peer].client).await {
+        // Reading the blocks of a busy peer takes longer than making the next ones. That time is no
+        // part of their latency, so their events are timed meanwhile.
+        let earlier = std::mem::take(&mut tips);
+        let client = &common.targets[peer].client;
+        let steps = tokio::select! {
+            steps = followed.catch_up(&common.plan, client, &earlier) => steps,
+            never = note_tips(&mut events, &mut tips) => match never {},
+        };
+        match steps {
             Some(steps) => {
                 for step in steps.into_iter().map(Arc::new) {
                     for listener in &listeners {
@@ -74,10 +88,9 @@ pub(super) async fn run(
                 events = None;
             }
         }
-        let is_subscribed = tokio::time::timeout(POLL, next_tip(&mut events)).await;
-        if matches!(is_subscribed, Ok(false)) {
-            events = None;
-            tokio::time::sleep(POLL).await;
+        if tips.is_empty() {
+            // After the timeout, the peer is asked for its tip anyway.
+            let _ = tokio::time::timeout(POLL, note_next_tip(&mut events, &mut tips)).await;
         }
     }
 }
@@ -95,16 +108,41 @@ async fn block_ids(client: &Client, id: BlockId) -> Option<BlockIds> {
     }
 }
 
-/// Waits for the peer's next tip event. Returns whether the subscription is still open.
-async fn next_tip(events: &mut Option<Events>) -> bool {
-    let Some(events) = events else { return false };
+async fn note_tips(events: &mut Option<Events>, tips: &mut AnnouncedTips) -> Infallible {
     loop {
-        match events.next().await {
-            Ok(Some(ApiEvent::Tip { .. } | ApiEvent::Lagged { .. })) => return true,
+        note_next_tip(events, tips).await;
+    }
+}
+
+/// Waits for the peer's next tip event. If the subscription ends, drops it and waits for ever.
+async fn note_next_tip(events: &mut Option<Events>, tips: &mut AnnouncedTips) {
+    while let Some(open) = events {
+        match open.next().await {
+            Ok(Some(ApiEvent::Tip { id, .. })) => {
+                tips.insert(id, Instant::now());
+                return;
+            }
+            Ok(Some(ApiEvent::Lagged { .. })) => return,
             Ok(Some(_)) => {}
-            Ok(None) | Err(_) => return false,
+            Ok(None) | Err(_) => *events = None,
         }
     }
+    std::future::pending().await
+}
+
+/// When the load first heard of each of these blocks or of one above it. The highest comes first,
+/// and was known by `seen_at`.
+fn times_heard(
+    blocks: impl Iterator<Item = BlockId>,
+    seen_at: Instant,
+    tips: &AnnouncedTips,
+) -> Vec<Instant> {
+    let mut earliest = seen_at;
+    let times = blocks.map(|id| {
+        earliest = tips.get(&id).map_or(earliest, |at| earliest.min(*at));
+        earliest
+    });
+    times.collect()
 }
 
 /// The timeout of a subscription.
@@ -131,9 +169,17 @@ impl FollowedChain {
 
     /// Updates the chain to the peer's tip. Returns the steps that lead there, or `None` if the
     /// peer does not answer or is still connecting the blocks that it has stored.
-    async fn catch_up(&mut self, plan: &LoadPlan, client: &Client) -> Option<Vec<ChainStep>> {
+    async fn catch_up(
+        &mut self,
+        plan: &LoadPlan,
+        client: &Client,
+        tips: &AnnouncedTips,
+    ) -> Option<Vec<ChainStep>> {
         let status = client.status().await.ok().filter(|status| status.settled)?;
+        let seen_at = Instant::now();
         let mut next = followed_tip(plan, &status);
+        // A block that becomes final later was not confirmed when it was the tip.
+        let tips = if next == status.tip { tips } else { &AnnouncedTips::new() };
         if next == self.tip() {
             return Some(Vec::new());
         }
@@ -157,12 +203,29 @@ impl FollowedChain {
         for (_, ids) in self.blocks.drain(kept..).rev() {
             steps.push(ChainStep::Disconnected { ids });
         }
-        let at = Instant::now();
-        for block in new_blocks.into_iter().rev() {
+        let times = times_heard(new_blocks.iter().map(|block| block.id), seen_at, tips);
+        for (block, at) in new_blocks.into_iter().zip(times).rev() {
             let ids = block.transactions;
             self.blocks.push((block.id, ids.clone()));
             steps.push(ChainStep::Connected { ids, at });
         }
         Some(steps)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_machine::Bytes;
+
+    use super::*;
+
+    #[test]
+    fn a_block_is_confirmed_when_it_or_a_later_one_is_first_announced() {
+        let start = Instant::now();
+        let at = |millis| start + Duration::from_millis(millis);
+        let block = |height| BlockId(Bytes([height; 32]));
+        let tips = AnnouncedTips::from([(block(1), at(10)), (block(3), at(30))]);
+        let times = times_heard([4, 3, 2, 1].into_iter().map(block), at(90), &tips);
+        assert_eq!(times, [90, 30, 30, 10].map(at));
     }
 }
