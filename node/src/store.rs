@@ -22,6 +22,7 @@ mod tests;
 mod tx_index;
 mod writer;
 
+use std::borrow::Borrow;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -162,8 +163,9 @@ impl Store {
 
     /// Applies `writes` in order, all or none. After `Ok` they survive a killed process and a power
     /// loss. After an error the store accepts no more writes and must be opened again.
-    pub fn commit(&self, writes: &[Write]) -> Result<(), StoreError> {
-        if writes.is_empty() { Ok(()) } else { self.writer().commit(writes) }
+    pub fn commit(&self, writes: impl IntoIterator<Item: Borrow<Write>>) -> Result<(), StoreError> {
+        let commit = layer::encode(writes);
+        if commit.is_empty() { Ok(()) } else { self.writer().commit(commit) }
     }
 
     /// The encoded record of `key`, if there is one.
@@ -203,7 +205,7 @@ impl Store {
             let transaction = self.tables.database.begin_read().map_err(storage)?;
             let logged: usize = layers.oldest_first().map(|layer| layer.index().len()).sum();
             let index_entries = tx_index::entry_count(&transaction)? + logged as u64;
-            let records = self.tables.record_count(&transaction, &layers)?;
+            let records = self.tables.record_count(&transaction, layers)?;
             Ok(StoreSizes { file_bytes, index_entries, records })
         })
     }

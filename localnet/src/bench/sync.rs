@@ -108,7 +108,7 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
         reference,
         reference_name: "connecting the same blocks in memory, one core",
         ratio: value / reference,
-        promised: 0.50,
+        promised: 0.70,
         at_most: false,
         note: format!(
             "{blocks_total} blocks, {} of them with {} payments each, synchronised in {:.1} s",
@@ -178,7 +178,7 @@ async fn fill(folder: &Path, builder: &ChainBuilder, blocks: &[Block]) {
             host.step(block.header().time, input, |effect| effects.push(effect));
             yield_now().await;
         }
-        let writes: Vec<_> = effects.drain(..).flat_map(|effect| writes(&effect)).collect();
-        store.commit(&writes).expect("a writable store");
+        store.commit(effects.iter().flat_map(writes)).expect("a writable store");
+        effects.clear();
     }
 }

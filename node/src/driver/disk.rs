@@ -12,7 +12,7 @@ use synod_peer::Peer;
 use tokio::sync::mpsc as async_mpsc;
 
 use super::release;
-use crate::store::{Store, StoreError, Write};
+use crate::store::{Store, StoreError};
 
 /// The effects of one or more steps, in order.
 pub(super) type Batch = Vec<Effect<Peer>>;
@@ -31,9 +31,9 @@ impl Disk {
         let (done, durable) = async_mpsc::unbounded_channel();
         let work = move || {
             for batch in to_commit {
-                let writes: Vec<Write> = batch.iter().flat_map(release::writes).collect();
+                let result = store.commit(batch.iter().flat_map(release::writes));
                 // The receiver is gone when the node stops.
-                if done.send(store.commit(&writes).map(|()| batch)).is_err() {
+                if done.send(result.map(|()| batch)).is_err() {
                     return;
                 }
             }

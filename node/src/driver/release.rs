@@ -29,18 +29,22 @@ pub(super) const fn is_write(effect: &Effect<Peer>) -> bool {
 
 /// The changes that an effect makes to the store. A block and the index entries of its transactions
 /// are written together.
-pub fn writes(effect: &Effect<Peer>) -> Vec<Write> {
-    match effect {
-        Effect::Forget(key) => vec![Write::Delete { key: *key }],
+pub fn writes(effect: &Effect<Peer>) -> impl Iterator<Item = Write> {
+    let change = match effect {
+        Effect::Forget(key) => Some(Write::Delete { key: *key }),
         Effect::Persist { key, record } => {
-            let mut writes = vec![Write::Put { key: *key, bytes: wire::encode(record) }];
-            if let Record::Replica(ReplicaRecord::Body(block)) = record {
-                writes.extend(index_entries(block));
-            }
-            writes
+            // Most records are coins or payments, which fit.
+            let mut bytes = Vec::with_capacity(256);
+            wire::encode_into(record, &mut bytes);
+            Some(Write::Put { key: *key, bytes })
         }
-        _ => Vec::new(),
-    }
+        _ => None,
+    };
+    let block = match effect {
+        Effect::Persist { record: Record::Replica(ReplicaRecord::Body(block)), .. } => Some(block),
+        _ => None,
+    };
+    change.into_iter().chain(block.into_iter().flat_map(index_entries))
 }
 
 fn index_entries(block: &Block) -> impl Iterator<Item = Write> + '_ {

@@ -72,7 +72,7 @@ fn chain_node_params(
     let mining = mining.filter(|_| !chain.genesis().is_play());
     Ok(ChainNodeParams::Full(synod_consensus::Params {
         chain: Arc::clone(chain),
-        limits: limits(chain),
+        limits: limits(chain, seed_of(identity)),
         miner: mining.map(|mining| mining.address),
         signer: Some(SecretKey::from_bytes(*identity.secret())),
         behaviour: check_adversary(config, chain).expect("`serve` has checked the adversary"),
@@ -84,12 +84,11 @@ fn chain_node_params(
 /// How much a replica keeps in memory. The limit on recent blocks also sets that on coins, which
 /// take several times as much: each recent block keeps its own version of them, and a snapshot
 /// copies them on its way to the disk.
-fn limits(chain: &Chain) -> Limits {
-    // Validators have up to 16 proposals open, and their votes wait for each snapshot.
-    if chain.about().is_final() {
-        return Limits::default();
-    }
-    Limits { bodies_bytes_max: BLOCK_BYTES_MAX, ..Limits::default() }
+fn limits(chain: &Chain, seed: u64) -> Limits {
+    // Votes wait for a snapshot. With equal limits, all validators would write theirs at one
+    // height, and no quorum could go on meanwhile.
+    let spread = if chain.about().is_final() { seed as usize % BLOCK_BYTES_MAX } else { 0 };
+    Limits { bodies_bytes_max: BLOCK_BYTES_MAX + spread, ..Limits::default() }
 }
 
 /// The chain's validators. Every peer stays connected to all of them, so that it can send a payment

@@ -16,8 +16,10 @@ use super::{Store, StoreError, Write, catch_damage, decode, storage};
 
 /// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so
 /// runs have no limit.
-pub(super) const COINS: MergeTree<32> =
-    MergeTree { table: "coins", meta: "coin_runs", run_blocks_max: u64::MAX };
+pub(super) fn tree() -> MergeTree<32> {
+    let summaries = Some(runs::Summaries::default());
+    MergeTree { table: "coins", meta: "coin_runs", full_run_blocks: u64::MAX, summaries }
+}
 
 /// The version that had a record for each coin, and this copy of all coins.
 const SCHEMA_WITH_COIN_RECORDS: u32 = 3;
@@ -74,7 +76,7 @@ impl Store {
             .map(|(key, record)| (key.name.0, record.filter(|it| names_owner(it)).map(Vec::from)))
             .collect();
         drop(layers);
-        let mut found = COINS.open(&transaction)?.find_all(names_owner)?;
+        let mut found = self.tables.coins.open(&transaction)?.find_all(names_owner)?;
         found.retain(|(name, _)| !logged.contains_key(name));
         found.extend(logged.into_iter().filter_map(|(name, record)| Some((name, record?))));
         let mut coins = Vec::new();
@@ -107,7 +109,7 @@ impl Tables {
                 runs::push_entry(&mut block, name, record.value());
                 Ok(block)
             });
-            COINS.write_blocks(&transaction, 1, blocks)?;
+            self.coins.write_blocks(&transaction, 1, blocks)?;
             records.retain_in::<&[u8; 33], _>(&first..=&last, |_, _| false).map_err(storage)?;
         }
         transaction.delete_table(COINS_BY_OWNER).map_err(storage)?;

@@ -3,10 +3,12 @@
 //! A commit is encoded as its writes, each after a tag: a deletion is a key; a record is a key, a
 //! length of four bytes and the record; an index entry is two ids and a position of four bytes.
 
+use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use foldhash::fast::RandomState;
 use synod_machine::{Bytes, Key};
 
 use super::{StoreError, Write};
@@ -39,7 +41,7 @@ impl Layers {
 pub(super) struct Layer {
     commits: Vec<Vec<u8>>,
     /// Where the last record of each key is: a commit, and a part of it. `None` is a deletion.
-    records: HashMap<Key, Option<(usize, Range<usize>)>>,
+    records: HashMap<Key, Option<(usize, Range<usize>)>, RandomState>,
     index: Vec<IndexEntry>,
     bytes: usize,
 }
@@ -123,16 +125,11 @@ impl Layer {
 }
 
 /// The encoding of a commit.
-pub(super) fn encode(writes: &[Write]) -> Vec<u8> {
-    let len = |write: &Write| match write {
-        Write::Delete { .. } => 34,
-        Write::Index { .. } => 69,
-        Write::Put { bytes, .. } => 38 + bytes.len(),
-    };
-    let mut commit = Vec::with_capacity(writes.iter().map(len).sum());
+pub(super) fn encode(writes: impl IntoIterator<Item: Borrow<Write>>) -> Vec<u8> {
+    let mut commit = Vec::new();
     for write in writes {
         let mut push = |parts: &[&[u8]]| parts.iter().for_each(|it| commit.extend_from_slice(it));
-        match write {
+        match write.borrow() {
             Write::Delete { key } => push(&[&[TAG_DELETE], &key.to_bytes()]),
             Write::Index { tx, block, position } => {
                 push(&[&[TAG_INDEX], &tx.0, &block.0, &position.to_le_bytes()]);
@@ -143,5 +140,6 @@ pub(super) fn encode(writes: &[Write]) -> Vec<u8> {
             }
         }
     }
+    commit.shrink_to_fit();
     commit
 }

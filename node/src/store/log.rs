@@ -42,20 +42,25 @@ impl LogFile {
 
     /// Appends a frame and waits until it is durable.
     pub(super) fn append(&mut self, id: FrameId, content: &[u8]) -> Result<(), StoreError> {
-        let mut frame = Vec::with_capacity(HEADER_BYTES + content.len() + CHECKSUM_BYTES);
-        for number in [id.generation, id.position, content.len() as u64] {
-            frame.extend_from_slice(&number.to_le_bytes());
-        }
-        frame.extend_from_slice(content);
-        frame.extend_from_slice(&crc32fast::hash(&frame).to_le_bytes());
-        let end = self.end + frame.len() as u64;
+        let header = [id.generation, id.position, content.len() as u64].map(u64::to_le_bytes);
+        let header = header.as_flattened();
+        let mut checksum = crc32fast::Hasher::new();
+        checksum.update(header);
+        checksum.update(content);
+        let mut tail = checksum.finalize().to_le_bytes().to_vec();
+        let end = self.end + (HEADER_BYTES + content.len() + CHECKSUM_BYTES) as u64;
         if end > self.len {
             self.len = end.next_multiple_of(GROWTH_BYTES);
             self.file.set_len(self.len).map_err(StoreError::from_io)?;
             // The zeros make the file system allocate the space now.
-            frame.resize(frame.len() + (self.len - end) as usize, 0);
+            tail.resize(CHECKSUM_BYTES + (self.len - end) as usize, 0);
         }
-        self.file.write(self.end, &frame).map_err(StoreError::from_io)?;
+        // The parts are not joined, because the content can take tens of megabytes.
+        let mut offset = self.end;
+        for part in [header, content, &tail].into_iter().filter(|part| !part.is_empty()) {
+            self.file.write(offset, part).map_err(StoreError::from_io)?;
+            offset += part.len() as u64;
+        }
         self.end = end;
         self.file.sync_data().map_err(StoreError::from_io)
     }

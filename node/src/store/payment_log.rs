@@ -241,9 +241,7 @@ mod tests {
             assert_eq!(store.sizes().expect("read").records, model.len() as u64);
         }
 
-        store
-            .commit(&(0..256).map(|number| Write::Delete { key: key(number) }).collect::<Vec<_>>())
-            .expect("committed");
+        store.commit((0..256).map(|number| Write::Delete { key: key(number) })).expect("committed");
         store.writer().write_through(&[]).expect("written");
         let segments = segments(&store.tables.database.begin_read().expect("read"))
             .expect("read")

@@ -3,34 +3,45 @@
 //!
 //! Both are sorted by hashes, so a commit changes them all over. A B-tree would rewrite a page for
 //! each change, and need twice the space meanwhile. So the changes of a commit become a *run*: a
-//! table of sorted blocks. A run is merged with the older ones that are not much larger, so there
-//! are few, and each entry is rewritten a few times only. An entry is a name, the length of its
-//! record in one byte, and the record. Of several entries with one name, that of the newest run
-//! counts.
+//! table of sorted blocks. Four runs of a size are merged into one, so there are few, and each
+//! entry is rewritten a few times only. An entry is a name, the length of its record in one byte,
+//! and the record. Of several entries with one name, that of the newest run counts.
 
-use std::collections::BTreeMap;
+mod summary;
+
 use std::iter;
+use std::sync::Arc;
 
 use redb::{
     ReadOnlyTable, ReadTransaction, ReadableTable, ReadableTableMetadata as _, Table,
     TableDefinition, WriteTransaction,
 };
+use synod_machine::Bytes;
 
+pub(super) use self::summary::Summaries;
+use self::summary::Summary;
 use super::identity::META;
 use super::{StoreError, storage};
 
 /// Where a tree lies in the store. Its names have `N` bytes.
+#[derive(Debug)]
 pub(super) struct MergeTree<const N: usize> {
     /// The name of a run's table, without the run's number.
     pub(super) table: &'static str,
     /// The entry of the table `meta` with the numbers of all runs, the newest first.
     pub(super) meta: &'static str,
-    /// Runs are not merged if they have more blocks than this together.
-    pub(super) run_blocks_max: u64,
+    /// A run with this many blocks is merged no more.
+    pub(super) full_run_blocks: u64,
+    /// `None` if single names are seldom looked up.
+    pub(super) summaries: Option<Summaries<N>>,
 }
 
-/// The blocks of a run, each under the name of its first entry.
-type Run<const N: usize> = ReadOnlyTable<&'static [u8; N], &'static [u8]>;
+struct Run<const N: usize> {
+    /// Each under the name of its first entry.
+    blocks: ReadOnlyTable<&'static [u8; N], &'static [u8]>,
+    summary: Option<Arc<Summary<N>>>,
+}
+
 type RunTable<'a, const N: usize> = Table<'a, &'static [u8; N], &'static [u8]>;
 /// A name and its record.
 type Entry<'a, const N: usize> = (&'a [u8; N], &'a [u8]);
@@ -38,6 +49,8 @@ type OwnedEntry<const N: usize> = ([u8; N], Vec<u8>);
 
 /// The maximum length of a block. A page of 4,096 bytes has room for one.
 const BLOCK_BYTES_MAX: usize = 4_000;
+/// The number of runs of one tier that are merged, and the ratio between the sizes of two tiers.
+const FAN_IN: usize = 4;
 
 /// The runs of a tree at the time of a transaction, the newest first.
 pub(super) struct Runs<const N: usize>(Vec<Run<N>>);
@@ -56,7 +69,7 @@ impl<const N: usize> Runs<N> {
         first: &[u8; N],
         mut visit: impl FnMut(&[u8; N], &[u8]) -> Result<bool, StoreError>,
     ) -> Result<(), StoreError> {
-        'runs: for run in &self.0 {
+        'runs: for Run { blocks: run, .. } in &self.0 {
             let before = run.range::<&[u8; N]>(..first).map_err(storage)?.next_back();
             for block in before.into_iter().chain(run.range::<&[u8; N]>(first..).map_err(storage)?)
             {
@@ -77,7 +90,7 @@ impl<const N: usize> Runs<N> {
     pub(super) fn entry_count(&self, record_bytes: usize) -> Result<u64, StoreError> {
         let entries_in = |bytes: usize| (bytes / (N + 1 + record_bytes)) as u64;
         let mut count = 0;
-        for run in &self.0 {
+        for Run { blocks: run, .. } in &self.0 {
             let Some((_, last)) = run.last().map_err(storage)? else { continue };
             count += (run.len().map_err(storage)? - 1) * entries_in(BLOCK_BYTES_MAX)
                 + entries_in(last.value().len());
@@ -92,7 +105,7 @@ impl<const N: usize> Runs<N> {
     ) -> Result<Vec<OwnedEntry<N>>, StoreError> {
         let mut found = Vec::new();
         for (age, run) in self.0.iter().enumerate() {
-            for block in run.iter().map_err(storage)? {
+            for block in run.blocks.iter().map_err(storage)? {
                 let (_, block) = block.map_err(storage)?;
                 let mut entries = block.value();
                 while let Some((name, record)) = take_entry(&mut entries)? {
@@ -113,15 +126,20 @@ impl<const N: usize> MergeTree<N> {
     /// Opens the runs for reading.
     pub(super) fn open(&self, transaction: &ReadTransaction) -> Result<Runs<N>, StoreError> {
         let meta = transaction.open_table(META).map_err(storage)?;
-        let open = |run| transaction.open_table(definition(&self.table_name(run))).map_err(storage);
+        let open = |run| {
+            let blocks = transaction.open_table(definition(&self.table_name(run)));
+            let summary = self.summaries.as_ref().and_then(|summaries| summaries.get(run));
+            blocks.map(|blocks| Run { blocks, summary }).map_err(storage)
+        };
         Ok(Runs(self.run_numbers(&meta)?.into_iter().map(open).collect::<Result<_, _>>()?))
     }
 
-    /// Adds a run with these changes, if there are any. An empty record deletes its name.
+    /// Adds a run with these changes, if there are any. They are sorted by name, and no name comes
+    /// twice. An empty record deletes its name.
     pub(super) fn write(
         &self,
         transaction: &WriteTransaction,
-        changes: &BTreeMap<[u8; N], impl AsRef<[u8]>>,
+        changes: &[([u8; N], impl AsRef<[u8]>)],
     ) -> Result<(), StoreError> {
         if changes.is_empty() {
             return Ok(());
@@ -141,22 +159,29 @@ impl<const N: usize> MergeTree<N> {
     ) -> Result<(), StoreError> {
         let runs = self.run_numbers(&transaction.open_table(META).map_err(storage)?)?;
         let mut merged: Vec<RunTable<'_, N>> = Vec::new();
-        let mut size = block_count as u64;
+        let mut lengths = Vec::new();
         for run in &runs {
             let table =
                 transaction.open_table(definition(&self.table_name(*run))).map_err(storage)?;
             let len = table.len().map_err(storage)?;
-            if len > 2 * size || size + len > self.run_blocks_max {
+            if len >= self.full_run_blocks {
                 break;
             }
-            size += len;
+            lengths.push(len);
             merged.push(table);
         }
+        merged.truncate(runs_to_merge(block_count as u64, &lengths));
+        let size = block_count as u64 + lengths[..merged.len()].iter().sum::<u64>();
+        let has_summary = self.summaries.is_some() && size <= summary::BLOCKS_MAX;
         let new_run = runs.iter().max().map_or(0, |last| last + 1);
         let table =
             transaction.open_table(definition::<N>(&self.table_name(new_run))).map_err(storage)?;
-        let mut writer =
-            BlockWriter { table, block: Vec::new(), is_oldest: merged.len() == runs.len() };
+        let mut writer = BlockWriter {
+            table,
+            block: Vec::new(),
+            is_oldest: merged.len() == runs.len(),
+            summary: has_summary.then(Summary::default),
+        };
         let mut sources = vec![Source::new(Box::new(blocks))?];
         for run in &merged {
             let blocks = run.iter().map_err(storage)?;
@@ -165,6 +190,9 @@ impl<const N: usize> MergeTree<N> {
             ))?);
         }
         merge(&mut sources, &mut writer)?;
+        if let Some(summaries) = &self.summaries {
+            summaries.replace(&runs[..merged.len()], new_run, writer.summary.take());
+        }
         drop((sources, writer));
         let merged_count = merged.len();
         drop(merged);
@@ -193,6 +221,22 @@ impl<const N: usize> MergeTree<N> {
     }
 }
 
+/// How many of the newest runs, which have these lengths, are merged with a new run of `size`
+/// blocks. The result of a merge may fill the next tier, which is then merged in the same pass.
+fn runs_to_merge(mut size: u64, lengths: &[u64]) -> usize {
+    let tier = |blocks: u64| blocks.max(1).ilog(FAN_IN as u64);
+    let mut count = 0;
+    loop {
+        let rest = &lengths[count..];
+        let similar = rest.iter().take_while(|len| tier(**len) <= tier(size)).count();
+        if similar + 1 < FAN_IN {
+            return count;
+        }
+        size += rest[..similar].iter().sum::<u64>();
+        count += similar;
+    }
+}
+
 /// Appends an entry to a block.
 pub(super) fn push_entry(block: &mut Vec<u8>, name: &[u8], record: &[u8]) {
     block.extend_from_slice(name);
@@ -201,6 +245,7 @@ pub(super) fn push_entry(block: &mut Vec<u8>, name: &[u8], record: &[u8]) {
 }
 
 /// Takes the first entry off a block.
+#[inline]
 fn take_entry<'a, const N: usize>(
     block: &mut &'a [u8],
 ) -> Result<Option<Entry<'a, N>>, StoreError> {
@@ -219,10 +264,15 @@ fn take_entry<'a, const N: usize>(
 /// deleted.
 fn find<const N: usize>(runs: &[Run<N>], name: &[u8; N]) -> Result<Option<Vec<u8>>, StoreError> {
     for run in runs {
-        let Some(block) = run.range::<&[u8; N]>(..=name).map_err(storage)?.next_back() else {
-            continue;
+        let block = match run.summary.as_ref().map(|summary| summary.block_of(name)) {
+            Some(Some(first)) => run.blocks.get(first).map_err(storage)?,
+            Some(None) => None,
+            None => {
+                let last = run.blocks.range::<&[u8; N]>(..=name).map_err(storage)?.next_back();
+                last.transpose().map_err(storage)?.map(|(_, block)| block)
+            }
         };
-        let (_, block) = block.map_err(storage)?;
+        let Some(block) = block else { continue };
         let mut entries = block.value();
         while let Some((found, record)) = take_entry(&mut entries)? {
             if found == name {
@@ -239,7 +289,10 @@ fn merge<const N: usize>(
     sources: &mut [Source<'_, N>],
     writer: &mut BlockWriter<'_, N>,
 ) -> Result<(), StoreError> {
-    while let Some(name) = sources.iter().filter_map(Source::name).min().copied() {
+    let lowest = |sources: &[Source<'_, N>]| {
+        sources.iter().filter_map(Source::name).map(|name| Bytes(*name)).min()
+    };
+    while let Some(Bytes(name)) = lowest(sources) {
         let mut is_written = false;
         for source in sources.iter_mut().filter(|source| source.name() == Some(&name)) {
             if !std::mem::replace(&mut is_written, true) {
@@ -301,6 +354,7 @@ struct BlockWriter<'a, const N: usize> {
     block: Vec<u8>,
     /// Whether no run is older, so that deleted names need no entry.
     is_oldest: bool,
+    summary: Option<Summary<N>>,
 }
 
 impl<const N: usize> BlockWriter<'_, N> {
@@ -310,6 +364,9 @@ impl<const N: usize> BlockWriter<'_, N> {
         }
         if self.block.len() + N + 1 + record.len() > BLOCK_BYTES_MAX {
             self.flush()?;
+        }
+        if let Some(summary) = &mut self.summary {
+            summary.push(name, self.block.is_empty());
         }
         push_entry(&mut self.block, name, record);
         Ok(())
@@ -332,14 +389,18 @@ const fn definition<const N: usize>(
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use redb::ReadableDatabase as _;
     use redb::backends::InMemoryBackend;
     use synod_machine::Rng;
 
     use super::*;
 
-    const TREE: MergeTree<32> =
-        MergeTree { table: "test", meta: "test_runs", run_blocks_max: u64::MAX };
+    fn tree(full_run_blocks: u64) -> MergeTree<32> {
+        let summaries = Some(Summaries::default());
+        MergeTree { table: "test", meta: "test_runs", full_run_blocks, summaries }
+    }
 
     fn name(rng: &mut Rng) -> [u8; 32] {
         let mut name = [0; 32];
@@ -355,19 +416,25 @@ mod tests {
             .create_with_backend(InMemoryBackend::new())
             .expect("a new database");
         let mut model: BTreeMap<[u8; 32], Vec<u8>> = BTreeMap::new();
+        let mut tree = tree(u64::MAX);
         for round in 0..300 {
+            if round % 70 == 0 {
+                // A restart loses them.
+                tree.summaries = Some(Summaries::default());
+            }
             let mut changes: BTreeMap<[u8; 32], Vec<u8>> = BTreeMap::new();
             for _ in 0..1 + rng.below(if round % 50 == 0 { 2_000 } else { 60 }) {
                 let len = if rng.below(3) == 0 { 0 } else { 1 + rng.below(60) as usize };
                 changes.insert(name(&mut rng), vec![round as u8; len]);
             }
             let transaction = database.begin_write().expect("a transaction");
-            TREE.write(&transaction, &changes).expect("the changes are written");
+            tree.write(&transaction, &Vec::from_iter(changes.clone()))
+                .expect("the changes are written");
             transaction.commit().expect("committed");
             model.extend(changes);
             model.retain(|_, record| !record.is_empty());
-            let runs = TREE.open(&database.begin_read().expect("a transaction")).expect("readable");
-            assert!(runs.0.len() <= 10, "{} runs after {round} rounds", runs.0.len());
+            let runs = tree.open(&database.begin_read().expect("a transaction")).expect("readable");
+            assert!(runs.0.len() <= 12, "{} runs after {round} rounds", runs.0.len());
             for name in (0..50).map(|_| name(&mut rng)) {
                 assert_eq!(
                     runs.get(&name).expect("readable"),
@@ -388,20 +455,28 @@ mod tests {
     }
 
     #[test]
-    fn no_merge_exceeds_the_limit_of_a_run() {
-        let tree = MergeTree::<32> { run_blocks_max: 4, ..TREE };
+    fn four_runs_of_a_tier_are_merged_and_may_fill_the_next_one() {
+        assert_eq!(runs_to_merge(1, &[1, 1, 4, 4, 4]), 0);
+        assert_eq!(runs_to_merge(1, &[1, 1, 1, 4, 4, 16]), 3);
+        assert_eq!(runs_to_merge(1, &[1, 1, 1, 4, 4, 4, 16]), 6);
+        assert_eq!(runs_to_merge(20, &[1, 4, 0, 64]), 3);
+    }
+
+    #[test]
+    fn a_full_run_is_merged_no_more() {
+        let tree = tree(4);
         let database = redb::Builder::new()
             .create_with_backend(InMemoryBackend::new())
             .expect("a new database");
         let transaction = database.begin_write().expect("a transaction");
         // A block has room for 17 of these entries.
         for name in 0..200 {
-            tree.write(&transaction, &BTreeMap::from([([name; 32], [7; 200])]))
-                .expect("the entry is written");
+            tree.write(&transaction, &[([name; 32], [7; 200])]).expect("the entry is written");
         }
         transaction.commit().expect("committed");
         let runs = tree.open(&database.begin_read().expect("a transaction")).expect("readable");
-        let lengths: Vec<u64> = runs.0.iter().map(|run| run.len().expect("readable")).collect();
+        let lengths: Vec<u64> =
+            runs.0.iter().map(|run| run.blocks.len().expect("readable")).collect();
         assert!(lengths.len() <= 6 && lengths.iter().all(|len| *len <= 4), "{lengths:?}");
         assert_eq!(runs.entry_count(200).expect("readable"), 200);
     }

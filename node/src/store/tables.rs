@@ -13,11 +13,11 @@ use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::TxId;
 use synod_machine::{Bytes, Key};
 
-use super::coins::COINS;
 use super::identity::{self, META};
 use super::layer::{Layer, Layers};
 use super::payment_log::PaymentLog;
-use super::{StoreError, catch_damage, storage, tx_index};
+use super::runs::MergeTree;
+use super::{StoreError, catch_damage, coins, storage, tx_index};
 
 /// An encoded [`Key`].
 pub(super) type RecordKey = &'static [u8; 33];
@@ -31,6 +31,7 @@ const META_LOG: &str = "log";
 #[derive(Debug)]
 pub(super) struct Tables {
     pub(super) database: Database,
+    pub(super) coins: MergeTree<32>,
     payments: PaymentLog,
     layers: RwLock<Layers>,
 }
@@ -38,7 +39,7 @@ pub(super) struct Tables {
 impl Tables {
     pub(super) fn new(database: Database) -> Result<Self, StoreError> {
         let payments = PaymentLog::open(&database.begin_read().map_err(storage)?)?;
-        Ok(Self { database, payments, layers: RwLock::default() })
+        Ok(Self { database, coins: coins::tree(), payments, layers: RwLock::default() })
     }
 
     /// The commits above the tables. A reader begins its transaction while it holds them, so that
@@ -113,7 +114,7 @@ impl Tables {
             }
         }
         self.payments.write(transaction, &payments)?;
-        COINS.write(transaction, &BTreeMap::from_iter(coins))
+        self.coins.write(transaction, &coins)
     }
 
     /// What `convert` makes of the records of `keys`, in this order.
@@ -126,7 +127,7 @@ impl Tables {
         let transaction = self.database.begin_read().map_err(storage)?;
         let records = transaction.open_table(RECORDS).map_err(storage)?;
         let has_coins = keys.iter().any(ReplicaRecord::is_coin_key);
-        let coins = has_coins.then(|| COINS.open(&transaction)).transpose()?;
+        let coins = has_coins.then(|| self.coins.open(&transaction)).transpose()?;
         let read = |key: &Key| {
             if let Some(change) = layers.get(key) {
                 return change.map(|bytes| convert(key, bytes)).transpose();
@@ -149,17 +150,20 @@ impl Tables {
     pub(super) fn record_count(
         &self,
         transaction: &ReadTransaction,
-        layers: &Layers,
+        layers: RwLockReadGuard<'_, Layers>,
     ) -> Result<u64, StoreError> {
         let records = transaction.open_table(RECORDS).map_err(storage)?;
         let changes = layers.oldest_first().flat_map(Layer::records);
         let changes = changes.filter(|(key, _)| !ReplicaRecord::is_coin_key(key));
+        let changes: Vec<_> = changes.map(|(key, bytes)| (*key, bytes.is_some())).collect();
+        // Commits would wait for the lookups.
+        drop(layers);
         let mut count = records.len().map_err(storage)? + self.payments.len() as u64;
-        for (key, bytes) in changes.collect::<BTreeMap<_, _>>() {
+        for (key, exists) in &BTreeMap::from_iter(changes) {
             let is_stored = ReplicaRecord::is_payment_key(key)
                 && self.payments.contains(&key.name.0)
                 || records.get(&key.to_bytes()).map_err(storage)?.is_some();
-            count = (count + u64::from(bytes.is_some())).saturating_sub(u64::from(is_stored));
+            count = (count + u64::from(*exists)).saturating_sub(u64::from(is_stored));
         }
         Ok(count)
     }

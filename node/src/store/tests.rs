@@ -102,7 +102,7 @@ fn the_last_write_to_a_key_in_a_commit_wins() {
 fn hot_records_are_listed_in_key_order_without_cold_ones() {
     let store = new_store();
     let keys = [key(0x80, 0), key(0x7f, 0xff), key(0, 0), key(1, 200), key(1, 3), key(0xff, 1)];
-    store.commit(&keys.map(|key| put(key, u64::from(key.shelf)))).expect("committed");
+    store.commit(keys.map(|key| put(key, u64::from(key.shelf)))).expect("committed");
     let hot: Vec<(Key, Note)> =
         store.hot().expect("read").map(|entry| entry.expect("decoded")).collect();
     let expected = [key(0, 0), key(1, 3), key(1, 200), key(0x7f, 0xff)];

@@ -20,9 +20,10 @@ type Name = [u8; 64];
 /// The transaction's position in the block, in little-endian order.
 type Position = [u8; 4];
 
-/// A run ends at 32 MB, or 467,000 entries, which bounds the time of a commit. The price is that a
-/// lookup reads one more page for each such run.
-const RUNS: MergeTree<64> = MergeTree { table: "txs", meta: "tx_runs", run_blocks_max: 8_192 };
+/// A run is full with 16 MB, or 233,000 entries, which bounds the time of a merge. The price is
+/// that a lookup reads two more pages for each such run.
+static RUNS: MergeTree<64> =
+    MergeTree { table: "txs", meta: "tx_runs", full_run_blocks: 4_096, summaries: None };
 /// The entries from before schema 5.
 pub(super) const OLD_ENTRIES: TableDefinition<&Name, u32> = TableDefinition::new("tx_index");
 
@@ -99,7 +100,11 @@ pub(super) fn write(
     entries: &[IndexEntry],
 ) -> Result<(), StoreError> {
     let named = |entry: &IndexEntry| (name(&entry.tx, &entry.block), entry.position.to_le_bytes());
-    RUNS.write(transaction, &entries.iter().map(named).collect::<BTreeMap<Name, Position>>())
+    let mut entries: Vec<(Name, Position)> = entries.iter().map(named).collect();
+    entries.sort_unstable_by_key(|(name, _)| Bytes(*name));
+    // A block may have been stored twice.
+    entries.dedup_by_key(|(name, _)| *name);
+    RUNS.write(transaction, &entries)
 }
 
 /// The number of entries. Those of a block that was stored twice may count twice.

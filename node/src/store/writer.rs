@@ -7,13 +7,14 @@
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use super::layer::{self, Layer};
+use super::layer::Layer;
 use super::log::{self, FrameId, LogFile};
 use super::tables::Tables;
 use super::{StoreError, Write};
 
-/// A generation is full with this many bytes. Memory holds two, and a restart reads them.
-const GENERATION_BYTES: usize = 8 << 20;
+/// A generation is full with once to twice this many bytes. Memory holds two, and a restart reads
+/// them.
+const GENERATION_BYTES_MIN: usize = 4 << 20;
 /// It is also full with this many commits, so that an idle node keeps little in memory.
 const GENERATION_COMMITS: usize = if cfg!(test) { 7 } else { 1_024 };
 /// When a generation is full this many times over, commits wait for the last checkpoint.
@@ -25,6 +26,8 @@ pub(super) struct Writer {
     tables: Arc<Tables>,
     files: [LogFile; 2],
     next: FrameId,
+    /// It is random, so that nodes which share a machine have their checkpoints at different times.
+    generation_bytes: usize,
     checkpoint: Option<JoinHandle<Result<(), StoreError>>>,
     has_failed: bool,
 }
@@ -50,17 +53,18 @@ impl Writer {
             StoreError::Io(std::io::Error::other(format!("no random numbers: {error}")))
         })?;
         let next = FrameId { generation, position: 0 };
-        let mut writer = Self { tables, files, next, checkpoint: None, has_failed: false };
+        let generation_bytes = GENERATION_BYTES_MIN + generation as usize % GENERATION_BYTES_MIN;
+        let mut writer =
+            Self { tables, files, next, generation_bytes, checkpoint: None, has_failed: false };
         writer.begin_generation(generation)?;
         writer.tables.write(&Layer::default(), Some(generation))?;
         Ok(writer)
     }
 
-    /// Makes a commit durable, and then visible.
-    pub(super) fn commit(&mut self, writes: &[Write]) -> Result<(), StoreError> {
+    /// Makes an [encoded](super::layer::encode) commit durable, and then visible.
+    pub(super) fn commit(&mut self, commit: Vec<u8>) -> Result<(), StoreError> {
         self.unless_failed(|writer| {
             writer.make_room()?;
-            let commit = layer::encode(writes);
             writer.append(&commit)?;
             writer.tables.layers_mut().active.add(commit)
         })
@@ -119,7 +123,7 @@ impl Writer {
     fn make_room(&mut self) -> Result<(), StoreError> {
         let fill = {
             let active = &self.tables.layers().active;
-            (active.bytes() / GENERATION_BYTES).max(active.commit_count() / GENERATION_COMMITS)
+            (active.bytes() / self.generation_bytes).max(active.commit_count() / GENERATION_COMMITS)
         };
         if fill >= OVERFILL_MAX || self.checkpoint.as_ref().is_some_and(JoinHandle::is_finished) {
             self.finish_checkpoint()?;

@@ -477,7 +477,8 @@ async fn accept_if_confirmed(
     };
     match result {
         Err(error) if coin_is_spent(&error) => {
-            if lookup::is_confirmed(api, id).await? {
+            // Boxed, because a batch has a thousand of these futures, and few get here.
+            if Box::pin(lookup::is_confirmed(api, id)).await? {
                 Ok(Submitted { id, known: true })
             } else {
                 Err(error.into())
