@@ -41,16 +41,17 @@ impl MemoryBound {
 
     fn with_ulimits() -> Self {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let left = |resource, used: &str, source| {
+        // The address space would count a gigabyte that the allocator has only reserved.
+        let used = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let used_kb = used.and_then(|text| text.trim_end_matches("kB").trim().parse().ok());
+        let left = |resource, source| {
             let (limit, _) = getrlimit(resource).ok().filter(|(soft, _)| *soft != RLIM_INFINITY)?;
-            let used = status.lines().find_map(|line| line.strip_prefix(used));
-            let used_kb = used.and_then(|text| text.trim_end_matches("kB").trim().parse().ok());
             let bytes = (limit as f64 - 1_024.0 * used_kb.unwrap_or(0.0)).max(0.0);
             Some(Self { bytes, source })
         };
         Self::least(&[
-            left(Resource::RLIMIT_AS, "VmSize:", "of memory that `ulimit -v` leaves"),
-            left(Resource::RLIMIT_DATA, "VmData:", "of memory that `ulimit -d` leaves"),
+            left(Resource::RLIMIT_AS, "of memory that `ulimit -v` leaves"),
+            left(Resource::RLIMIT_DATA, "of memory that `ulimit -d` leaves"),
         ])
     }
 
