@@ -11,6 +11,8 @@ use super::StoreError;
 
 const HEADER_BYTES: usize = 24;
 const CHECKSUM_BYTES: usize = 4;
+/// A frame with more content is written in parts, because a copy could take tens of megabytes.
+const JOINED_BYTES_MAX: usize = 16 << 10;
 /// A file grows in steps of this size.
 const GROWTH_BYTES: u64 = 128 << 10;
 
@@ -55,9 +57,10 @@ impl LogFile {
             // The zeros make the file system allocate the space now.
             tail.resize(CHECKSUM_BYTES + (self.len - end) as usize, 0);
         }
-        // The parts are not joined, because the content can take tens of megabytes.
+        let parts = [header, content, &tail];
+        let joined = (content.len() <= JOINED_BYTES_MAX).then(|| parts.concat());
         let mut offset = self.end;
-        for part in [header, content, &tail].into_iter().filter(|part| !part.is_empty()) {
+        for part in joined.as_deref().map_or(parts.to_vec(), |frame| vec![frame]) {
             self.file.write(offset, part).map_err(StoreError::from_io)?;
             offset += part.len() as u64;
         }
