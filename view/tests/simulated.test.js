@@ -30,6 +30,12 @@ async function openAtEnd(url, options) {
   return page;
 }
 
+/** The time of the recording's first block with a payment. */
+function firstConfirmationMs() {
+  const lines = readFileSync(join(bench.folder, "run.jsonl"), "utf8").trim().split("\n");
+  return lines.map((line) => JSON.parse(line)).find((it) => it.event === "block" && it.payments?.length).time_ms;
+}
+
 before(() => writeFileSync(join(bench.folder, "clicked.toml"), SCENARIO));
 after(() => bench.close());
 
@@ -82,8 +88,6 @@ for (const form of ["served", "exported"]) {
     await page.locator("#tree .tip").last().click();
     await sees(page, "#block", /hashes expected; found by p\d/);
     await sees(page, "#diagram", "→ block");
-    await press(page, "Payments");
-    await sees(page, "#payment-rows", "confirmation");
     await press(page, "Attacks");
     await sees(page, "#race", /pays the merchant.*Secret.*pays the attacker/);
     await press(page, "Search");
@@ -97,7 +101,12 @@ for (const form of ["served", "exported"]) {
     const linked = await bench.open(place);
     await sees(linked, "#facts", "p3 cut off");
     await sees(linked, ".tools [aria-pressed=true]", "Search");
-    await Promise.all([page.close(), linked.close()]);
+
+    // Only the latest payments are listed, and at the end all of them may wait for a block.
+    const paid = await bench.open(`${recording[form]}#time=${firstConfirmationMs() + 1000}`);
+    await press(paid, "Payments");
+    await sees(paid, "#payment-rows", "confirmation");
+    await Promise.all([page.close(), linked.close(), paid.close()]);
   });
 }
 
@@ -198,7 +207,8 @@ test("the run of a classic has its story and its messages, and skips its pauses"
   await sees(page, "#story", "coordinator has all votes");
   await sees(page, "#diagram", "→ prepare");
   assert.equal(await page.locator("#tree").isVisible(), false);
-  // 30 s later, which would be 25 min at this speed.
+  await page.selectOption("#speed", "0.2");
+  // 30 s later, which at this speed would be beyond the test's time limit.
   await sees(page, "#story", "p1 aborts");
   await sees(page, "#diagram", "→ decision");
   await page.close();
