@@ -246,8 +246,12 @@ const HEADER_BYTES: u64 = 1_000;
 
 /// The maximum disk space that a peer may use. A store that is full doubles its file.
 fn disk_max(stored: Stored) -> u64 {
-    EMPTY_DISK_BYTES + 2 * (stored.blocks * BLOCK_DISK_BYTES + stored.payments * PAYMENT_DISK_BYTES)
+    let records = stored.blocks * BLOCK_DISK_BYTES + stored.payments * PAYMENT_DISK_BYTES;
+    EMPTY_DISK_BYTES + STORE_LOG_BYTES + 2 * records
 }
+
+/// Two full generations of the store's log (`GENERATION_BYTES_MIN` in `node/src/store/writer.rs`).
+const STORE_LOG_BYTES: u64 = 16 << 20;
 
 /// An empty store, and the logs of a month.
 const EMPTY_DISK_BYTES: u64 = 16 << 20;
