@@ -9,6 +9,12 @@
 //! announced with the minimum delay. If the announcement waited a block time at each hop, other
 //! branches of a large network would meanwhile grow faster than the winning one.
 //!
+//! While gossip loses nothing, nearly all claims are needless. After an announcement that has found
+//! nobody behind, the next ones therefore go to one neighbour only. Such a *sample* is also a
+//! question: a replica that hears of less work than its own announces at once, and to all. So a peer
+//! that has missed a block learns of it by its own claim, which on average is due before those of
+//! its neighbours. Neighbours that do not ask in this way, such as light peers, get every claim.
+//!
 //! Claims can be lost as well:
 //!
 //! - An unchanged tip is announced again to each neighbour that did not *claim* as much work.
@@ -49,6 +55,9 @@ const REPEAT_BLOCKS: u32 = 2;
 /// show a neighbour what it has missed.
 const REPEAT_DELAY_FINAL: Duration = Duration::from_secs(5);
 
+/// After this many samples, an unchanged tip goes to all neighbours.
+const SAMPLES_MAX: u8 = 2;
+
 /// The last announcement and the next one.
 #[derive(Debug)]
 pub(crate) struct Announcements {
@@ -60,6 +69,8 @@ pub(crate) struct Announcements {
     postponed_since: Option<Time>,
     /// Whether the last block was downloaded on request, so that gossip does not spread it.
     pub(crate) is_tip_downloaded: bool,
+    /// The number of samples of the tip that was announced last. `None` if a neighbour may be behind.
+    samples: Option<u8>,
     /// A random number, different for each peer.
     extra: u64,
 }
@@ -67,7 +78,14 @@ pub(crate) struct Announcements {
 impl Announcements {
     pub(crate) const fn new(extra: u64) -> Self {
         let last = (NodeIndex::ROOT, Time::ZERO);
-        Self { last, due: None, postponed_since: None, is_tip_downloaded: false, extra }
+        Self {
+            last,
+            due: None,
+            postponed_since: None,
+            is_tip_downloaded: false,
+            samples: None,
+            extra,
+        }
     }
 }
 
@@ -85,11 +103,12 @@ impl Announcer<'_> {
     pub(crate) fn on_tip(&mut self) {
         let tip_work = self.store.tip().weight();
         let is_downloaded = core::mem::take(&mut self.state.is_tip_downloaded);
-        if self
-            .neighbours
-            .iter()
-            .any(|neighbour| neighbour.known_work(self.store.tree()) < tip_work)
-        {
+        if is_downloaded {
+            self.state.samples = None;
+        }
+        let may_lack_it =
+            |neighbour: &Neighbour| neighbour.known_work(self.store.tree()) < tip_work;
+        if self.state.samples.is_some() || self.neighbours.iter().any(may_lack_it) {
             let delay = if is_downloaded { DELAY_MIN } else { self.delay() };
             let postponed_max = self.block_time() * POSTPONED_BLOCKS_MAX;
             let latest = *self.state.postponed_since.get_or_insert(self.now) + postponed_max;
@@ -106,6 +125,7 @@ impl Announcer<'_> {
     /// Sends the tip to a new neighbour, and schedules a repetition in case the neighbour does not
     /// claim as much work.
     pub(crate) fn on_peer_up(&mut self, peer: PeerId) {
+        self.state.samples = None;
         self.send_tip(peer);
         if self.store.tip().weight() > U256::ZERO {
             self.set_timer(self.now + self.repeat_delay());
@@ -129,14 +149,19 @@ impl Announcer<'_> {
         };
         let have_all_claimed =
             self.neighbours.iter().all(|neighbour| neighbour.claimed_work(tree) >= tip_work);
+        let sample = self.next_sample(is_repetition);
+        let is_receiver = |neighbour: &Neighbour| match sample {
+            Some(peer) if neighbour.announces => peer == neighbour.peer,
+            Some(_) | None => work(neighbour) < tip_work,
+        };
         let mut receivers = Vec::new();
-        for neighbour in self.neighbours.iter_mut().filter(|neighbour| work(neighbour) < tip_work) {
+        for neighbour in self.neighbours.iter_mut().filter(|neighbour| is_receiver(neighbour)) {
             neighbour.tip_sent_at = self.now;
             receivers.push(neighbour.peer);
         }
         self.out.broadcast(receivers, Message::Tip(claim(self.store)));
         self.state.last = (self.store.tip_index(), self.now);
-        if !have_all_claimed {
+        if !have_all_claimed || sample.is_some() {
             self.set_timer(self.now + self.repeat_delay());
         }
     }
@@ -152,6 +177,12 @@ impl Announcer<'_> {
         }
         if is_repeated && self.now.since(neighbour.tip_sent_at) >= self.repeat_delay() / 2 {
             self.send_tip(from);
+        }
+        if claimed_work < tip_work {
+            let is_announced = self.state.last.0 == self.store.tip_index();
+            if self.state.samples.take().is_some_and(|count| count > 0 || !is_announced) {
+                self.set_timer(self.now + DELAY_MIN);
+            }
         }
         if claimed_work < tip_work && self.state.due.is_none() {
             let (last_tip, announced_at) = self.state.last;
@@ -170,6 +201,21 @@ impl Announcer<'_> {
         if has_failed && self.store.is_settled() && self.store.tip().weight() > U256::ZERO {
             self.send_tip(from);
         }
+    }
+
+    /// The one neighbour that stands for all in this announcement, if a sample is enough.
+    fn next_sample(&mut self, is_repetition: bool) -> Option<PeerId> {
+        let has_gossip = !self.store.headers.chain.rule().voters_decide();
+        self.state.samples = match (self.state.samples, is_repetition) {
+            (None, false) => has_gossip.then_some(0),
+            (Some(_), false) => Some(1),
+            (Some(count @ 1..SAMPLES_MAX), true) => Some(count + 1),
+            (_, true) => None,
+        };
+        let count = self.state.samples.filter(|count| *count > 0)?;
+        let candidates = || self.neighbours.iter().filter(|neighbour| neighbour.announces);
+        let turn = usize::from(self.hash() as u16) + usize::from(count);
+        candidates().nth(turn.checked_rem(candidates().count())?).map(|neighbour| neighbour.peer)
     }
 
     fn send_tip(&mut self, peer: PeerId) {
@@ -191,14 +237,18 @@ impl Announcer<'_> {
     /// block time.
     fn delay(&self) -> Duration {
         let delay_min = DELAY_MIN.max(self.block_time());
+        let range = u64::try_from(delay_min.as_nanos()).unwrap_or(u64::MAX);
+        let additional = (u128::from(self.hash()) * u128::from(range)) >> 64;
+        delay_min + Duration::from_nanos(additional as u64)
+    }
+
+    /// A random number that depends on the tip and on the peer.
+    fn hash(&self) -> u64 {
         let mut bytes = [0; 8];
         bytes.copy_from_slice(&self.store.tip().id().0.0[24..]);
         // The factor is 2^64 divided by the golden ratio. It spreads the delays of peers with
         // consecutive `extra` numbers evenly.
-        let hash = u64::from_le_bytes(bytes) ^ self.state.extra.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let range = u64::try_from(delay_min.as_nanos()).unwrap_or(u64::MAX);
-        let additional = (u128::from(hash) * u128::from(range)) >> 64;
-        delay_min + Duration::from_nanos(additional as u64)
+        u64::from_le_bytes(bytes) ^ self.state.extra.wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 
     fn repeat_delay(&self) -> Duration {

@@ -33,6 +33,8 @@ pub(crate) struct Neighbour {
     pub(crate) tip_sent_at: Time,
     /// The number of blocks that were requested from the neighbour and have not arrived.
     pub(crate) requested_blocks: u32,
+    /// Whether the neighbour has announced a tip since the one with which it greeted.
+    pub(crate) announces: bool,
     rare: Option<Box<RareState>>,
 }
 
@@ -90,6 +92,7 @@ impl Neighbour {
             Some(_) => self.claimed_tip == index,
             None => self.unknown_tip().is_some_and(|previous| previous.tip == tip.tip),
         };
+        self.announces |= self.claimed_tip.is_some();
         self.claimed_tip = index;
         if index.is_none() {
             self.rare_mut().unknown_tip = Some(tip);
@@ -226,6 +229,7 @@ impl Neighbours {
                 received_tip: None,
                 tip_sent_at: Time::ZERO,
                 requested_blocks: 0,
+                announces: false,
                 rare: None,
             };
             self.0.insert(position, neighbour);

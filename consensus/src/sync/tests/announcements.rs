@@ -40,6 +40,37 @@ fn a_new_tip_is_sent_to_neighbours_that_may_lack_it() {
     assert_eq!(node.fire(Timer::Announce), ["set Announce +30000 ms"]);
 }
 
+/// A replica that has announced the first block and has received the second. P1 and P2 have
+/// announced a tip, but P3 never does.
+fn replica_that_samples() -> (TestReplica, Vec<Block>) {
+    let (mut node, blocks) = new_peer(2, &[P1, P2, P3]);
+    node.gossip_block(P4, &blocks[0]);
+    for peer in [P1, P2] {
+        node.receive(peer, claim(&node.peer.chain().block().clone()));
+        node.receive(peer, claim(&blocks[0]));
+    }
+    node.fire(Timer::Announce);
+    node.gossip_block(P4, &blocks[1]);
+    (node, blocks)
+}
+
+#[test]
+fn while_nobody_is_behind_a_tip_goes_twice_to_a_sample_and_then_to_all() {
+    let (mut node, _) = replica_that_samples();
+    let mut samples = [(); 2].map(|()| node.fire(Timer::Announce).remove(0));
+    samples.sort();
+    assert_eq!(samples, ["to [p1, p3]: tip b2 at 2", "to [p2, p3]: tip b2 at 2"]);
+    assert_eq!(node.fire(Timer::Announce)[0], "to [p1, p2, p3]: tip b2 at 2");
+}
+
+#[test]
+fn a_neighbour_that_is_behind_ends_the_sampling_at_once() {
+    let (mut node, blocks) = replica_that_samples();
+    node.fire(Timer::Announce);
+    assert_eq!(node.receive(P1, claim(&blocks[0])), ["set Announce +2000 ms"]);
+    assert_eq!(node.fire(Timer::Announce)[0], "to [p1, p2, p3]: tip b2 at 2");
+}
+
 #[test]
 fn a_downloaded_tip_is_announced_as_soon_as_the_download_ends() {
     let (mut node, blocks) = replica_and_blocks(3);
