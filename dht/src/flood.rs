@@ -47,7 +47,8 @@ impl<T: GossipItem> Flood<T> {
 
     fn on_verdict(&mut self, now: Time, id: ItemId, verdict: GossipVerdict, out: &mut Out<Self>) {
         if let Some((from, item)) = self.validation.resolve(now, id, verdict, ACCEPTED) {
-            let to = self.neighbours.iter().copied().filter(|&peer| peer != from).collect();
+            let mut to = self.neighbours.to_vec();
+            to.retain(|&peer| peer != from);
             out.broadcast(to, Message::Push(item));
         }
     }
@@ -98,7 +99,8 @@ impl<T: GossipItem> Protocol for Flood<T> {
         }
     }
 
-    fn prefetch(&self, message: &Message<T>, _: PrefetchHint, fetch: impl FnMut(*const u8)) {
+    fn prefetch(&self, message: &Message<T>, _: PrefetchHint, mut fetch: impl FnMut(*const u8)) {
+        fetch(self.neighbours.as_ptr().cast());
         self.validation.prefetch(message, fetch);
     }
 

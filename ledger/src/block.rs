@@ -74,6 +74,7 @@ impl Block {
     }
 
     /// Returns the height of the block.
+    #[inline]
     pub fn height(&self) -> Height {
         self.header().height
     }
@@ -94,12 +95,14 @@ impl Block {
     }
 
     /// Returns the block's id: the hash of its header.
+    #[inline]
     pub fn id(&self) -> BlockId {
         self.0.parts.header.id()
     }
 
     /// Returns the length of the encoding, in bytes.
     #[expect(clippy::len_without_is_empty, reason = "an encoding is never empty")]
+    #[inline]
     pub fn len(&self) -> usize {
         let compute = || {
             NonZeroUsize::new(wire::encoded_len(&self.0.parts)).expect("an encoding is never empty")
@@ -139,6 +142,7 @@ impl Block {
     /// Blocks with the same id can have different contents, but only one content matches the
     /// header's Merkle root. Gossip identifies blocks by fingerprint, so that an invalid block does
     /// not suppress the valid block with the same id.
+    #[inline]
     pub fn fingerprint(&self) -> Bytes<32> {
         let compute = || {
             let content = (self.id(), self.merkle_root());

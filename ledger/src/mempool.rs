@@ -17,7 +17,7 @@ mod order;
 mod select;
 mod table;
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 pub use chain_update::{RemovedPayments, Revalidated};
@@ -59,6 +59,8 @@ pub struct Mempool {
     /// `None` while the payments are few, and sorted when that is needed.
     order: Option<Order>,
     conflicts: Conflicts,
+    /// The staked coins of the few payments that spend any.
+    spent_stakes: BTreeMap<TxId, Vec<OutPoint>>,
     /// The total length of the encoded payments.
     bytes: usize,
     /// The number of payments added so far. It orders payments with equal fee rates.
@@ -82,6 +84,7 @@ impl Mempool {
             entries: Table::new(),
             order: None,
             conflicts: Conflicts::new(limits.conflicts_max),
+            spent_stakes: BTreeMap::new(),
             bytes: 0,
             arrivals: 0,
         }
@@ -237,7 +240,7 @@ impl Mempool {
             let ancestors = self.ancestors(&entry.tx);
             assert!(
                 ancestors.map_or(self.limits.ancestors_max + 1, |found| found.len())
-                    <= entry.ancestors_bound,
+                    <= entry.ancestors_bound(),
                 "a payment must not have more ancestors than its bound"
             );
             let protected = self.children(&entry.tx).filter(|id| self.entry(id).is_protected());
@@ -280,15 +283,11 @@ impl Mempool {
             Admission::Disconnected => (self.ancestors_bound(&tx), Vec::new()),
         };
         self.arrivals += 1;
-        let protected_outputs = 0;
-        self.add_entry(Entry {
-            tx,
-            rate,
-            pinned,
-            protected_outputs,
-            ancestors_bound,
-            spent_stakes: spent_stakes.into(),
-        });
+        if !spent_stakes.is_empty() {
+            self.spent_stakes.insert(id, spent_stakes);
+        }
+        let ancestors = u16::try_from(ancestors_bound).unwrap_or(u16::MAX);
+        self.add_entry(Entry { tx, rate, pinned, protected_outputs: 0, ancestors });
         Ok(evicted)
     }
 

@@ -153,18 +153,21 @@ impl Tx {
     }
 
     /// Returns the Merkle leaf: the digest of all fields, including the signatures.
+    #[inline]
     pub fn leaf(&self) -> Bytes<32> {
         *self.0.leaf.call_once(|| digest("payment leaf", &self.0.payment))
     }
 
     /// Returns the hash of all fields, including the signatures. It tells apart payments that have
     /// the same id but different signatures. It equals the Merkle leaf.
+    #[inline]
     pub fn fingerprint(&self) -> Bytes<32> {
         self.leaf()
     }
 
     /// Returns the length of the encoding, in bytes.
     #[expect(clippy::len_without_is_empty, reason = "an encoding is never empty")]
+    #[inline]
     pub fn len(&self) -> usize {
         let compute = || {
             NonZeroUsize::new(wire::encoded_len(&self.0.payment))

@@ -80,6 +80,7 @@ pub struct BlockNode {
 
 impl BlockNode {
     /// Returns the block's id.
+    #[inline]
     pub fn id(&self) -> BlockId {
         self.header.id()
     }
@@ -309,6 +310,7 @@ impl BlockTree {
 
     /// Returns the tip of the best complete chain: the one with the highest weight, and among
     /// equally heavy ones the first that was complete. Its blocks are valid or not checked yet.
+    #[inline]
     pub fn best(&self) -> &BlockNode {
         self.at(self.body_tips.best())
     }
@@ -326,6 +328,7 @@ impl BlockTree {
     }
 
     /// Returns the index of the block with this id.
+    #[inline]
     pub fn index_of(&self, id: &BlockId) -> Option<NodeIndex> {
         // Most lookups are for the block that was inserted last.
         let last = self.nodes.len() - 1;
@@ -336,6 +339,7 @@ impl BlockTree {
     }
 
     /// Returns the block at an index of this tree.
+    #[inline]
     pub fn at(&self, index: NodeIndex) -> &BlockNode {
         &self.nodes[index.to_usize()]
     }

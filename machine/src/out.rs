@@ -1,7 +1,10 @@
 //! [`Out`]: the buffer that a protocol writes its effects to.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::any::Any;
 use core::mem::{self, ManuallyDrop};
+use core::panic::AssertUnwindSafe;
 
 use crate::{Effect, Key, Parent, PeerId, Protocol, Reject, Time};
 
@@ -17,6 +20,8 @@ pub struct Out<P: Protocol> {
     /// effects.
     slots: Vec<Effect<P>>,
     len: usize,
+    /// Empty buffers of other protocols, for [`lend`](Self::lend).
+    spare: AssertUnwindSafe<Vec<Box<dyn Any + Send + Sync>>>,
 }
 
 impl<P: Protocol> Out<P> {
@@ -25,7 +30,25 @@ impl<P: Protocol> Out<P> {
 
     /// An empty buffer.
     pub const fn new() -> Self {
-        Self { slots: Vec::new(), len: 0 }
+        Self { slots: Vec::new(), len: 0, spare: AssertUnwindSafe(Vec::new()) }
+    }
+
+    /// An empty buffer for a part of the protocol. If it is [given back](Self::give_back), later
+    /// steps need not allocate one.
+    #[inline]
+    pub fn lend<C: Protocol + 'static>(&mut self) -> Box<Out<C>> {
+        let index = self.spare.iter().rposition(|buffer| buffer.is::<Out<C>>());
+        index.and_then(|index| self.spare.swap_remove(index).downcast().ok()).unwrap_or_default()
+    }
+
+    /// Keeps a buffer for the next call of [`lend`](Self::lend). Effects in it are discarded.
+    #[inline]
+    pub fn give_back<C: Protocol + 'static>(&mut self, mut buffer: Box<Out<C>>)
+    where
+        Out<C>: Send + Sync,
+    {
+        buffer.len = 0;
+        self.spare.push(buffer);
     }
 
     /// Sends one message to several peers. Has no effect if `to` is empty.

@@ -75,6 +75,9 @@ pub trait Protocol: Sized {
         self.foresee(message, hint, prefetch);
     }
 
+    /// As [`prefetch`](Self::prefetch), for the timer that is due next.
+    fn prefetch_for_timer(&self, _hint: PrefetchHint, _prefetch: impl FnMut(*const u8)) {}
+
     /// The old name of [`prefetch`](Self::prefetch). By default, `prefetch` calls this method.
     #[deprecated(note = "renamed to `prefetch`")]
     #[doc(hidden)]

@@ -253,10 +253,11 @@ where
         GossipInput::PeerUp(peer) => Input::PeerUp(peer),
         GossipInput::Timer(timer) => Input::Timer(timer),
     };
-    let mut effects = Out::new();
+    let mut effects = out.lend();
     protocol.handle(now, input, &mut effects);
     let mut arrived = None;
     out.adopt(&mut effects, |event, _| arrived = Some(event));
+    out.give_back(effects);
     arrived
 }
 
@@ -268,7 +269,7 @@ pub(crate) trait GossipProtocol:
         Command = gossip::Command<Item>,
         Event = gossip::Event<Item>,
         Record = gossip::Record,
-    >
+    > + 'static
 {
 }
 

@@ -279,7 +279,7 @@ impl Peer {
         self.stepped.chain_node = true;
         match &mut chain.node {
             ChainNode::Full(replica) => {
-                let mut effects = Out::new();
+                let mut effects = out.lend();
                 match &mut chain.faulty_validator {
                     Some(validator) => validator.handle(replica, now, input, &mut effects),
                     None => replica.handle(now, input, &mut effects),
@@ -289,6 +289,7 @@ impl Peer {
                 out.adopt(&mut effects, |event, out| {
                     selfish_pool::route(router, pool.as_deref_mut(), replica, now, event, out)
                 });
+                out.give_back(effects);
                 if let Some(pool) = pool {
                     selfish_pool::publish(router, now, pool.on_public_blocks(replica.tree()), out);
                 }
@@ -497,10 +498,7 @@ impl Protocol for Peer {
         }
         let Some(chain) = self.chain.as_deref() else { return };
         match hint {
-            PrefetchHint::First => {
-                let own = cache_lines(core::slice::from_ref(self));
-                own.chain(cache_lines(core::slice::from_ref(chain))).for_each(prefetch);
-            }
+            PrefetchHint::First => cache_lines(core::slice::from_ref(chain)).for_each(prefetch),
             PrefetchHint::Second => {
                 let ChainNode::Full(replica) = &chain.node else { return };
                 if let Message::Gossip(message) = message {
@@ -513,6 +511,15 @@ impl Protocol for Peer {
                     _ => replica.hot_memory().for_each(prefetch),
                 }
             }
+        }
+    }
+
+    fn prefetch_for_timer(&self, hint: PrefetchHint, prefetch: impl FnMut(*const u8)) {
+        let Some(chain) = self.chain.as_deref() else { return };
+        if hint == PrefetchHint::First {
+            cache_lines(core::slice::from_ref(chain)).for_each(prefetch);
+        } else if let ChainNode::Full(replica) = &chain.node {
+            replica.hot_memory().for_each(prefetch);
         }
     }
 

@@ -82,6 +82,11 @@ impl<R> Disk<R> {
             .collect()
     }
 
+    /// Where the next write goes.
+    pub(crate) fn next_address(&self) -> *const u8 {
+        self.log.as_ptr_range().end.cast()
+    }
+
     fn append(&mut self, write: Arc<Write<R>>, is_own: bool) {
         let is_long = self.own_writes >= OWN_WRITES_MIN || self.log.len() >= LOG_LEN_MIN;
         if is_long && self.log.len() >= self.sorted.len() {

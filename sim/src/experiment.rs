@@ -75,8 +75,8 @@ pub trait Experiment: Sized {
     /// The id of the item that a broadcast floods, if every peer that has received a message with
     /// this id ignores all others with it for a second. Such duplicates are counted, but not
     /// handled, unless a fault, a line or a processor can make a difference. They do not count
-    /// towards the maximum number of events of [`World::run`](crate::World::run). By default, no
-    /// message has an id.
+    /// towards the maximum number of events of [`World::run`](crate::World::run). Messages with
+    /// the same id must be equal. By default, no message has an id.
     fn flooded_id(&self, _message: &<Self::Protocol as Protocol>::Message) -> Option<u64> {
         None
     }

@@ -109,7 +109,7 @@ pub struct Net<P: Protocol, A> {
     /// The sequence number of the current event.
     pub(crate) sequence: u64,
     pub(crate) queue: Queue,
-    duplicates: Duplicates,
+    duplicates: Duplicates<P::Message>,
     pub(crate) peer_states: Vec<PeerState<P>>,
     pub(crate) envelopes: Envelopes<P::Message>,
     pub(crate) actions: Slab<Action<P, A>>,
@@ -136,6 +136,8 @@ pub struct Net<P: Protocol, A> {
     lookahead: [Entry; LOOKAHEAD],
     /// The index of the latest entry in `lookahead`.
     lookahead_last: usize,
+    /// A message that was scheduled in the last turn, and is due before those of `lookahead`.
+    short_notice: Entry,
     pub(crate) stats: NetStats,
     pub(crate) digest: Digest,
     pub(crate) recorder: Option<Box<TraceRecorder>>,
@@ -152,8 +154,7 @@ impl<P: Protocol, A> Net<P, A> {
         let has_processors = links.places().iter().any(|place| place.processor.is_some());
         let processors =
             has_processors.then(|| Box::new(Processors::new(regions.len(), links.places())));
-        let mut duplicates = Duplicates::default();
-        duplicates.is_skipping = lines.is_empty() && !has_processors && !codec;
+        let duplicates = Duplicates::new(lines.is_empty() && !has_processors && !codec);
         let mut net = Self {
             now: Time::ZERO,
             sequence: 0,
@@ -176,6 +177,7 @@ impl<P: Protocol, A> Net<P, A> {
             codec,
             lookahead: [Entry::NONE; LOOKAHEAD],
             lookahead_last: 0,
+            short_notice: Entry::NONE,
             stats: NetStats::default(),
             digest: Digest::new(seed),
             recorder: None,
@@ -399,8 +401,9 @@ impl<P: Protocol, A> Net<P, A> {
 
     #[inline]
     pub(crate) fn push(&mut self, at: Time, peer: u32, kind: EntryKind) {
-        self.prefetch_at_short_notice(at, peer);
-        self.queue.push(at.max(self.now), peer, kind.pack());
+        let kind = kind.pack();
+        self.prefetch_at_short_notice(at, peer, kind);
+        self.queue.push(at.max(self.now), peer, kind);
     }
 
     /// Takes the next entry that is due at or before `end`, and advances the time to it.

@@ -75,6 +75,7 @@ impl SeenCache {
     }
 
     /// Whether the id is known.
+    #[inline]
     pub(crate) fn contains(&mut self, now: Time, id: &ItemId) -> bool {
         self.rotate_if_due(now);
         let key = key(self.salt, id);
@@ -84,6 +85,7 @@ impl SeenCache {
     }
 
     /// Whether the id is among the latest few. This reads no table.
+    #[inline]
     pub(crate) fn is_recent(&self, id: &ItemId) -> bool {
         self.recent.contains(&key(self.salt, id))
     }
@@ -106,6 +108,7 @@ impl SeenCache {
     }
 
     /// The tag that is stored with an id, or `None` if the id is unknown.
+    #[inline]
     pub(crate) fn get(&mut self, now: Time, id: &ItemId) -> Option<SeenTag> {
         self.rotate_if_due(now);
         let key = key(self.salt, id);
@@ -113,6 +116,7 @@ impl SeenCache {
     }
 
     /// Adds an id, or replaces its tag.
+    #[inline]
     pub(crate) fn insert(&mut self, now: Time, id: &ItemId, tag: SeenTag) {
         self.rotate_if_due(now);
         if self.len() == 0 {
@@ -129,6 +133,7 @@ impl SeenCache {
         }
     }
 
+    #[inline]
     fn rotate_if_due(&mut self, now: Time) {
         let age = now.since(self.current_since);
         if age < SEEN_TIME_MIN || self.len() == 0 {
@@ -162,6 +167,7 @@ struct Table {
 }
 
 impl Table {
+    #[inline]
     fn get(&self, key: u64) -> Option<SeenTag> {
         if self.len == 0 {
             return None;
@@ -194,6 +200,7 @@ impl Table {
 
     /// The slot of a key, or the free slot where it would go. There is always a free slot, so the
     /// loop ends.
+    #[inline]
     fn slot(&self, key: u64) -> usize {
         let mask = self.keys.len() - 1;
         let mut slot = key as usize & mask;

@@ -58,7 +58,8 @@ impl Mempool {
         let is_slashed = |id: &TxId| {
             let entry = self.entry(id);
             let has_key = entry.tx.inputs.iter().any(|input| input.key == key);
-            has_key && entry.spent_stakes.iter().any(|coin| !self.contains(&coin.tx))
+            let mut stakes = self.spent_stakes.get(id).into_iter().flatten();
+            has_key && stakes.any(|coin| !self.contains(&coin.tx))
         };
         let slashed: Vec<TxId> = self.ids().filter(is_slashed).collect();
         let mut dropped = Vec::new();

@@ -28,7 +28,7 @@ impl Mempool {
 
     /// At least the number of unconfirmed payments on which `tx` depends.
     pub(super) fn ancestors_bound(&self, tx: &Tx) -> usize {
-        let bounds = self.parents(tx).map(|parent| parent.ancestors_bound.saturating_add(1));
+        let bounds = self.parents(tx).map(|parent| parent.ancestors_bound().saturating_add(1));
         bounds.fold(0, usize::saturating_add)
     }
 
@@ -91,6 +91,7 @@ impl Mempool {
     pub(super) fn remove_entry(&mut self, id: &TxId) -> Option<Tx> {
         let entry = self.entries.remove(id)?;
         self.bytes -= entry.tx.len();
+        self.spent_stakes.remove(id);
         if self.is_empty() {
             self.order = None;
         } else if let Some(order) = &mut self.order {
@@ -142,7 +143,7 @@ impl Mempool {
     fn forget_ancestors_bounds(&mut self, id: TxId) {
         for id in self.with_descendants(id) {
             if let Some(entry) = self.entries.get_mut(&id) {
-                entry.ancestors_bound = usize::MAX;
+                entry.ancestors = u16::MAX;
             }
         }
     }

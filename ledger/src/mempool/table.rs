@@ -4,7 +4,6 @@
 //! keys with the same four apart. A mempool thus takes a third of the memory of maps with whole
 //! keys, which counts when a simulation has a thousand of them.
 
-use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::FeeRate;
@@ -19,13 +18,16 @@ pub(super) struct Entry {
     pub(super) pinned: bool,
     /// The number of its outputs that protected payments spend.
     pub(super) protected_outputs: u32,
-    /// At least the number of unconfirmed payments on which it depends.
-    pub(super) ancestors_bound: usize,
-    /// The staked coins that it spends.
-    pub(super) spent_stakes: Box<[OutPoint]>,
+    /// At least the number of unconfirmed payments on which it depends, or `u16::MAX` if that is
+    /// not known.
+    pub(super) ancestors: u16,
 }
 
 impl Entry {
+    pub(super) const fn ancestors_bound(&self) -> usize {
+        if self.ancestors == u16::MAX { usize::MAX } else { self.ancestors as usize }
+    }
+
     /// Whether the payment must not be evicted: it is pinned, or a protected payment depends on it.
     pub(super) const fn is_protected(&self) -> bool {
         self.pinned || self.protected_outputs > 0
@@ -162,8 +164,7 @@ mod tests {
                 rate: FeeRate::new(Amount(1), 1, last.into()),
                 pinned: false,
                 protected_outputs: 0,
-                ancestors_bound: 0,
-                spent_stakes: Box::default(),
+                ancestors: 0,
             });
         }
         let spenders = |table: &Table| [1, 2, 3].map(|it| Some(table.spender(&coin(it))?.tx.id()));

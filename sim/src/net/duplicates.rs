@@ -1,4 +1,4 @@
-//! Skips the copies of a flooded item that cannot be the first to reach their receiver. Six of the
+//! Skips the copies of a flooded item that are not the first to reach their receiver. Six of the
 //! seven arrivals of a flood are such duplicates, and each would cost a place in the queue and a
 //! step.
 //!
@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use synod_machine::{MessageCount, PeerId, Protocol, Time, Wire};
 
-use super::envelopes::Header;
 use super::{EntryKind, Net};
 use crate::Work;
 use crate::queue::Entry;
@@ -19,36 +18,66 @@ use crate::trace::message_word;
 
 /// How long after the first copy a peer is relied on to ignore another one.
 const IGNORED_FOR: Duration = Duration::from_secs(1);
-/// How long the arrivals of an item are kept. Later copies only cost time.
-const KEPT_FOR: Duration = Duration::from_secs(3);
 
-#[derive(Default)]
-pub(crate) struct Duplicates {
-    pub(super) is_skipping: bool,
-    /// For each item, the time at which its first copy reaches each peer.
-    arrivals: Vec<Vec<Time>>,
-    /// The index in `arrivals` of each item that is kept. Nothing iterates over the map.
-    items: HashMap<u64, usize>,
-    /// The same items, each with the time of its first copy, the oldest first.
-    ages: VecDeque<(Time, u64)>,
-    /// The copies that are not counted yet, in the order in which they were sent. Their kinds are
-    /// envelopes.
-    skipped: VecDeque<Entry>,
+pub(crate) struct Duplicates<M> {
+    is_skipping: bool,
+    items: Vec<Item<M>>,
+    /// The items by their ids. Nothing iterates over the map.
+    by_id: HashMap<u64, Flooded>,
+    /// All items, the oldest first.
+    ages: VecDeque<Flooded>,
+    /// The copies that are not counted yet, in the order in which they were sent.
+    skipped: VecDeque<Duplicate>,
     /// Their number. The length of a `VecDeque` is not known to a `const fn`.
     skipped_count: usize,
     /// The counted copies of each peer. Its state would cost a cache miss.
     received: Vec<MessageCount>,
 }
 
-/// An item's index in [`Duplicates::arrivals`].
+/// An index into [`Duplicates::items`].
 #[derive(Clone, Copy)]
-pub(super) struct Flooded(usize);
+pub(super) struct Flooded(u32);
 
-impl Duplicates {
+struct Item<M> {
+    id: u64,
+    message: M,
+    kind: &'static str,
+    len: u32,
+    /// The time at which the first copy reaches each peer.
+    arrivals: Vec<Time>,
+    /// The time at which the last copy reaches any peer.
+    last_arrival: Time,
+    skipped_count: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Duplicate {
+    at: Time,
+    sequence: u64,
+    from: u32,
+    to: u32,
+    item: Flooded,
+}
+
+impl<M: Wire> Duplicates<M> {
+    pub(super) fn new(is_skipping: bool) -> Self {
+        Self {
+            is_skipping,
+            items: Vec::new(),
+            by_id: HashMap::new(),
+            ages: VecDeque::new(),
+            skipped: VecDeque::new(),
+            skipped_count: 0,
+            received: Vec::new(),
+        }
+    }
+
     /// Notes that a copy reaches a peer at `at`. Returns whether the peer will ignore it.
     #[inline]
     pub(super) fn is_duplicate(&mut self, item: Flooded, peer: u32, at: Time) -> bool {
-        let first = &mut self.arrivals[item.0][peer as usize];
+        let item = &mut self.items[item.0 as usize];
+        item.last_arrival = item.last_arrival.max(at);
+        let first = &mut item.arrivals[peer as usize];
         let is_duplicate = *first <= at && at.since(*first) <= IGNORED_FOR;
         *first = at.min(*first);
         is_duplicate
@@ -62,21 +91,37 @@ impl Duplicates {
         self.received.get(peer.0 as usize).copied().unwrap_or_default()
     }
 
-    fn item(&mut self, id: u64, now: Time, peers: usize) -> Flooded {
-        if let Some(index) = self.items.get(&id) {
-            return Flooded(*index);
-        }
-        let is_expired = self.ages.front().is_some_and(|(since, _)| now.since(*since) > KEPT_FOR);
-        let expired = if is_expired { self.ages.pop_front() } else { None };
-        let index = expired.and_then(|(_, id)| self.items.remove(&id)).unwrap_or_else(|| {
-            self.arrivals.push(vec![Time::MAX; peers]);
-            self.arrivals.len() - 1
-        });
-        self.arrivals[index].fill(Time::MAX);
+    /// Adds an item, in the place of the oldest if all its copies have arrived and are counted.
+    fn insert(&mut self, id: u64, message: &M, now: Time, peers: usize) -> Flooded {
+        let item = Item {
+            id,
+            message: message.clone(),
+            kind: message.kind(),
+            len: message.encoded_len() as u32,
+            arrivals: vec![Time::MAX; peers],
+            last_arrival: now,
+            skipped_count: 0,
+        };
+        let is_over = |index: &Flooded| {
+            let oldest = &self.items[index.0 as usize];
+            oldest.last_arrival < now && oldest.skipped_count == 0
+        };
+        let index = match self.ages.front().copied().filter(is_over) {
+            Some(index) => {
+                self.ages.pop_front();
+                let oldest = std::mem::replace(&mut self.items[index.0 as usize], item);
+                self.by_id.remove(&oldest.id);
+                index
+            }
+            None => {
+                self.items.push(item);
+                Flooded(self.items.len() as u32 - 1)
+            }
+        };
         self.received.resize(peers, MessageCount::default());
-        self.items.insert(id, index);
-        self.ages.push_back((now, id));
-        Flooded(index)
+        self.by_id.insert(id, index);
+        self.ages.push_back(index);
+        index
     }
 }
 
@@ -85,36 +130,62 @@ impl<P: Protocol, A> Net<P, A> {
     /// [`Experiment::flooded_id`](crate::Experiment::flooded_id) says that it has no effect. The
     /// run stays the same, and its counts are exact after every event.
     pub fn deliver_duplicates(&mut self) {
-        if std::mem::take(&mut self.duplicates.is_skipping) {
-            self.count_duplicates_before(self.now, self.sequence);
-            self.duplicates.skipped_count = 0;
-            for copy in std::mem::take(&mut self.duplicates.skipped) {
-                self.queue.push_again(copy.at, copy, EntryKind::Delivery(copy.kind).pack());
-            }
+        if !std::mem::take(&mut self.duplicates.is_skipping) {
+            return;
+        }
+        self.count_duplicates_before(self.now, self.sequence);
+        self.duplicates.skipped_count = 0;
+        for copy in std::mem::take(&mut self.duplicates.skipped) {
+            let Item { message, len, .. } = &self.duplicates.items[copy.item.0 as usize];
+            let envelope = self.envelopes.insert(message.clone(), copy.from, *len);
+            let kind = EntryKind::Delivery(envelope).pack();
+            let entry = Entry { at: copy.at, sequence: copy.sequence, peer: copy.to, kind };
+            self.queue.push_again(copy.at, entry, kind);
         }
     }
 
-    /// The arrivals of the item with this id, if its duplicates are skipped.
+    /// The item with this id, if its duplicates are skipped.
     #[inline]
-    pub(super) fn flooded(&mut self, id: u64) -> Option<Flooded> {
+    pub(super) fn flooded(&mut self, id: u64, message: &P::Message) -> Option<Flooded> {
         if !self.duplicates.is_skipping {
             return None;
         }
         let now = self.now;
         while let Some(&copy) = self.duplicates.skipped.front().filter(|copy| copy.at < now) {
             self.duplicates.skipped.pop_front();
-            self.count_duplicate(copy);
+            self.count_skipped(copy);
         }
-        Some(self.duplicates.item(id, now, self.peer_states.len()))
+        let known = self.duplicates.by_id.get(&id).copied();
+        known.or_else(|| Some(self.duplicates.insert(id, message, now, self.peer_states.len())))
     }
 
     /// Lets a copy pass the queue and its receiver by.
     #[inline]
-    pub(super) fn skip_duplicate(&mut self, at: Time, peer: u32, envelope: u32) {
+    pub(super) fn skip_duplicate(&mut self, at: Time, from: u32, to: u32, item: Flooded) {
         let sequence = self.queue.next_sequence();
         self.queue.skip();
         self.duplicates.skipped_count += 1;
-        self.duplicates.skipped.push_back(Entry { at, sequence, peer, kind: envelope });
+        self.duplicates.items[item.0 as usize].skipped_count += 1;
+        self.duplicates.skipped.push_back(Duplicate { at, sequence, from, to, item });
+    }
+
+    /// The item of a queued copy, if one that was sent later arrives earlier.
+    #[inline]
+    pub(super) fn overtaken(&self, entry: &Entry, envelope: u32) -> Option<Flooded> {
+        let item = self.envelopes.header(envelope).item.filter(|_| self.duplicates.is_skipping)?;
+        let first = self.duplicates.items[item.0 as usize].arrivals[entry.peer as usize];
+        (first < entry.at && entry.at.since(first) <= IGNORED_FOR).then_some(item)
+    }
+
+    /// Counts a copy that is due instead of delivering it, if it is a duplicate by now.
+    #[inline]
+    pub(super) fn skip_if_overtaken(&mut self, entry: Entry, envelope: u32) -> bool {
+        let Some(item) = self.overtaken(&entry, envelope) else { return false };
+        let Entry { at, sequence, peer: to, .. } = entry;
+        let from = self.envelopes.header(envelope).from;
+        self.count_duplicate(Duplicate { at, sequence, from, to, item });
+        self.finish_delivery(envelope);
+        true
     }
 
     /// Counts all skipped copies that are due until `end`, and advances the time to the last of
@@ -129,31 +200,35 @@ impl<P: Protocol, A> Net<P, A> {
             let is_due = (copy.at, copy.sequence) < (at, sequence);
             if is_due {
                 self.now = self.now.max(copy.at);
-                self.count_duplicate(*copy);
+                self.count_skipped(*copy);
             }
             !is_due
         });
         self.duplicates.skipped = skipped;
     }
 
-    /// Counts what the delivery and the step would have counted.
-    #[inline]
-    fn count_duplicate(&mut self, copy: Entry) {
-        let envelope = copy.kind;
-        let Header { from, len, .. } = *self.envelopes.header(envelope);
-        let kind = self.envelopes.message(envelope).kind();
-        self.finish_delivery(envelope);
+    #[inline(always)]
+    fn count_skipped(&mut self, copy: Duplicate) {
         self.duplicates.skipped_count -= 1;
+        self.duplicates.items[copy.item.0 as usize].skipped_count -= 1;
         self.stats.events += 1;
+        self.count_duplicate(copy);
+    }
+
+    /// Counts what the delivery and the step would have counted.
+    #[inline(always)]
+    fn count_duplicate(&mut self, copy: Duplicate) {
+        let Item { kind, len, .. } = self.duplicates.items[copy.item.0 as usize];
         self.stats.steps += 1;
         self.stats.delivered += 1;
         self.stats.delivered_bytes += u64::from(len);
         self.counters.count_ignored(kind, len as usize);
-        self.duplicates.received[copy.peer as usize].add(1, u64::from(len));
-        self.digest.step(copy.at, copy.sequence, copy.peer, message_word(kind, PeerId(from), len));
+        self.duplicates.received[copy.to as usize].add(1, u64::from(len));
+        let word = message_word(kind, PeerId(copy.from), len);
+        self.digest.step(copy.at, copy.sequence, copy.to, word);
         if let Some(processors) = &mut self.processors {
             let work = Work { messages: 1, bytes: len.into(), ..Work::default() };
-            processors.spend(copy.peer, &work);
+            processors.spend(copy.to, &work);
         }
     }
 }

@@ -3,6 +3,7 @@
 use prefetch_index::prefetch_index;
 
 use super::EntryKind;
+use super::duplicates::Flooded;
 
 /// All messages in transit.
 pub(crate) struct Envelopes<M> {
@@ -31,6 +32,8 @@ pub(super) struct Header {
     pub(super) len: u32,
     /// The number of outstanding deliveries, plus one while the message is being sent.
     pending: u32,
+    /// The item that the message floods, if the arrivals of all its copies are noted.
+    pub(super) item: Option<Flooded>,
 }
 
 impl<M> Envelopes<M> {
@@ -42,7 +45,7 @@ impl<M> Envelopes<M> {
     /// the message has been sent to all receivers.
     #[inline]
     pub(super) fn insert(&mut self, message: M, from: u32, len: u32) -> u32 {
-        let header = Header { from, len, pending: 1 };
+        let header = Header { from, len, pending: 1, item: None };
         let Some(index) = self.free.pop() else {
             self.slots.push(Envelope { slot: Slot::Full(message), header });
             let index = u32::try_from(self.slots.len() - 1)
@@ -81,6 +84,10 @@ impl<M> Envelopes<M> {
 
     pub(super) fn header(&self, index: u32) -> &Header {
         &self.slots[index as usize].header
+    }
+
+    pub(super) fn set_item(&mut self, index: u32, item: Option<Flooded>) {
+        self.slots[index as usize].header.item = item;
     }
 
     /// Adds a pending delivery.

@@ -47,6 +47,11 @@ impl<P: Protocol, A> Net<P, A> {
         self.prefetch_entry(&entry);
         self.lookahead_last = (self.lookahead_last + 1) % LOOKAHEAD;
         self.lookahead[self.lookahead_last] = entry;
+        if self.short_notice.peer != Entry::NONE.peer {
+            let entry = std::mem::replace(&mut self.short_notice, Entry::NONE);
+            self.prefetch_for_protocol(&entry, PrefetchHint::First);
+            self.prefetch_for_protocol(&entry, PrefetchHint::Second);
+        }
         for (turns, hint) in PROTOCOL_PREFETCHES {
             self.prefetch_for_protocol(
                 &self.lookahead[(self.lookahead_last + turns) % LOOKAHEAD],
@@ -59,11 +64,12 @@ impl<P: Protocol, A> Net<P, A> {
     /// [`look_ahead`](Self::look_ahead) has seen. Between two blocks, when only timers are
     /// scheduled, that is nearly every message.
     #[inline]
-    pub(super) fn prefetch_at_short_notice(&self, at: Time, peer: u32) {
+    pub(super) fn prefetch_at_short_notice(&mut self, at: Time, peer: u32, kind: u32) {
         if at < self.lookahead[self.lookahead_last].at
             && let Some(state) = self.peer_states.get(peer as usize)
         {
             state.prefetch(TIMER_LINES);
+            self.short_notice = Entry { at, sequence: 0, peer, kind };
         }
     }
 
@@ -82,23 +88,35 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Prefetches the addresses that the receiver of a message names.
+    /// Prefetches the addresses that a protocol names for its message or timer.
     #[inline]
     fn prefetch_for_protocol(&self, entry: &Entry, hint: PrefetchHint) {
-        if let Some(message) = envelope_of(entry).and_then(|envelope| self.envelopes.get(envelope))
-            && let Some(state) = self.peer_states.get(entry.peer as usize)
-            && let Some(host) = &state.host
-        {
-            let mut has_work = false;
-            host.protocol().prefetch(message, hint, |address| {
-                has_work = true;
-                prefetch_address(address);
-            });
-            // Such a peer will probably send something.
-            if has_work && hint == PrefetchHint::First && state.links.len() <= LINKS_MAX {
-                state.prefetch_links();
-                host.timer_memory().for_each(prefetch_address);
+        let Some(state) = self.peer_states.get(entry.peer as usize) else { return };
+        let Some(host) = &state.host else { return };
+        let mut has_work = false;
+        let prefetch = |address| {
+            has_work = true;
+            prefetch_address(address);
+        };
+        match envelope_of(entry) {
+            Some(envelope) if self.overtaken(entry, envelope).is_none() => {
+                let Some(message) = self.envelopes.get(envelope) else { return };
+                host.protocol().prefetch(message, hint, prefetch);
             }
+            None if host.next_deadline() == Some(entry.at) => {
+                host.protocol().prefetch_for_timer(hint, prefetch);
+            }
+            Some(_) | None => {}
+        }
+        // Such a peer will probably send something.
+        if has_work && hint == PrefetchHint::First && state.links.len() <= LINKS_MAX {
+            state.prefetch_links();
+            host.timer_memory().for_each(prefetch_address);
+        }
+        if has_work && hint == PrefetchHint::First {
+            state.prefetch(TIMER_LINES);
+        } else if has_work {
+            prefetch_address(state.disk.next_address());
         }
     }
 }

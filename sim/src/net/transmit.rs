@@ -52,9 +52,10 @@ impl<P: Protocol, A> Net<P, A> {
         if to.len() > 1 {
             self.peer_states[from as usize].prefetch_links();
         }
-        let item = flooded_id.and_then(|id| self.flooded(id));
+        let item = flooded_id.and_then(|id| self.flooded(id, &message));
         let len = message.encoded_len() as u32;
         let envelope = self.envelopes.insert(message, from, len);
+        self.envelopes.set_item(envelope, item);
         if let Some(recorder) = &mut self.recorder {
             let message = self.envelopes.message(envelope);
             recorder.sent(self.now, from, envelope, message, len, to.len());
@@ -88,6 +89,9 @@ impl<P: Protocol, A> Net<P, A> {
         let link = self.peer_states[from as usize].link_mut(to);
         // Without a connection, the receiver may not have started.
         let item = item.filter(|_| link.as_ref().is_some_and(|link| link.is_connected));
+        if item.is_none() {
+            self.envelopes.set_item(envelope, None);
+        }
         let mut at = match link {
             Some(link) if is_reordered => Time(sent_at.0 + link.latency + jitter),
             Some(link) => {
@@ -101,13 +105,16 @@ impl<P: Protocol, A> Net<P, A> {
             ),
         };
         for _ in 0..=u32::from(is_duplicated) {
-            self.envelopes.add_delivery(envelope);
-            if item.is_some_and(|item| self.duplicates.is_duplicate(item, to, at)) {
-                self.skip_duplicate(at, to, envelope);
-            } else if self.lines.is_empty() {
-                self.push(at, to, EntryKind::Delivery(envelope));
+            if let Some(item) = item.filter(|item| self.duplicates.is_duplicate(*item, to, at)) {
+                self.skip_duplicate(at, from, to, item);
             } else {
-                self.push(at, to, EntryKind::Arrival(envelope));
+                self.envelopes.add_delivery(envelope);
+                let kind = if self.lines.is_empty() {
+                    EntryKind::Delivery(envelope)
+                } else {
+                    EntryKind::Arrival(envelope)
+                };
+                self.push(at, to, kind);
             }
             // The duplicate arrives one nanosecond later.
             at = Time(at.0 + 1);
@@ -133,10 +140,13 @@ impl<P: Protocol, A> Net<P, A> {
         self.queue.push_again(state.download_free_at, entry, EntryKind::Delivery(envelope).pack());
     }
 
-    /// Decides whether a message that has passed the downlink is lost. If it is not, returns its
-    /// sender and its length in bytes, and the caller must [take](Self::take) the message.
+    /// Decides whether a message that has passed the downlink is lost or skipped. If not, returns
+    /// its sender and its length in bytes, and the caller must [take](Self::take) the message.
     #[inline]
     pub(crate) fn deliver(&mut self, entry: Entry, envelope: u32) -> Option<(PeerId, u32)> {
+        if self.skip_if_overtaken(entry, envelope) {
+            return None;
+        }
         let Header { from, len, .. } = *self.envelopes.header(envelope);
         let state = &self.peer_states[entry.peer as usize];
         let cause = if state.host.is_none() || entry.sequence < state.first_sequence {
