@@ -40,17 +40,23 @@ impl Network {
         // Only the next block breaks a tie, and in a network to play with nobody makes one unasked.
         let settings = &self.manifest().settings;
         let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
+        let is_final = settings.consensus.about().is_final();
         let mut first_height = None;
         loop {
             let peers = join_all(indices.iter().map(|&index| self.connections(index))).await;
             let heights = peers.iter().map(|peer| Some(peer.tip.as_ref()?.height));
             let heights: Option<Vec<Height>> = heights.collect();
             first_height = first_height.or(heights.and_then(|all| all.into_iter().max()));
-            // A light peer hears of blocks some seconds late, so a fast chain is always ahead.
+            // A light peer hears of blocks some seconds late, so a fast chain is always ahead. Under
+            // load, final blocks come faster than all peers can answer.
+            let has_caught_up = |tip: &Tip| first_height.is_some_and(|first| tip.height >= first);
             let is_same = |(one, other): (&Tip, &Tip)| {
                 one.id == other.id
                     || allows_ties && one.work == other.work
-                    || one.is_light && first_height.is_some_and(|first| one.height >= first)
+                    || one.is_light && has_caught_up(one)
+                    || is_final
+                        && one.height != other.height
+                        && [one, other].into_iter().all(has_caught_up)
             };
             let is_connected = |peer: &&Connections| {
                 peer.others.len() >= connections_min(peer.index) && peer.tip.is_some()
