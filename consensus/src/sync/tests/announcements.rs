@@ -43,7 +43,8 @@ fn a_new_tip_is_sent_to_neighbours_that_may_lack_it() {
 /// A replica that has announced the first block and has received the second. P1 and P2 have
 /// announced a tip, but P3 never does.
 fn replica_that_samples() -> (TestReplica, Vec<Block>) {
-    let (mut node, blocks) = new_peer(2, &[P1, P2, P3]);
+    let (mut node, blocks) = replica_and_blocks(2);
+    node.connect(P3);
     node.gossip_block(P4, &blocks[0]);
     for peer in [P1, P2] {
         node.receive(peer, claim(&node.peer.chain().block().clone()));
