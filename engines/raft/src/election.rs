@@ -57,7 +57,7 @@ impl Raft {
         last: Position,
         cx: &mut Context<'_>,
     ) {
-        if last >= self.log.position(self.log.last()) {
+        if self.is_up_to_date(last) {
             cx.send(from, Message::Vote { term: PRE_VOTE_TERM, is_granted: true });
         }
     }
@@ -68,6 +68,11 @@ impl Raft {
         if self.log.members().is_quorum(*votes) {
             self.start_election(me, cx);
         }
+    }
+
+    /// Whether a candidate's log is at least as new as this one (section 5.4.1).
+    fn is_up_to_date(&self, last: Position) -> bool {
+        last >= self.log.position(self.log.last())
     }
 
     fn start_election(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
@@ -89,8 +94,7 @@ impl Raft {
     ) {
         let is_free =
             term == self.ballot.term && self.ballot.voted_for.is_none_or(|chosen| chosen == from);
-        let is_up_to_date = last >= self.log.position(self.log.last());
-        let is_granted = is_free && is_up_to_date;
+        let is_granted = is_free && self.is_up_to_date(last);
         if is_granted {
             self.set_ballot(Ballot { term, voted_for: Some(from) }, cx);
             self.reset_election_timer(cx);
