@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use synod_consensus::PaymentRoute;
 use synod_ledger::VersionedGenesis;
 use synod_node::config::{
@@ -105,6 +107,18 @@ impl StandaloneNode {
     pub(crate) fn with_data(mut self, data: PathBuf) -> Self {
         self.data = data;
         self
+    }
+
+    /// Lets the node write what it knows, and kills it if that takes longer than `grace`.
+    pub(crate) async fn stop(mut self, grace: Duration) {
+        let deadline = Instant::now() + grace;
+        let pid = Pid::from_raw(self.child.id().cast_signed());
+        let mut is_running = || matches!(self.child.try_wait(), Ok(None));
+        if is_running() && kill(pid, Signal::SIGTERM).is_ok() {
+            while is_running() && Instant::now() < deadline {
+                tokio::time::sleep(crate::network::POLL).await;
+            }
+        }
     }
 
     /// Waits until the node is ready and returns its run file. Fails as soon as the process has

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use synod_node::config::{Config, NetworkConfig, OverlaysConfig};
 
 use super::attacker_node::NodeFolder;
@@ -79,7 +79,9 @@ impl FarSide {
         network: &mut Network,
         is_attached: bool,
     ) -> Result<(), LocalnetError> {
-        self.nodes.clear();
+        // The honest peers come first. Their API shows a block a moment before it is on disk.
+        self.nodes.truncate(self.moved.len());
+        join_all(self.nodes.drain(..).map(|node| node.stop(STOP_GRACE))).await;
         self.folder = None;
         // A split that was interrupted may have left some on their way down.
         network.stop(&self.moved, STOP_GRACE).await?;
