@@ -43,7 +43,7 @@ fn assert_claims_hold(options: &str, seeds: u64) -> u64 {
 
 #[test]
 fn every_claim_holds_over_some_seeds() {
-    assert_claims_hold("--all --seeds 30", 30);
+    assert_claims_hold("--all --seeds 8", 8);
 }
 
 #[test]

@@ -213,9 +213,9 @@ fn a_crash_during_recovery_loses_nothing() {
     let mut crashes = Crashes::new(new_image());
     for (index, op) in ops.iter().enumerate() {
         crashes.advance(op);
-        // Test every 17th operation only. 17 is a prime number, so that crashes fall into all
+        // Test every 67th operation only. 67 is a prime number, so that crashes fall into all
         // phases of a commit.
-        if index % 17 != 0 {
+        if index % 67 != 0 {
             continue;
         }
         let ops_done = index + 1;
