@@ -47,8 +47,8 @@ impl Network {
             let heights = peers.iter().map(|peer| Some(peer.tip.as_ref()?.height));
             let heights: Option<Vec<Height>> = heights.collect();
             first_height = first_height.or(heights.and_then(|all| all.into_iter().max()));
-            // A light peer hears of blocks some seconds late, so a fast chain is always ahead. Under
-            // load, final blocks come faster than all peers can answer.
+            // A light peer hears of blocks some seconds late, so a fast chain is always ahead.
+            // Under load, final blocks come faster than all peers can answer.
             let has_caught_up = |tip: &Tip| first_height.is_some_and(|first| tip.height >= first);
             let is_same = |(one, other): (&Tip, &Tip)| {
                 one.id == other.id

@@ -202,7 +202,8 @@ fn a_block_that_is_downloaded_has_its_full_size_too() {
     let text = "name = 'fast'\npeers = 20\ngossip.kind = 'flood'\ntopology = { kind = \
                 'random-regular', degree = 4 }\nchain = { block-time = '1 s', block-bytes-min = \
                 100000, relay = 'announce' }\nlinks = { delay = '50 ms', upload = '2 Mbit/s' \
-                }\nstop.time = '60 s'";
+                }\nstop.time = '60 s'\nabsent = [19]\nactions = [{ at = '20 s', do = 'start', \
+                peers = [19] }]";
     let plan = Scenario::parse(text).expect("the scenario is valid").plan(1, |_| unreachable!());
     let from = Time::from_secs(1);
     let until = Time::from_secs(50);

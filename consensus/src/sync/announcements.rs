@@ -11,9 +11,9 @@
 //!
 //! While gossip loses nothing, nearly all claims are needless. After an announcement that has found
 //! nobody behind, the next ones therefore go to one neighbour only. Such a *sample* is also a
-//! question: a replica that hears of less work than its own announces at once, and to all. So a peer
-//! that has missed a block learns of it by its own claim, which on average is due before those of
-//! its neighbours. Neighbours that do not ask in this way, such as light peers, get every claim.
+//! question: a replica that hears of less work than its own announces at once, and to all. So a
+//! peer that has missed a block learns of it by its own claim, which on average is due before those
+//! of its neighbours. Neighbours that do not ask in this way, such as light peers, get every claim.
 //!
 //! Claims can be lost as well:
 //!
@@ -69,7 +69,8 @@ pub(crate) struct Announcements {
     postponed_since: Option<Time>,
     /// Whether the last block was downloaded on request, so that gossip does not spread it.
     pub(crate) is_tip_downloaded: bool,
-    /// The number of samples of the tip that was announced last. `None` if a neighbour may be behind.
+    /// The number of samples of the tip that was announced last. `None` if a neighbour may be
+    /// behind.
     samples: Option<u8>,
     /// A random number, different for each peer.
     extra: u64,
