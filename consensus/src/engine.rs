@@ -20,10 +20,10 @@ use core::fmt::Debug;
 use core::time::Duration;
 
 pub use synod_ledger::{
-    Block, BlockId, BlockTree, Certificate, Header, Height, PublicKey, SharedHeader, Signature, Tx,
-    U256, commit_digest, digest, faulty_max, quorum,
+    Block, BlockId, BlockTree, Certificate, Header, Height, IdSet, PublicKey, SharedHeader,
+    Signature, Tx, TxId, U256, commit_digest, digest, faulty_max, quorum,
 };
-pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time};
+pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
 
 pub use self::about::{About, Faults, HeaderProof, Makers, all, find};
 pub use self::context::Context;
@@ -31,11 +31,12 @@ pub(crate) use self::context::Request;
 pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 pub use crate::other::{
-    Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Oracle, OtherMessage,
-    OtherRule, Parameters, SEAL_BYTES_MAX, SwarmSetting, added, register, seal_of,
+    Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Executed, Oracle,
+    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, Stamp, SwarmSetting, added,
+    register, seal_of,
 };
 pub use crate::pbft::ValidatorId;
-pub use crate::{HeaderError, Params};
+pub use crate::{HeaderError, Params, PaymentRoute};
 use crate::{Message, Solution, Timer};
 
 /// A consensus engine.
@@ -121,6 +122,27 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// How many [votes](About::votes) decide a block in theory, if there are no faults.
     fn votes_per_block(_: &Self::Rule) -> Option<f64> {
         None
+    }
+
+    /// How many of these validators may be faulty, if that is fewer than [`About::faults`] says.
+    fn faulty_max(validators: usize) -> usize {
+        Self::ABOUT.faults.faulty_max(validators)
+    }
+
+    /// How many records a validator keeps at most. The swarm takes more for a leak.
+    fn records_max(_validators: usize) -> usize {
+        256
+    }
+
+    /// The kind of an encoded message, if it is not the name of the message's variant.
+    fn message_kind(_encoding: &[u8]) -> Option<&'static str> {
+        None
+    }
+
+    /// The blocks after the tip that this validator has [executed](Context::execute), and that only
+    /// wait for their certificates.
+    fn decided(&self) -> Vec<&Block> {
+        Vec::new()
     }
 
     /// The round and its leader, as far as this replica knows. `tip` is its last connected block.

@@ -6,6 +6,7 @@
 //! do for itself.
 
 mod adversary;
+mod builder;
 mod config;
 mod host;
 mod message;
@@ -29,6 +30,7 @@ use synod_ledger::{Block, BlockId, BlockTree, Header, OtherParams, Seal, SharedH
 use synod_machine::{Key, Reject, Time, wire};
 
 pub use self::adversary::Adversary;
+pub use self::builder::{Executed, Selection, Stamp};
 pub use self::config::{Config, Parameters, SwarmSetting};
 use self::host::Host;
 pub use self::message::OtherMessage;
@@ -170,6 +172,7 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
 pub(crate) trait ErasedEngine: Debug + Send + Sync {
     fn check(&self);
     fn check_new_header(&mut self, header: &Header, cx: &mut Context<'_>) -> Result<(), Reject>;
+    fn decided(&self) -> Vec<&Block>;
     fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool;
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>);
     /// See [`Context::set_leader`].

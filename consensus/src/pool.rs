@@ -131,7 +131,12 @@ impl PaymentPool {
         self.arrivals.oldest_first().filter_map(|id| self.mempool.get(id))
     }
 
-    /// The same without the payments at the beginning that are also at the beginning of `skipped`.
+    /// Those that have arrived since the last call with this `cursor`.
+    pub(crate) fn arrived_since(&self, cursor: &mut u64) -> impl Iterator<Item = &Tx> + use<'_> {
+        self.arrivals.since(cursor).filter_map(|id| self.mempool.get(id))
+    }
+
+    /// All but the payments at the beginning that are also at the beginning of `skipped`.
     /// These are not looked up.
     pub(crate) fn oldest_after<'a>(
         &self,

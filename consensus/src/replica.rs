@@ -190,6 +190,11 @@ impl Replica {
         if let AnyEngine::Other(engine) = &self.engine { engine.status() } else { None }
     }
 
+    /// The blocks after the tip that this validator has decided, and that wait for certificates.
+    pub fn decided(&self) -> Vec<&Block> {
+        if let AnyEngine::Other(engine) = &self.engine { engine.decided() } else { Vec::new() }
+    }
+
     /// The PBFT state machine, on a PBFT chain.
     pub fn agreement(&self) -> Option<&Agreement<Block>> {
         self.engine.pbft().map(|engine| &engine.agreement)

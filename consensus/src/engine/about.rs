@@ -103,6 +103,14 @@ impl About {
         }
     }
 
+    /// How many of these validators may be faulty ([`Engine::faulty_max`]).
+    pub fn faulty_max(&self, validators: usize) -> usize {
+        match added().find(|engine| engine.about().name == self.name) {
+            Some(engine) => (engine.faulty_max)(validators),
+            None => self.faults.faulty_max(validators),
+        }
+    }
+
     /// Who makes its blocks. Every added engine has validators.
     pub fn makers(&self) -> Makers {
         if self.name == PowEngine::ABOUT.name {

@@ -126,6 +126,12 @@ impl<'a> Context<'a> {
         self.pool.oldest_first()
     }
 
+    /// The [`oldest_payments`](Self::oldest_payments) that have arrived since the last call with
+    /// this `cursor`, which begins at 0.
+    pub fn new_payments(&self, cursor: &mut u64) -> impl Iterator<Item = &'a Tx> + use<'a> {
+        self.pool.arrived_since(cursor)
+    }
+
     /// The number of [`oldest_payments`](Self::oldest_payments). Those that have left the mempool
     /// count until all older ones have left it, too.
     pub fn arrivals_count(&self) -> usize {

@@ -331,6 +331,10 @@ impl<E: Addable> ErasedEngine for Host<E> {
         self.lend(cx, |host, cx| host.engines[0].check_new_header(header, cx))
     }
 
+    fn decided(&self) -> Vec<&Block> {
+        self.engines[0].decided()
+    }
+
     fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool {
         // Where blocks cost nothing, a validator could fill every disk with blocks that lose.
         let weight =
@@ -353,7 +357,7 @@ impl<E: Addable> ErasedEngine for Host<E> {
 
     fn proposals(&self) -> Vec<&Block> {
         let validated = self.validator.iter().flat_map(|validator| &validator.validated);
-        validated.map(|proposal| &proposal.block).collect()
+        validated.map(|proposal| &proposal.block).chain(self.decided()).collect()
     }
 
     fn state(&self, tip: &SharedHeader) -> EngineState {

@@ -80,11 +80,11 @@ impl OtherMessage {
         if let Ok(signal) = self.signal() {
             return signal.kind();
         }
-        let engine = ENGINES.tagged(self.0.tag);
-        let kind = engine
-            .zip(self.0.bytes.first())
-            .and_then(|(engine, first)| engine.kinds.get(usize::from(*first)));
-        kind.unwrap_or(&"engine")
+        let kind = ENGINES.tagged(self.0.tag).and_then(|engine| {
+            let variant = || engine.kinds.get(usize::from(*self.0.bytes.first()?)).copied();
+            (engine.message_kind)(&self.0.bytes).or_else(variant)
+        });
+        kind.unwrap_or("engine")
     }
 }
 

@@ -4,6 +4,8 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use core::any::Any;
 
+use synod_ledger::BlockId;
+
 use crate::engine::EngineState;
 use crate::pbft::ValidatorId;
 
@@ -13,6 +15,9 @@ use crate::pbft::ValidatorId;
 pub enum EngineEvent {
     /// Something has happened that the engine [counts](crate::engine::Context::count).
     Count(&'static str),
+    /// The validator has [executed](crate::engine::Context::execute) a block, which has no
+    /// certificate yet.
+    Decided(BlockId),
     /// A validator [reports](crate::engine::Context::report) a fact to the [`Oracle`].
     Fact(ValidatorId, Arc<dyn Any + Send + Sync>),
     /// This validator has lost its records or cannot read them. It follows the chain but signs

@@ -62,6 +62,9 @@ pub struct EngineType {
     about: About,
     /// The kinds of its messages, by the first byte of their encoding.
     pub(super) kinds: &'static [&'static str],
+    pub(super) message_kind: fn(&[u8]) -> Option<&'static str>,
+    pub(crate) faulty_max: fn(usize) -> usize,
+    records_max: fn(usize) -> usize,
     adversaries: Vec<&'static str>,
     rule: fn(&OtherParams) -> Result<Arc<dyn ErasedRule>, String>,
     complete: fn(&EngineFields) -> Result<EngineFields, String>,
@@ -75,6 +78,9 @@ impl EngineType {
         Self {
             about: E::ABOUT,
             kinds: wire::variant_names::<E::Message>(),
+            message_kind: E::message_kind,
+            faulty_max: E::faulty_max,
+            records_max: E::records_max,
             adversaries: adversary::all::<E>().into_iter().map(|(name, _)| name).collect(),
             rule: |genesis| Ok(Arc::new(RuleOf::<E>(Config::new(genesis)?))),
             complete: |given| {
@@ -146,6 +152,11 @@ impl EngineType {
     /// See [`Parameters::for_swarm`].
     pub fn params_for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
         (self.for_swarm)(setting, rng)
+    }
+
+    /// See [`Engine::records_max`](crate::engine::Engine::records_max).
+    pub fn records_max(&self, validators: usize) -> usize {
+        (self.records_max)(validators)
     }
 
     /// See [`Engine::oracle`](crate::engine::Engine::oracle).

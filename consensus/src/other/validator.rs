@@ -8,8 +8,8 @@ use core::any::Any;
 
 use serde::Serialize;
 use synod_ledger::{
-    Amount, Block, Certificate, ConnectedBlock, Seal, SharedHeader, Signature, Signatures, Tx,
-    commit_digest, quorum,
+    Amount, Block, Certificate, ConnectedBlock, Seal, SharedHeader, Signature, SignatureBatch,
+    Signatures, Tx, commit_digest, quorum,
 };
 use synod_machine::{Bytes, PeerId, Time, wire};
 
@@ -142,6 +142,18 @@ impl Context<'_> {
         validator.is_some_and(|validator| validator.key.verify(digest.as_slice(), signature))
     }
 
+    /// Whether all these validators have signed a digest. Faster than one by one.
+    pub fn verify_all(&mut self, digest: &Bytes<32>, votes: &[(ValidatorId, Signature)]) -> bool {
+        self.costs.add_certificate(votes.len());
+        let validators = self.chain().genesis().engine.validators();
+        let mut batch = SignatureBatch::new();
+        for (by, signature) in votes {
+            let Some(validator) = validators.get(usize::from(by.0)) else { return false };
+            batch.queue(validator.key, *signature, digest.as_slice());
+        }
+        batch.verify()
+    }
+
     /// The block with this validator's signature, which [`Config::signers`](super::Config::signers)
     /// finds. For the signatures of several, see [`Certificate::new`] and
     /// [`Block::with_certificate`].
@@ -214,10 +226,19 @@ impl Context<'_> {
     /// seconds), or as early as the tip permits. A final block from the future would stay in the
     /// chain for ever.
     pub fn is_timely(&self, block: &Block) -> bool {
+        block.header().time <= self.proposal_time_max()
+    }
+
+    /// The time of a proposal that is made now. On a chain to play with, it is not the clock's.
+    pub fn proposal_time(&self) -> Time {
+        self.time_after(self.tip().shared_header())
+    }
+
+    /// The latest time of a proposal that [is timely](Self::is_timely).
+    pub fn proposal_time_max(&self) -> Time {
         let now = self.chain().block_clock(self.now);
         let early_max = self.chain().other().map_or(FUTURE_MIN, |rule| rule.early_max);
-        block.header().time
-            <= (now + early_max).max(self.earliest_time_after(self.tip().shared_header()))
+        (now + early_max).max(self.earliest_time_after(self.tip().shared_header()))
     }
 
     fn block_on(&self, parent: &SharedHeader, payments: Vec<Tx>, seal: &impl Serialize) -> Block {
@@ -227,7 +248,7 @@ impl Context<'_> {
         self.assemble(parent, time, payments, (Vec::new(), Amount::ZERO), to, seal).into_block()
     }
 
-    fn earliest_time_after(&self, parent: &SharedHeader) -> Time {
+    pub(super) fn earliest_time_after(&self, parent: &SharedHeader) -> Time {
         if self.tree().contains(&parent.id()) {
             self.chain().rule().earliest_time(self.tree(), &parent.id())
         } else {

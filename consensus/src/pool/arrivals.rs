@@ -9,6 +9,8 @@ pub(super) struct Arrivals {
     /// The oldest payment first.
     order: VecDeque<TxId>,
     known: IdSet<TxId>,
+    /// The number of payments that `order` no longer has.
+    trimmed: u64,
 }
 
 impl Arrivals {
@@ -23,11 +25,18 @@ impl Arrivals {
         while let Some(id) = self.order.front().filter(|id| !is_pending(id)) {
             self.known.remove(id);
             self.order.pop_front();
+            self.trimmed += 1;
         }
     }
 
     pub(super) fn oldest_first(&self) -> impl Iterator<Item = &TxId> {
         self.order.iter()
+    }
+
+    /// The payments after the first `cursor`, which then counts them too.
+    pub(super) fn since(&self, cursor: &mut u64) -> impl Iterator<Item = &TxId> + use<'_> {
+        let seen = core::mem::replace(cursor, self.trimmed + self.order.len() as u64);
+        self.order.iter().skip(seen.saturating_sub(self.trimmed) as usize)
     }
 
     pub(super) fn len(&self) -> usize {

@@ -1,0 +1,177 @@
+//! Blocks that every validator derives alike from an agreed list of payments. Nothing here depends
+//! on a replica's mempool or clock.
+
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde::Serialize;
+use synod_ledger::{
+    Amount, Block, Certificate, Coin, CoinView, Coinbase, ConnectedBlock, Header, IdMap, OutPoint,
+    Output, Seal, Signatures, State, Tx, check_payment,
+};
+use synod_machine::{Time, wire};
+
+use super::{EngineEvent, validator};
+use crate::engine::{Context, Request, ValidatorId};
+
+/// A block without a certificate, and the coins after it.
+#[derive(Clone, Debug)]
+pub struct Executed {
+    block: Block,
+    connected: Arc<ConnectedBlock>,
+}
+
+/// The payments of a list that go into the next block.
+#[derive(Debug)]
+pub struct Selection {
+    parent: Option<Executed>,
+    payments: Vec<Tx>,
+    fees: Amount,
+    examined: usize,
+}
+
+/// What validators must agree on for a block, besides its payments and its seal.
+#[derive(Clone, Copy, Debug)]
+pub struct Stamp {
+    maker: ValidatorId,
+    time: Time,
+    extra: u64,
+}
+
+impl Executed {
+    /// The block.
+    pub const fn block(&self) -> &Block {
+        &self.block
+    }
+}
+
+impl Selection {
+    /// Whether no payment of the list is valid.
+    pub const fn is_empty(&self) -> bool {
+        self.payments.is_empty()
+    }
+
+    /// How many payments at the beginning of the list are selected or dropped. The others did not
+    /// fit.
+    pub const fn examined(&self) -> usize {
+        self.examined
+    }
+}
+
+impl Stamp {
+    /// The `maker` gets the reward, and `extra` is the coinbase's. A `time` that is too early for
+    /// the parent is raised.
+    pub const fn new(maker: ValidatorId, time: Time, extra: u64) -> Self {
+        Self { maker, time, extra }
+    }
+}
+
+impl Context<'_> {
+    /// Selects the payments that are valid one after the other, until a block is full. The block
+    /// follows `parent`, which must descend from the tip, or else the tip. Returns `None` while
+    /// coins are read from disk: ask again at the next
+    /// [`StepDone`](crate::engine::ChainEvent::StepDone).
+    pub fn select(&mut self, parent: Option<&Executed>, payments: &[Tx]) -> Option<Selection> {
+        let rules = self.chain().rules();
+        let state = self.state_after(parent);
+        let height = state.height().next();
+        self.pool.mempool().mark_verified(payments);
+        self.pool.mempool().check_signatures_ahead(&state, rules, payments);
+        let mut coins = Overlay { state: &state, changed: IdMap::default() };
+        let mut missing = BTreeSet::new();
+        let mut room = rules.payload_bytes_max();
+        let parent = parent.cloned();
+        let mut selection =
+            Selection { parent, payments: Vec::new(), fees: Amount::ZERO, examined: 0 };
+        for tx in payments {
+            missing.extend(tx.inputs.iter().map(|it| it.coin).filter(|it| !coins.is_loaded(it)));
+            // Once a coin is missing, all payments pass, only to find the other missing ones.
+            let checked = match missing.is_empty() {
+                true => check_payment(&coins, rules, tx, height),
+                false => Ok(Amount::ZERO),
+            };
+            if let Ok(fee) = checked {
+                let Some(left) = room.checked_sub(tx.len()) else { break };
+                room = left;
+                coins.apply(tx);
+                selection.fees = selection.fees.checked_add(fee).expect("the supply is limited");
+                selection.payments.push(tx.clone());
+            }
+            selection.examined += 1;
+        }
+        if missing.is_empty() {
+            return Some(selection);
+        }
+        self.requests.push(Request::LoadCoins(missing));
+        None
+    }
+
+    /// Makes and executes the block of a selection from the same event. The host learns that it is
+    /// decided. Once it has a certificate, [add](Self::add_block) it.
+    pub fn execute(
+        &mut self,
+        selection: Selection,
+        stamp: Stamp,
+        seal: &impl Serialize,
+    ) -> Executed {
+        let Selection { parent, payments, fees, .. } = selection;
+        let rules = self.chain().rules();
+        let state = self.state_after(parent.as_ref());
+        let parent =
+            parent.as_ref().map_or(self.tip().shared_header(), |it| it.block.shared_header());
+        let height = parent.height.next();
+        let reward = rules.subsidy(height).checked_add(fees).expect("the supply is limited");
+        let maker = self.chain().genesis().engine.validators().get(usize::from(stamp.maker.0));
+        let paid = maker.filter(|_| reward > Amount::ZERO);
+        let outputs = Vec::from_iter(paid.map(|it| Output::plain(reward, it.key.address())));
+        let coinbase = Coinbase { chain: rules.chain, height, extra: stamp.extra, outputs };
+        let header = Header {
+            chain: rules.chain,
+            parent: parent.id(),
+            height,
+            time: stamp.time.max(self.earliest_time_after(parent)),
+            root: Block::root_of(&coinbase, &payments),
+            seal: Seal::Other { data: wire::encode(seal), certificate: Certificate::none() },
+        };
+        let block = Block::new(header, coinbase, payments);
+        let connected = block.connect(&state, rules, Signatures::Check);
+        self.costs.add_payments(&block, self.pool.mempool());
+        let event = EngineEvent::Decided(block.id());
+        self.validator_mut().outputs.push(validator::Output::Emit(event));
+        Executed { block, connected: connected.expect("only valid payments are selected") }
+    }
+
+    fn state_after(&self, parent: Option<&Executed>) -> State {
+        let mut state = parent.map_or(self.state(), |it| &it.connected.state).clone();
+        state.build_on(self.state());
+        state
+    }
+}
+
+/// The coins after a state and some payments.
+struct Overlay<'a> {
+    state: &'a State,
+    /// `None` for a spent coin.
+    changed: IdMap<OutPoint, Option<Coin>>,
+}
+
+impl Overlay<'_> {
+    fn is_loaded(&self, coin: &OutPoint) -> bool {
+        self.changed.contains_key(coin) || self.state.is_loaded(coin)
+    }
+
+    fn apply(&mut self, tx: &Tx) {
+        let height = self.state.height().next();
+        self.changed.extend(tx.inputs.iter().map(|input| (input.coin, None)));
+        for (outpoint, output) in tx.created_outputs() {
+            self.changed.insert(outpoint, Some(Coin { output, height, coinbase: false }));
+        }
+    }
+}
+
+impl CoinView for Overlay<'_> {
+    fn coin(&self, outpoint: &OutPoint) -> Option<Coin> {
+        self.changed.get(outpoint).copied().unwrap_or_else(|| self.state.coin(outpoint))
+    }
+}
