@@ -43,7 +43,7 @@ pub struct Answer {
     pub notes: Vec<String>,
     /// The differences between the competing values, in each headline metric and setting.
     pub differences: Vec<Difference>,
-    /// The metric and the axis of the plots that carry the result.
+    /// The plots that carry the result: a metric, and an axis or another metric.
     pub plots: Vec<(String, String)>,
     /// Topics, and what was assumed about each.
     pub assumptions: Vec<(String, String)>,
@@ -398,9 +398,15 @@ fn plots(
 ) -> Vec<(String, String)> {
     let varied: Vec<&str> =
         summary.varied_axes().into_iter().map(|index| summary.axes[index].name.as_str()).collect();
-    let chosen = experiment.plots.iter().filter_map(|plot| plot.split_once(" by "));
+    let chosen = experiment
+        .plots
+        .iter()
+        .filter_map(|plot| plot.split_once(" by ").or(plot.split_once(" against ")));
+    let is_known = |along: &str| {
+        varied.contains(&along) || summary.metric(along).is_some() && !varied.is_empty()
+    };
     let mut plots: Vec<_> = chosen
-        .filter(|(metric, axis)| summary.metric(metric).is_some() && varied.contains(axis))
+        .filter(|(metric, axis)| summary.metric(metric).is_some() && is_known(axis))
         .collect();
     let compared = compared.map(|axis| summary.axes[axis].name.as_str());
     let along: Vec<&str> = varied

@@ -85,10 +85,14 @@ pub struct Experiment {
     /// is better.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub headline: Vec<String>,
-    /// The plots at the top of the report, such as `"stale_rate by peers"`. By default, those of
-    /// the headline metrics.
+    /// The plots at the top of the report, such as `"stale_rate by peers"`, or
+    /// `"latency_p50 against payments_per_second"`. By default, those of the headline metrics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plots: Vec<String>,
+    /// Whether the report shows which messages a median and a slow commit have waited for, in the
+    /// first simulated run of each cell.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub explain: bool,
     /// Values of metrics. The report says where along the last numeric axis each is crossed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub thresholds: BTreeMap<String, f64>,
@@ -226,8 +230,9 @@ impl Experiment {
     /// Checks that the metrics which the experiment names are among those that are measured.
     pub fn check_metrics(&self, measured: &[Metric]) -> Result<(), ExperimentError> {
         let names: Vec<&str> = measured.iter().map(|metric| metric.name.as_str()).collect();
+        let plotted = self.plots.iter().filter_map(|plot| plot.split(" by ").next());
         let plotted =
-            self.plots.iter().map(|plot| ("plots", plot.split(" by ").next().unwrap_or_default()));
+            plotted.flat_map(|plot| plot.splitn(2, " against ")).map(|name| ("plots", name));
         let headline = self.headline.iter().map(|name| ("headline", name.as_str()));
         let mut named = headline
             .chain(self.thresholds.keys().map(|name| ("thresholds", name.as_str())))

@@ -124,8 +124,15 @@ pub const SELFISH_MINING: Preset = Preset {
     small: &[],
 };
 
+/// Latency against load, for all engines in five regions.
+pub const THROUGHPUT: Preset = Preset {
+    name: "throughput",
+    text: include_str!("../presets/throughput.toml"),
+    small: &[("peers", &["10"]), ("crashed", &["0"])],
+};
+
 /// All built-in experiments.
-pub const ALL: [Preset; 14] = [
+pub const ALL: [Preset; 15] = [
     ADVERSARIES,
     BITCOIN,
     CONSENSUS,
@@ -140,6 +147,7 @@ pub const ALL: [Preset; 14] = [
     SEARCH,
     SEARCH_REAL,
     SELFISH_MINING,
+    THROUGHPUT,
 ];
 
 /// Extends a built-in experiment by the engines and overlays that the program has added.

@@ -9,9 +9,11 @@ use nix::unistd::gethostname;
 use serde::{Deserialize, Serialize};
 use synod_machine::Time;
 use synod_scenario::config::Arrivals;
+use synod_scenario::measure::waits::{Explanation, explain};
 use synod_scenario::measure::{
-    CLIENT_METRICS, COUNTS, GOSSIP_REACH, METRICS, MeasureParams, MeasuredPayment, MetricInfo,
-    RECOVERY, SAFETY_AGAINST_PRE_MINING, THEORY_METRICS, TRAFFIC_METRICS, measure_with_energy,
+    CERTIFICATE_DELAY, CLIENT_METRICS, COUNTS, GOSSIP_REACH, METRICS, MeasureParams,
+    MeasuredPayment, MetricInfo, RECOVERY, SAFETY_AGAINST_PRE_MINING, THEORY_METRICS,
+    TRAFFIC_METRICS, measure_with_energy,
 };
 use synod_scenario::{RunPlan, Watch};
 
@@ -53,6 +55,9 @@ pub struct RunRecord {
     /// seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, f64)>,
+    /// See [`Experiment::explain`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub explanations: Vec<Explanation>,
     /// The digest of all that determines the run. A record gets it from the folder in which it is
     /// saved; those of early releases have none.
     #[serde(skip)]
@@ -141,7 +146,7 @@ impl Runner for SimulationRunner {
                     .chain([&RECOVERY, &SAFETY_AGAINST_PRE_MINING])
                     .chain(&CLIENT_METRICS)
                     .chain(&COUNTS)
-                    .chain([&GOSSIP_REACH])
+                    .chain([&CERTIFICATE_DELAY, &GOSSIP_REACH])
                     .chain(&THEORY_METRICS)
                     .chain(&TRAFFIC_METRICS);
                 knee.into_iter().chain(measured.map(metric)).collect()
@@ -194,10 +199,10 @@ fn measure_scenario(
         risk: experiment.attacker.risk,
         joules_per_hash: experiment.energy.joules_per_hash,
     };
-    let measure = |plan: RunPlan| -> Result<_, String> {
-        let mut watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
-        let measured = measure_with_energy(plan, &params, &experiment.energy, &mut watch);
-        Ok(measured.map_err(|broken| broken.to_string())?.map(|(measured, _)| measured))
+    let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
+    let measure = |plan: RunPlan| {
+        let measured = measure_with_energy(plan, &params, &experiment.energy, &mut &watch);
+        measured.map_err(|broken| broken.to_string())
     };
     let mut knee_rate = None;
     let mut curve = Vec::new();
@@ -209,7 +214,7 @@ fn measure_scenario(
             // Constant intervals, so that random gaps between payments do not count as a lack of
             // capacity.
             attempt.load.arrivals = Arrivals::Constant;
-            let Some(measured) = measure(attempt)? else { return Ok(None) };
+            let Some((measured, _)) = measure(attempt)? else { return Ok(None) };
             curve
                 .extend(measured.figures.get("client_latency_p50").map(|latency| (rate, *latency)));
             Ok(Some(carried(&measured.payments, &params) >= knee.committed * rate))
@@ -217,7 +222,14 @@ fn measure_scenario(
         let Some(knee_rate) = knee_rate else { return Ok(None) };
         plan.load.rate = knee.share * knee_rate;
     }
-    let Some(measured) = measure(plan)? else { return Ok(None) };
+    let Some((measured, world)) = measure(plan)? else { return Ok(None) };
+    let mut explanations = Vec::new();
+    if experiment.explain && seed == experiment.first_seed {
+        explanations = explain(&world, &params, &mut &watch);
+        if watch(1.0) == Watch::Stop {
+            return Ok(None);
+        }
+    }
     let sent = measured.sent.into_iter().map(|(kind, count)| {
         let sent = SentMessages { messages: count.messages, bytes: count.bytes };
         (kind.to_owned(), sent)
@@ -229,6 +241,7 @@ fn measure_scenario(
         sent: sent.collect(),
         payments: measured.payments.into_iter().map(|payment| (payment.at, payment.took)).collect(),
         curve,
+        explanations,
         ..RunRecord::default()
     }))
 }

@@ -31,6 +31,7 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
             failed: failures.iter().filter(|failure| failure.cell == cell.values).count() as u32,
             figures: estimates(records, results),
             curve: curve(records, experiment.doubt),
+            explanations: records.iter().flat_map(|record| record.explanations.clone()).collect(),
         }
     };
     let summaries: Vec<CellSummary> = cells.iter().map(summarise_cell).collect();

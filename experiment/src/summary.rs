@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use synod_scenario::measure::waits::Explanation;
 use synod_sim::model::{Rate, Span};
 
 use crate::answer::Answer;
@@ -182,6 +183,9 @@ pub struct CellSummary {
     /// median latency at each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, Estimate)>,
+    /// What a median and a slow commit of the first run have waited for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub explanations: Vec<Explanation>,
 }
 
 /// The estimate of a metric in a cell.

@@ -10,7 +10,11 @@ use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
 /// reference.
 pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let figure = |(metric, along): &(String, String)| {
-        Some(at_reference(summary, summary.metric(metric)?, axis_index(summary, along)?))
+        let metric = summary.metric(metric)?;
+        match axis_index(summary, along) {
+            Some(axis) => Some(at_reference(summary, metric, axis)),
+            None => against(summary, metric, summary.metric(along)?),
+        }
     };
     knee_plot(summary, compared_axis(summary))
         .into_iter()
@@ -61,11 +65,38 @@ fn at_reference(summary: &Summary, metric: &Metric, along: usize) -> Plot {
     fixed.retain(|axis| Some(*axis) != lines);
     let cells = cells_at_reference(summary, &fixed);
     let mut plot = by_axis(summary, metric, along, &cells, &Vec::from_iter(lines));
-    let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
-    if !place.is_empty() {
-        plot.title += &format!(", with {place}");
-    }
+    plot.title += &with_place(summary, &fixed);
     plot
+}
+
+/// One metric against another. Each rival has a line, which follows the last other axis that
+/// varies.
+fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<Plot> {
+    let mut fixed = summary.varied_axes();
+    let lines = Vec::from_iter(compared_axis(summary));
+    fixed.retain(|axis| !lines.contains(axis));
+    let along = fixed.pop().or(lines.first().copied())?;
+    let cells = cells_at_reference(summary, &fixed);
+    let [mut plot, other] =
+        [vertical, horizontal].map(|metric| by_axis(summary, metric, along, &cells, &lines));
+    for (series, other) in plot.series.iter_mut().zip(&other.series) {
+        let moved = |point: &Point| {
+            let same_cell =
+                other.points.iter().find(|other| other.x.total_cmp(&point.x).is_eq())?;
+            Some(Point { x: same_cell.y, ..*point })
+        };
+        series.points = series.points.iter().filter_map(moved).collect();
+        series.line = series.points.iter().map(|point| (point.x, point.y)).collect();
+    }
+    let place = with_place(summary, &fixed);
+    let title = format!("{} against {}{place}", capitalised(&title(vertical)), title(horizontal));
+    Some(Plot { title, x: other.y, is_log_x: false, categories: Vec::new(), ..plot })
+}
+
+/// The end of a title that names the axes which are held at the reference.
+fn with_place(summary: &Summary, fixed: &[usize]) -> String {
+    let place = words::place(&summary.axes, &summary.answer.reference, fixed);
+    if place.is_empty() { place } else { format!(", with {place}") }
 }
 
 fn cells_at_reference<'a>(summary: &'a Summary, axes: &[usize]) -> Vec<&'a CellSummary> {
@@ -152,8 +183,7 @@ fn knee_plot(summary: &Summary, compared: Option<usize>) -> Option<Plot> {
     let knee = |(index, cell): (usize, &&CellSummary)| {
         Some((index, cell.figures.get(KNEE_METRIC.name)?.mean))
     };
-    let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
-    let place = if place.is_empty() { place } else { format!(", with {place}") };
+    let place = with_place(summary, &fixed);
     series.iter().any(|series| !series.points.is_empty()).then(|| Plot {
         title: format!("Latency by load{place}; a vertical line is a knee"),
         x: with_unit("load", PAYMENTS_PER_SECOND),
@@ -166,7 +196,7 @@ fn knee_plot(summary: &Summary, compared: Option<usize>) -> Option<Plot> {
     })
 }
 
-fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -> String {
+pub(crate) fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -> String {
     let name = |&axis: &usize| match summary.axes[axis].numbers() {
         Some(_) => words::setting(&summary.axes[axis], &[&cell.values[axis]]),
         None => cell.values[axis].clone(),

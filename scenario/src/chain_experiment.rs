@@ -372,6 +372,15 @@ impl Trial {
     }
 
     fn on_replica(&mut self, net: &mut NetOf<Self>, peer: PeerId, event: ReplicaEvent) {
+        if let Some(trace) = net.recorder()
+            && let ReplicaEvent::Other(EngineEvent::Decided(block))
+            | ReplicaEvent::Tip { tip: block, .. } = event
+        {
+            self.engine_log
+                .commit_steps
+                .entry((block, peer))
+                .or_insert(trace.cause_of_effect(peer));
+        }
         match event {
             ReplicaEvent::Load(key) => {
                 let record = match net.disk(peer).get(&key) {
@@ -407,6 +416,11 @@ impl Trial {
                 let is_honest = !self.plan.adversaries.contains_key(&peer);
                 if is_honest && matches!(event, EngineEvent::Round(_)) {
                     self.twins.on_progress(net, peer);
+                }
+                if let EngineEvent::Decided(block) = event
+                    && self.observed.keeps_arrivals
+                {
+                    self.engine_log.decided.entry((block, peer)).or_insert(net.now());
                 }
                 self.engine_log.on_event(event, is_honest);
             }

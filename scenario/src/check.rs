@@ -49,9 +49,9 @@ pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, 
 /// If the program has no engine of this name with validators, or a run fails otherwise although the
 /// engine tolerates that many twins.
 pub fn twins(engine: &str, validators: u32, twins: u32, seeds: Range<u64>) -> Option<u64> {
-    let faults = engine::find(engine).expect("the program has the engine").faults;
+    let about = engine::find(engine).expect("the program has the engine");
     let is_tolerated =
-        faults != Faults::Crashes && twins as usize <= faults.faulty_max(validators as usize);
+        about.faults != Faults::Crashes && twins as usize <= about.faulty_max(validators as usize);
     seeds.into_iter().find(|seed| {
         let scenario = with_twins(engine, validators, twins, *seed);
         let verdict = run_scenario(&scenario, *seed).verdict;

@@ -10,6 +10,7 @@
 mod client;
 mod theory;
 mod traffic;
+pub mod waits;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +21,7 @@ use synod_ledger::TxId;
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
-pub use self::client::CLIENT_METRICS;
+pub use self::client::{CERTIFICATE_DELAY, CLIENT_METRICS};
 pub use self::theory::{THEORY_METRICS, block_messages, gossip_messages};
 pub use self::traffic::{TRAFFIC_METRICS, traffic_figures};
 use crate::attack;
@@ -83,8 +84,8 @@ pub const SAFETY_AGAINST_PRE_MINING: MetricInfo = (
     "time until a payment is as safe from an attacker that mines ahead and wins ties",
 );
 
-/// All figures except [`CLIENT_METRICS`], [`COUNTS`], [`GOSSIP_REACH`], [`RECOVERY`],
-/// [`SAFETY_AGAINST_PRE_MINING`], [`THEORY_METRICS`] and [`TRAFFIC_METRICS`].
+/// All figures except [`CERTIFICATE_DELAY`], [`CLIENT_METRICS`], [`COUNTS`], [`GOSSIP_REACH`],
+/// [`RECOVERY`], [`SAFETY_AGAINST_PRE_MINING`], [`THEORY_METRICS`] and [`TRAFFIC_METRICS`].
 pub const METRICS: [MetricInfo; 26] = [
     (
         "payments_per_second",

@@ -470,7 +470,9 @@ impl Oracles {
                 + RECORDS_OF_VIEW
         });
         let block_records = RECORDS_PER_BLOCK * host.replica().tree().len();
-        let added_records = self.plan.chain.other().map_or(0, |_| RECORDS_OF_ADDED_ENGINE);
+        let validators = self.plan.chain.genesis().engine.validators().len();
+        let added_records =
+            self.plan.chain.other().map_or(0, |rule| rule.engine().records_max(validators));
         let records_max =
             block_records + payments + agreement_records + RECORDS_OF_STAKE + added_records;
         let records = world.net().disk(peer).len();
@@ -495,8 +497,6 @@ const RECORDS_PER_HEIGHT: usize = 6;
 /// Further records of a validator: the view, the last checkpoint, the last executed height, and
 /// whether the disk was lost.
 const RECORDS_OF_VIEW: usize = 4;
-/// An added engine with more records than this probably never deletes them.
-const RECORDS_OF_ADDED_ENGINE: usize = 256;
 /// The record of a staker: the last header that it signed.
 const RECORDS_OF_STAKE: usize = 1;
 /// The maximum number of scheduled events per peer: one or two timers for each of its parts, and

@@ -223,11 +223,9 @@ impl Experiment {
         if let Some(name) = self.compare.as_ref().filter(|name| !is_axis(name)) {
             return invalid("compare", "the name of an axis", name);
         }
-        match self
-            .plots
-            .iter()
-            .find(|plot| !plot.split_once(" by ").is_some_and(|(_, axis)| is_axis(axis)))
-        {
+        match self.plots.iter().find(|plot| {
+            !plot.split_once(" by ").map_or(plot.contains(" against "), |(_, axis)| is_axis(axis))
+        }) {
             Some(plot) => {
                 invalid("plots", "a metric and an axis, such as \"stale_rate by peers\"", plot)
             }

@@ -29,6 +29,7 @@ pub(super) fn write(html: &mut String, summary: &Summary, label: Option<&String>
         writeln!(html, "<p>{}</p>", escape(&paragraph)).expect(WRITE_TO_STRING);
     }
     html.push_str("</div>\n");
+    write_explanations(html, summary);
     html.push_str("<h2>What was assumed</h2>\n<dl>\n");
     let headline = || answer.headline.iter().filter_map(|name| summary.metric(name));
     let definitions = headline()
@@ -66,6 +67,31 @@ fn figures(summary: &Summary, has_files: bool) -> Vec<String> {
         ));
     }
     figures
+}
+
+/// The chains of messages that commits have waited for.
+fn write_explanations(html: &mut String, summary: &Summary) {
+    if summary.cells.iter().any(|cell| !cell.explanations.is_empty()) {
+        html.push_str(
+            "<h2>Why did it take so long?</h2>\n<p>Each message is the last that its receiver needed \
+             to go on, such as the vote that completes a quorum. Its time includes queues.</p>\n",
+        );
+    }
+    for cell in &summary.cells {
+        for explanation in &cell.explanations {
+            let total: f64 = explanation.waits.iter().map(|wait| wait.seconds).sum();
+            let name = summary_plots::line_name(summary, cell, &summary.varied_axes());
+            let title = format!("A {} commit of {:.0} ms", explanation.rank, 1e3 * total);
+            let title = if name.is_empty() { title } else { format!("{title}: {name}") };
+            writeln!(html, "<details><summary>{}</summary><ol>", escape(&title))
+                .expect(WRITE_TO_STRING);
+            for wait in &explanation.waits {
+                writeln!(html, "<li>{:.1} ms for {}</li>", 1e3 * wait.seconds, escape(&wait.what))
+                    .expect(WRITE_TO_STRING);
+            }
+            html.push_str("</ol></details>\n");
+        }
+    }
 }
 
 /// The headline metrics of all cells.

@@ -172,6 +172,8 @@ enum Comparison {
     Search,
     /// What a pool earns by withholding blocks
     SelfishMining,
+    /// Latency against load for each engine, with validators in five regions of the world
+    Throughput,
 }
 
 /// The help of [`Comparison::Consensus`], which names the engines that this program has.
@@ -287,6 +289,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
         (Comparison::Search, false) => presets::SEARCH,
         (Comparison::Search, true) => presets::SEARCH_REAL,
         (Comparison::SelfishMining, false) => presets::SELFISH_MINING,
+        (Comparison::Throughput, _) => presets::THROUGHPUT,
         (_, true) => {
             return Err(CommandError::usage(format!(
                 "`--real`: {what} can only be compared in the simulator"

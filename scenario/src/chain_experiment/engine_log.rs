@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use synod_consensus::Chain;
-use synod_consensus::engine::{EngineEvent, Oracle};
+use synod_consensus::engine::{BlockId, EngineEvent, Oracle, PeerId, Time};
 
 pub(crate) struct EngineLog {
     /// The sums over all peers.
     pub(crate) counts: BTreeMap<&'static str, u64>,
+    /// When each validator has decided a block, if that was before it had a certificate.
+    pub(crate) decided: BTreeMap<(BlockId, PeerId), Time>,
+    /// In a traced run, the step in which each peer has first decided or connected a block.
+    pub(crate) commit_steps: BTreeMap<(BlockId, PeerId), u64>,
     /// The mutex is never locked. It keeps a [`Trial`](super::Trial) `Sync` although an oracle need
     /// not be.
     oracle: Option<Mutex<Box<dyn Oracle>>>,
@@ -20,6 +24,8 @@ impl EngineLog {
     pub(super) fn new(chain: &Chain) -> Self {
         Self {
             counts: BTreeMap::new(),
+            decided: BTreeMap::new(),
+            commit_steps: BTreeMap::new(),
             oracle: chain.other().and_then(|rule| rule.engine().oracle()).map(Mutex::new),
             violation: None,
         }

@@ -1,7 +1,8 @@
 //! Latency as a client has it, and the phases that it consists of.
 //!
 //! A client submits its payment to one peer, and waits until it is final there. If the engine makes
-//! no block final, it waits for the block that confirms the payment.
+//! no block final, it waits for the block that confirms the payment. A validator that commits by
+//! its protocol's own rule does not wait for the certificate that followers need.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -60,6 +61,14 @@ pub const CLIENT_METRICS: [MetricInfo; 7] = [
     ),
 ];
 
+/// The figure of engines that certify their blocks after they have decided them.
+pub const CERTIFICATE_DELAY: MetricInfo = (
+    "certificate_delay",
+    "s",
+    Some(false),
+    "mean time from a validator's commit until it has the block's certificate, which followers need",
+);
+
 /// Sets the figures of the confirmed payments among `payments`. `heights` has the height of each
 /// payment on `main`.
 pub(super) fn set_figures(
@@ -69,6 +78,7 @@ pub(super) fn set_figures(
     (main, heights): (&[&Found], &BTreeMap<TxId, usize>),
 ) {
     let is_proposed = trial.chain().about().is_final();
+    let mut certificate_delays = Vec::new();
     let phases_of = |id: &TxId| {
         let payment = trial.acknowledged().get(id)?;
         let height = *heights.get(id)?;
@@ -78,7 +88,13 @@ pub(super) fn set_figures(
             None => trial.observed().finality.at_peer(block, payment.by)?,
         };
         let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
-        let ends = [payment.at, made, block.arrival(payment.by)?, confirmed];
+        let ends = match trial.engine_log.decided.get(&(block.id, payment.by)) {
+            Some(&decided) => {
+                certificate_delays.push(confirmed.since(decided));
+                [payment.at, made.min(decided), decided, decided]
+            }
+            None => [payment.at, made, block.arrival(payment.by)?, confirmed],
+        };
         // Clocks, and the rounding of a header's time, can put the end of a phase before its
         // beginning.
         let mut begin: Time = *trial.submitted_at.get(id)?;
@@ -88,6 +104,8 @@ pub(super) fn set_figures(
         }))
     };
     let phases: Vec<[Duration; 4]> = payments.iter().filter_map(phases_of).collect();
+    let certificate_delays = histogram(certificate_delays.into_iter());
+    figures.set(CERTIFICATE_DELAY.0, certificate_delays.map(|delays| delays.mean() / 1e6));
     let Some(latencies) = histogram(phases.iter().map(|phases| phases.iter().sum())) else {
         return;
     };

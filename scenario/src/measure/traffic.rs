@@ -56,9 +56,9 @@ fn purpose(engine: &About, kind: &str) -> Purpose {
         "batch" | "client" | "get_payments" | "gossipsub_payment" | "payments" | "pool"
         | "push_payment" | "reply" | "request" => Purpose::Payments,
         "announce_block" | "announce_header" | "block" | "block_payments" | "compact_block"
-        | "decided" | "fetch" | "proposal" | "get_block" | "get_block_payments" | "get_blocks"
-        | "get_headers" | "gossipsub_block" | "headers" | "missing" | "padded_block"
-        | "push_block" | "relay_block" => Purpose::Blocks,
+        | "decided" | "endorsement" | "fetched" | "fetch" | "proposal" | "get_block"
+        | "get_block_payments" | "get_blocks" | "get_headers" | "gossipsub_block" | "headers"
+        | "missing" | "padded_block" | "push_block" | "relay_block" => Purpose::Blocks,
         _ => Purpose::Upkeep,
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
     faulty.truncate(if sampler.one_in(4) {
         0
     } else {
-        engine.about().faults.faulty_max(validators as usize)
+        engine.about().faulty_max(validators as usize)
     });
     let setting = SwarmSetting::new(validators as usize, faulty.len(), time_unit.duration());
     let all_faulty = faulty.clone();

@@ -106,6 +106,11 @@ impl TraceRecorder {
         &self.traced
     }
 
+    /// The number of the event in which a peer has made the effect that is being carried out.
+    pub fn cause_of_effect(&self, peer: PeerId) -> u64 {
+        self.releasing_step.unwrap_or(self.last_step(peer.0))
+    }
+
     /// The index in [`Self::events`] of the event with this number.
     pub(super) fn index_of(&self, step: u64) -> Option<usize> {
         self.events.binary_search_by_key(&step, |event| event.step).ok()
@@ -215,7 +220,7 @@ impl TraceRecorder {
         receivers: usize,
     ) {
         let what = TraceEventKind::Sent { receivers: receivers as u32, bytes };
-        let step = self.releasing_step.unwrap_or(self.clocks[from as usize].last_step);
+        let step = self.cause_of_effect(PeerId(from));
         let cause = if step > 0 { Cause::Step(step) } else { Cause::None };
         self.record(at, from, what, cause, &|| message.kind().to_owned(), &|| {
             truncated(message, TEXT_MAX)

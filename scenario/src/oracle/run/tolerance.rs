@@ -86,12 +86,12 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
     // An engine may have fewer members than the chain has validators.
     let votes = |replica: &Replica| replica.engine_state().role != Role::Follower;
     healthy.retain(|peer| replica_of(world, *peer).is_some_and(votes));
-    let faults = plan.chain.about().faults;
+    let about = plan.chain.about();
     let are_linked = |one: &PeerId| {
         healthy.iter().all(|other| one == other || plan.graph.has_link(one.0, other.0))
     };
-    let is_tolerated = faulty.len() <= faults.faulty_max(faulty.len() + healthy.len())
-        && (faults != Faults::Crashes || plan.adversaries.is_empty())
+    let is_tolerated = faulty.len() <= about.faulty_max(faulty.len() + healthy.len())
+        && (about.faults != Faults::Crashes || plan.adversaries.is_empty())
         && trial.twins.is_empty()
         && healthy.iter().all(are_linked);
     is_tolerated.then_some(healthy)

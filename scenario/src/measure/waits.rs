@@ -1,0 +1,126 @@
+//! Why a commit took as long as it did: the chain of messages that it waited for.
+//!
+//! A step follows from one input, which is the last thing that it needed, such as the vote that
+//! completes a quorum. So the run is repeated with a trace, and the causes are followed backwards
+//! from the step in which the client's peer has committed.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use synod_machine::{PeerId, Time};
+use synod_sim::trace::{TraceEvent, TraceEventKind, TraceFilter};
+use synod_sim::{RunStatus, World};
+
+use super::{MeasureParams, payment_heights};
+use crate::chain_experiment::Trial;
+use crate::observe::Found;
+use crate::run::{EVENTS_PER_REPORT, Watch, advance};
+
+/// The payments that are explained, by the share of those that were faster.
+const RANKS: [(&str, f64); 2] = [("median", 0.5), ("slow", 0.99)];
+
+/// What one payment has waited for, from its submission until its client's peer has committed it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Explanation {
+    /// `median`, or `slow` for the 99th percentile.
+    pub rank: String,
+    /// The waits in their order. They add up to the payment's latency.
+    pub waits: Vec<Wait>,
+}
+
+/// A part of a payment's latency.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Wait {
+    /// Its length.
+    pub seconds: f64,
+    /// What was waited for, in words.
+    pub what: String,
+}
+
+struct Journey<'a> {
+    peer: PeerId,
+    block: &'a Found,
+    submitted: Time,
+    committed: Time,
+}
+
+/// Explains a median and a slow payment of a run that was [measured](super::measure). That needs
+/// blocks that are final at once, and no more peers and events than a trace can have.
+pub fn explain(
+    world: &World<Trial>,
+    params: &MeasureParams,
+    watch: &mut dyn FnMut(f64) -> Watch,
+) -> Vec<Explanation> {
+    let trial = world.experiment();
+    if !trial.chain().about().is_final() || TraceFilter::default().check(world.net().len()).is_err()
+    {
+        return Vec::new();
+    }
+    let main = trial.observed().main_chain();
+    let journey = |(id, height): (_, usize)| {
+        let peer = trial.acknowledged().get(&id).filter(|it| params.contains(it.at))?.by;
+        let block = *main.get(height)?;
+        let decided = trial.engine_log.decided.get(&(block.id, peer)).copied();
+        let submitted = *trial.submitted_at.get(&id)?;
+        Some(Journey { peer, block, submitted, committed: decided.or(block.arrival(peer))? })
+    };
+    let mut journeys = Vec::from_iter(payment_heights(world).into_iter().filter_map(journey));
+    journeys.sort_by_key(|journey| journey.committed.since(journey.submitted));
+    let explain = |(rank, share): (&str, f64)| {
+        let journey = journeys.get((journeys.len() as f64 * share) as usize)?;
+        let traced = repeat_with_trace(trial, journey, watch)?;
+        Some(Explanation { rank: rank.to_owned(), waits: waits(&traced, journey)? })
+    };
+    RANKS.into_iter().filter_map(explain).collect()
+}
+
+fn repeat_with_trace(
+    trial: &Trial,
+    journey: &Journey<'_>,
+    watch: &mut dyn FnMut(f64) -> Watch,
+) -> Option<World<Trial>> {
+    let mut world = Trial::world(trial.run_plan().clone());
+    world.net_mut().count_work();
+    let mut run_to = |world: &mut World<Trial>, until| {
+        while advance(world, until, EVENTS_PER_REPORT).ok()? == RunStatus::Paused {
+            (watch(1.0) == Watch::GoOn).then_some(())?;
+        }
+        Some(())
+    };
+    run_to(&mut world, journey.submitted - Duration::from_nanos(1))?;
+    world.record(TraceFilter::default());
+    run_to(&mut world, journey.committed)?;
+    Some(world)
+}
+
+fn waits(world: &World<Trial>, journey: &Journey<'_>) -> Option<Vec<Wait>> {
+    let trace = world.recorder()?;
+    let last = world.experiment().engine_log.commit_steps.get(&(journey.block.id, journey.peer))?;
+    let cause = |event: &&TraceEvent| trace.event(event.cause?);
+    let chain = Vec::from_iter(std::iter::successors(Some(trace.event(*last)?), cause));
+    let place = |peer: PeerId| match world.experiment().plan().links.regions() {
+        Some(all) => {
+            format!("p{} ({})", peer.0, all.regions[usize::from(world.net().region(peer))].name)
+        }
+        None => format!("p{}", peer.0),
+    };
+    let work_of = |peer| format!("the processor and disk of {}", place(peer));
+    let describe = |event: &TraceEvent| match event.what {
+        TraceEventKind::Message { from, .. } => {
+            format!("{} from {} to {}", event.name, place(from), place(event.peer))
+        }
+        TraceEventKind::Sent { .. } => work_of(event.peer),
+        TraceEventKind::Timer => format!("a timer of {}", place(event.peer)),
+        _ => format!("{} at {}", event.title(place), place(event.peer)),
+    };
+    let ends = chain.into_iter().rev().map(|event| (event.at, describe(event)));
+    let mut begin = journey.submitted;
+    let wait = |(end, what): (Time, String)| Wait {
+        seconds: end.since(std::mem::replace(&mut begin, end)).as_secs_f64(),
+        what,
+    };
+    let waits = ends.chain([(journey.committed, work_of(journey.peer))]).map(wait);
+    Some(waits.filter(|wait| wait.seconds > 0.0).collect())
+}
