@@ -166,6 +166,7 @@ mod tests {
             status: TransactionStatus::Confirmed,
             confirmations: 1,
             is_final: false,
+            decided: false,
             replies: None,
             block: None,
             height: None,

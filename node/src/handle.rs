@@ -255,6 +255,9 @@ pub trait RecentBlocks {
 
     /// The matching replies of f + 1 validators for a payment that this peer acknowledged.
     fn accepted_reply(&self, id: &TxId) -> Option<AcceptedReply>;
+
+    /// Whether a payment is in a block that is decided, but has no certificate yet.
+    fn is_decided(&self, id: &TxId) -> bool;
 }
 
 impl RecentBlocks for Replica {
@@ -268,6 +271,10 @@ impl RecentBlocks for Replica {
 
     fn accepted_reply(&self, id: &TxId) -> Option<AcceptedReply> {
         Self::accepted_reply(self, id).cloned()
+    }
+
+    fn is_decided(&self, id: &TxId) -> bool {
+        self.decided().iter().flat_map(|block| block.payments()).any(|tx| tx.id() == *id)
     }
 }
 

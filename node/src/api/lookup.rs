@@ -122,6 +122,7 @@ struct TxState {
     status: Option<TxStatus>,
     /// False while the peer loads its chain or reorganises.
     settled: bool,
+    decided: bool,
     replies: Option<RepliesInfo>,
     taken_back: Vec<AbandonedBlock>,
 }
@@ -144,13 +145,14 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
                     found: find(view, full, id, &indexed),
                     status: full.recent.tx_status(&id),
                     settled: view.settled,
+                    decided: full.recent.is_decided(&id),
                     replies,
                     taken_back: abandoned_blocks(view, &indexed),
                 })
             }
             ChainView::Light(_) => None,
         };
-        let Some(TxState { found, status, settled, replies, taken_back }) =
+        let Some(TxState { found, status, settled, decided, replies, taken_back }) =
             api.handle.query(read_view).await?
         else {
             return remote::transaction(api, id).await.map(Some);
@@ -168,6 +170,7 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
         match found {
             Some(FoundTx::Pending { tx, fee, amounts }) => {
                 return Ok(Some(TransactionInfo {
+                    decided,
                     replies,
                     taken_back,
                     fee,
@@ -296,6 +299,7 @@ pub(super) fn conflicted(tx: &Tx) -> TransactionInfo {
         status: TransactionStatus::Conflicted,
         confirmations: 0,
         is_final: false,
+        decided: false,
         replies: None,
         block: None,
         height: None,

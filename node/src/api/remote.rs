@@ -62,6 +62,7 @@ fn info(shared: SharedPayment, inclusion: Inclusion, is_final: bool) -> Transact
         status: TransactionStatus::Confirmed,
         confirmations: inclusion.confirmations,
         is_final,
+        decided: false,
         block: Some(block),
         height: Some(inclusion.height),
         index: u32::try_from(index).ok(),

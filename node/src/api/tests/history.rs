@@ -248,6 +248,10 @@ impl RecentBlocks for NoRecentBlocks {
         None
     }
 
+    fn is_decided(&self, _: &TxId) -> bool {
+        false
+    }
+
     fn accepted_reply(&self, _: &TxId) -> Option<AcceptedReply> {
         None
     }

@@ -119,6 +119,10 @@ pub struct TransactionInfo {
     /// Whether its block is certified by validators and therefore final.
     #[serde(default)]
     pub is_final: bool,
+    /// Present while it is pending although this validator has committed it. Its block only waits
+    /// for the certificate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub decided: bool,
     /// Matching replies of f + 1 validators, if this peer submitted the payment. Its block may
     /// arrive later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
