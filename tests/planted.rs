@@ -19,18 +19,8 @@ use std::process::{Command, Output};
 use synod_scenario::swarm::Swarm;
 
 /// The crates that are copied.
-const CRATES: [&str; 10] = [
-    "consensus",
-    "dht",
-    "engines/raft",
-    "engines/slots",
-    "engines/tendermint",
-    "ledger",
-    "machine",
-    "peer",
-    "scenario",
-    "sim",
-];
+const CRATES: [&str; 8] =
+    ["consensus", "dht", "engines", "ledger", "machine", "peer", "scenario", "sim"];
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
 /// The patches that plain `cargo test` tries.
@@ -152,8 +142,12 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
 fn check_test_fails(patch: &Patch, tree: &Path, test: &str) -> Result<(), String> {
     let engine =
         patch.file.strip_prefix("engines").ok().and_then(|file| file.iter().next()?.to_str());
-    let package = format!("synod-{}", engine.unwrap_or("consensus"));
-    let arguments = ["test", "--offline", "--quiet", "-p", &package, "--lib", test];
+    // The ordering protocols share their tests.
+    let (package, target) = match test.starts_with("faults::") {
+        true => ("synod-ordering".to_owned(), "--test=protocols"),
+        false => (format!("synod-{}", engine.unwrap_or("consensus")), "--lib"),
+    };
+    let arguments = ["test", "--offline", "--quiet", "-p", &package, target, test];
     let target = tree.parent().expect("a parent folder").join("target");
     let cargo = Command::new(env!("CARGO"))
         .args(arguments)
@@ -283,7 +277,7 @@ fn collect_files(folder: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) {
 
 /// Returns the workspace's manifest with only the copied crates as members.
 fn trim_manifest(manifest: &str) -> String {
-    let members = format!("members = {CRATES:?}");
+    let members = format!("members = {CRATES:?}").replace("engines", "engines/*");
     let line = |line: &str| match line.split(" = ").next() {
         Some("members") => members.clone(),
         Some("default-members") => String::new(),

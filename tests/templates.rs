@@ -7,5 +7,7 @@ extern crate synod_lab as synod;
 
 #[path = "../lab/templates/engine/lib.rs"]
 mod engine;
+#[path = "../lab/templates/ordering/lib.rs"]
+mod ordering;
 #[path = "../lab/templates/overlay/lib.rs"]
 mod overlay;

@@ -5,30 +5,44 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
-const EDGES: [(&str, &[&str]); 16] = [
+const EDGES: [(&str, &[&str]); 23] = [
     ("classics", &["dht", "experiment", "ledger", "machine", "sim"]),
     ("consensus", &["ledger", "machine"]),
     ("dht", &["machine"]),
+    ("engines/bullshark", &["ordering"]),
+    ("engines/hotstuff", &["ordering"]),
+    ("engines/jolteon", &["ordering"]),
+    ("engines/mysticeti", &["ordering"]),
+    ("engines/ordering", &["consensus"]),
     ("engines/raft", &["consensus"]),
+    ("engines/simplex", &["ordering"]),
     ("engines/slots", &["consensus"]),
+    ("engines/snowman", &["ordering"]),
     ("engines/tendermint", &["consensus"]),
     ("experiment", &["consensus", "dht", "ledger", "machine", "peer", "scenario", "sim"]),
     (
         "lab",
         &[
+            "bullshark",
             "classics",
             "consensus",
             "dht",
             "experiment",
+            "hotstuff",
+            "jolteon",
             "ledger",
             "localnet",
             "machine",
+            "mysticeti",
             "node",
+            "ordering",
             "peer",
             "raft",
             "scenario",
             "sim",
+            "simplex",
             "slots",
+            "snowman",
             "tendermint",
             "view",
         ],
@@ -61,11 +75,18 @@ const EDGES: [(&str, &[&str]); 16] = [
 ];
 
 /// The protocol crates. They are `no_std`, so that they cannot use clocks, threads or files.
-const PROTOCOLS: [&str; 8] = [
+const PROTOCOLS: [&str; 15] = [
     "consensus",
     "dht",
+    "engines/bullshark",
+    "engines/hotstuff",
+    "engines/jolteon",
+    "engines/mysticeti",
+    "engines/ordering",
     "engines/raft",
+    "engines/simplex",
     "engines/slots",
+    "engines/snowman",
     "engines/tendermint",
     "ledger",
     "machine",

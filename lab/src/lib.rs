@@ -28,3 +28,4 @@ pub use exit::Exit;
 pub use program::Program;
 pub use synod_consensus::engine;
 pub use synod_dht::added as overlay;
+pub use synod_ordering as ordering;

@@ -39,6 +39,36 @@ fn slots_conform() {
 }
 
 #[test]
+fn simplex_conforms() {
+    conforms("simplex", &["--param", "timeout_ms=300"]);
+}
+
+#[test]
+fn jolteon_conforms() {
+    conforms("jolteon", &["--param", "timeout_ms=300"]);
+}
+
+#[test]
+fn hotstuff_conforms() {
+    conforms("hotstuff", &["--param", "timeout_ms=300"]);
+}
+
+#[test]
+fn bullshark_conforms() {
+    conforms("bullshark", &["--param", "timeout_ms=300"]);
+}
+
+#[test]
+fn mysticeti_conforms() {
+    conforms("mysticeti", &["--param", "timeout_ms=300"]);
+}
+
+#[test]
+fn snowman_conforms() {
+    conforms("snowman", &["--param", "timeout_ms=300"]);
+}
+
+#[test]
 fn the_manual_has_a_column_and_this_file_a_test_for_each_engine() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let refusal = synod_in(folder.path(), &["up", "--consensus", "none"]).stderr;

@@ -106,6 +106,33 @@ fn any_value_runs_and_the_terminal_answers_within_80_columns() {
 }
 
 #[test]
+fn a_report_plots_one_metric_against_another_and_says_what_a_commit_waited_for() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let experiment = "name = 'curve'
+        repetitions = 1
+        warm-up = '2 s'
+        duration = '3 s'
+        settle = '2 s'
+        explain = true
+        plots = ['client_latency_p50 against payments_per_second']
+        axes = [{ name = 'load', fields = ['load.rate'], values = [5.0, 20.0] }]
+        [scenario]
+        peers = 4
+        topology.kind = 'complete'
+        links = { regions = 'aws', locations = ['us-east-1', 'ap-northeast-1'] }
+        chain.engine.kind = 'jolteon'";
+    fs::write(folder.path().join("curve.toml"), experiment).expect("a writable folder");
+    let output = synod(folder.path(), &["run", "curve.toml"]);
+    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    let page = fs::read_to_string(folder.path().join("runs/curve/latest/report.html"));
+    let page = page.expect("a report");
+    for part in ["latency against payments", "A slow commit", "for vote from p", "northeast-1) to"]
+    {
+        assert!(page.contains(part), "{part}");
+    }
+}
+
+#[test]
 fn real_nodes_accept_every_engine_of_their_comparison() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let short = [
@@ -234,7 +261,8 @@ fn errors_name_the_position_or_the_expected_values() {
         (
             &["compare", "consensus", "--only", "engine=paxos"],
             3,
-            "pow, pos, pbft, raft, tendermint, slots, got paxos",
+            "pow, pos, pbft, raft, tendermint, slots, simplex, jolteon, hotstuff, bullshark, \
+             mysticeti, snowman, got paxos",
         ),
         (&["report", "."], 3, "no experiment was run here"),
         (&["diff", ".", "."], 3, "no experiment was run here"),

@@ -151,7 +151,14 @@ impl Suite<'_> {
         let id = net.pay("bob", others[0]);
         net.wait_confirmed(&id, &others);
         if has_rounds {
-            net.wait("another leader", || self.engine(others[0]).leader.filter(|it| it != killed));
+            // Where leaders take turns, the network may come to rest at the killed one's.
+            net.wait("another leader", || {
+                let is_killed = self.engine(others[0]).leader? == killed;
+                if is_killed {
+                    net.wait_confirmed(&net.pay("bob", others[0]), &others);
+                }
+                (!is_killed).then_some(())
+            });
             let chain = net.run(&["chain", "--peer", others[0]]);
             let newest: BlockSummary =
                 serde_json::from_value(chain["blocks"][0].clone()).expect("a block");

@@ -19,7 +19,13 @@ pub(super) enum NewCommand {
     /// Create a crate with a consensus engine that works, a test and a README
     #[command(after_help = "Example:\n  synod new engine raffle\n  cd raffle && cargo run -- up \
                             --consensus raffle")]
-    Engine(NewArgs),
+    Engine {
+        #[command(flatten)]
+        args: NewArgs,
+        /// Begin with a protocol that only orders, and knows nothing of coins or stores
+        #[arg(long)]
+        ordering: bool,
+    },
     /// Create a crate with a search protocol that works, a test and a README
     #[command(after_help = "Example:\n  synod new overlay whisper\n  cd whisper && cargo run -- \
                             up --search whisper")]
@@ -59,6 +65,15 @@ const ENGINE: Template = Template {
     first_command: "up --consensus raffle --nodes 5",
 };
 
+const ORDERING: Template = Template {
+    name: "baton",
+    readme: include_str!("../../templates/ordering/README.md"),
+    lib: include_str!("../../templates/ordering/lib.rs"),
+    main: include_str!("../../templates/ordering/main.rs"),
+    test: Some(include_str!("../../templates/ordering/conformance.rs")),
+    first_command: "up --consensus baton --nodes 4",
+};
+
 const OVERLAY: Template = Template {
     name: "whisper",
     readme: include_str!("../../templates/overlay/README.md"),
@@ -70,7 +85,16 @@ const OVERLAY: Template = Template {
 
 pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), CommandError> {
     let (NewArgs { name, synod }, template) = match command {
-        NewCommand::Engine(args) => (args, ENGINE),
+        NewCommand::Engine { args, ordering: false } => (args, ENGINE),
+        NewCommand::Engine { args, ordering: true } => {
+            let name = &args.name;
+            if *name != ORDERING.name && has_word(ORDERING.lib.lines(), &camel_case(name)) {
+                return Err(CommandError::usage(format!(
+                    "a type of the template is called `{name}`; take another name"
+                )));
+            }
+            (args, ORDERING)
+        }
         NewCommand::Overlay(args) => (args, OVERLAY),
     };
     let folder = Path::new(name);
@@ -136,16 +160,20 @@ fn name(text: &str) -> Result<String, String> {
     }
     let is_built_in = synod_ledger::Engine::BUILT_IN.contains(&text)
         || synod_dht::added::RESERVED.contains(&text);
-    let is_imported = [ENGINE.lib, OVERLAY.lib]
-        .iter()
-        .flat_map(|lib| lib.lines().take_while(|line| !line.starts_with("///")))
-        .filter(|line| !line.starts_with("//"))
-        .flat_map(|line| line.split(|c: char| !c.is_alphanumeric()))
-        .any(|word| word == camel_case(text));
+    let imports = [ENGINE.lib, OVERLAY.lib]
+        .into_iter()
+        .flat_map(|lib| lib.lines().take_while(|line| !line.starts_with("///")));
+    let is_imported = has_word(imports, &camel_case(text));
     if is_built_in || is_imported || RESERVED.split(' ').any(|word| word == text) {
         return Err("Rust, a library or a built-in protocol has this name; take another".into());
     }
     Ok(text.to_owned())
+}
+
+/// Whether these lines have a word outside their comments.
+fn has_word<'a>(lines: impl Iterator<Item = &'a str>, word: &str) -> bool {
+    let code = lines.filter(|line| !line.trim_start().starts_with("//"));
+    code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric())).any(|other| other == word)
 }
 
 /// Rust's keywords and prelude, the crate's dependencies, and the folders of cargo.

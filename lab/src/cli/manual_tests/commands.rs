@@ -35,8 +35,9 @@ const KEYWORDS: [&str; 10] =
 pub(super) fn check(program: &clap::Command, arguments: &[String]) -> Result<(), String> {
     check_names(program, arguments)?;
     // The protocols of `synod new` exist only in their crates. Other added ones stand in for them.
-    let arguments =
-        arguments.iter().map(|word| word.replace("raffle", "slots").replace("whisper", "can"));
+    let arguments = arguments.iter().map(|word| {
+        word.replace("raffle", "slots").replace("baton", "simplex").replace("whisper", "can")
+    });
     let line: Vec<OsString> =
         ["synod".to_owned()].into_iter().chain(arguments).map(OsString::from).collect();
     match parse(&line) {

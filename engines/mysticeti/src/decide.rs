@@ -1,0 +1,107 @@
+//! The rules that commit or skip a leader's slot (section III).
+//!
+//! A block has at most one parent of each author. It thus *votes* for a block of the round before
+//! exactly if that is its parent. It is a *certificate* if a quorum of its parents vote.
+
+use alloc::collections::{BTreeSet, VecDeque};
+
+use synod_ordering::{Ref, ValidatorId, Vertex};
+
+use crate::Cx;
+
+/// As in the published runs.
+const LEADERS_PER_ROUND: usize = 2;
+/// The rounds of a leader's block, its votes and its certificates.
+const WAVE: u64 = 3;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Slot {
+    round: u64,
+    leader: ValidatorId,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Decision {
+    Commit(Ref),
+    Skip,
+    Undecided,
+}
+
+/// Decides from the newest slot backwards, and commits from the oldest to the first undecided one.
+pub(crate) fn commit_leaders(cx: &mut Cx<'_, '_>) {
+    let last = cx.last_committed();
+    let rounds = last.round.max(1)..cx.highest_round();
+    let slots =
+        rounds.flat_map(|round| leaders(round, cx).map(move |leader| Slot { round, leader }));
+    let last = Slot { round: last.round, leader: last.author };
+    let mut decisions = VecDeque::new();
+    for slot in slots.rev().take_while(|slot| *slot != last) {
+        let decision =
+            decide_directly(slot, cx).unwrap_or_else(|| decide_by_anchor(slot, &decisions, cx));
+        decisions.push_front((slot, decision));
+    }
+    for (slot, decision) in decisions {
+        let block = match decision {
+            Decision::Commit(block) => Some(block),
+            Decision::Skip => None,
+            Decision::Undecided => break,
+        };
+        cx.report_common("decision", slot.round, slot.leader, block);
+        block.into_iter().for_each(|block| cx.commit(block));
+    }
+}
+
+/// The leaders of a round, in the order of their slots.
+pub(crate) fn leaders(round: u64, cx: &Cx<'_, '_>) -> impl DoubleEndedIterator<Item = ValidatorId> {
+    (0..LEADERS_PER_ROUND.min(cx.count())).map(move |slot| cx.in_turn(round + slot as u64))
+}
+
+/// The number of validators with such a block in a round. An equivocator counts once.
+pub(crate) fn count_authors(
+    round: u64,
+    counts: impl Fn(&Vertex) -> bool,
+    cx: &Cx<'_, '_>,
+) -> usize {
+    let mut last = None;
+    let blocks = cx.vertices_of(round).filter(|block| counts(block));
+    blocks.filter(|block| last.replace(block.author) != Some(block.author)).count()
+}
+
+fn decide_directly(slot: Slot, cx: &Cx<'_, '_>) -> Option<Decision> {
+    let is_blame = |block: &Vertex| block.parent_at(slot.round, slot.leader).is_none();
+    if count_authors(slot.round + 1, is_blame, cx) >= cx.quorum() {
+        return Some(Decision::Skip);
+    }
+    // This only saves the search for certificates.
+    cx.vertices_of(slot.round + 2).nth(cx.quorum() - 1)?;
+    let is_committed =
+        |block: &Ref| count_authors(slot.round + 2, certifies(*block, cx), cx) >= cx.quorum();
+    blocks_of(slot, cx).find(is_committed).map(Decision::Commit)
+}
+
+/// The anchor is the first slot after the wave that is not skipped. One certificate in its history
+/// is enough, because a direct commit has left one in every such history.
+fn decide_by_anchor(slot: Slot, later: &VecDeque<(Slot, Decision)>, cx: &Cx<'_, '_>) -> Decision {
+    let mut after_wave = later.iter().filter(|(later, _)| later.round >= slot.round + WAVE);
+    let Some((_, Decision::Commit(anchor))) = after_wave.find(|(_, it)| *it != Decision::Skip)
+    else {
+        return Decision::Undecided;
+    };
+    let mut history = cx.history(*anchor);
+    history.retain(|block| block.round == slot.round + 2);
+    let is_certified = |block: &Ref| history.iter().copied().any(certifies(*block, cx));
+    blocks_of(slot, cx).find(is_certified).map_or(Decision::Skip, Decision::Commit)
+}
+
+fn blocks_of(slot: Slot, cx: &Cx<'_, '_>) -> impl Iterator<Item = Ref> {
+    cx.vertices_at(slot.round, slot.leader).map(Vertex::reference)
+}
+
+/// Tells whether a block is a certificate for the leader's.
+fn certifies(leader: Ref, cx: &Cx<'_, '_>) -> impl Fn(&Vertex) -> bool + use<> {
+    let is_vote = |block: &&Vertex| block.parent_at(leader.round, leader.author) == Some(leader);
+    let votes: BTreeSet<Ref> =
+        cx.vertices_of(leader.round + 1).filter(is_vote).map(Vertex::reference).collect();
+    let quorum = cx.quorum();
+    move |block| block.parents.iter().filter(|parent| votes.contains(parent)).count() >= quorum
+}

@@ -1,0 +1,419 @@
+//! [`Ordered`]: the engine around a protocol that only orders.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use synod_consensus::engine::{
+    About, Adversary, Block, BlockTree, ChainEvent, Config, Context, Engine, EngineState, EventOf,
+    HeaderError, Height, Key, Oracle, Params, Reject, Rng, SharedHeader, Time, ValidatorId, quorum,
+    seal_of,
+};
+
+use crate::availability::{Incomplete, Item, WANTED_MAX};
+use crate::batches::{BatchId, Batches, Maker, Origin};
+use crate::blocks::{Blocks, Position};
+use crate::dag::Dag;
+use crate::message::{self, Message, MessageOf};
+use crate::oracle::Lemmas;
+use crate::pacemaker::Pacemaker;
+use crate::records::{Numbers, Record, RecordOf};
+use crate::{Mischief, Ordering, Shape, Validator};
+
+/// A validator that hears of another's wait works for this many ticks, or until its next commit.
+const AWAKE_TICKS: u32 = 6;
+/// A validator that goes on waiting says so once in this many ticks.
+const REMINDER_TICKS: u32 = 3;
+/// How many batches it then names.
+const NAMED_MAX: usize = 4;
+/// For how many of its next blocks it then gets endorsements again.
+const RESENT_MAX: usize = 8;
+
+/// The vertices and batches of the rounds between two blocks, and of a stretch without commits.
+const RECORDS_PER_VALIDATOR: usize = 256;
+
+/// The engine of an [`Ordering`] protocol. A program adds it as any other engine.
+#[derive(Debug)]
+pub struct Ordered<P: Ordering> {
+    protocol: P,
+    core: Core<P>,
+}
+
+/// All of a validator but its protocol.
+#[derive(Debug)]
+pub(crate) struct Core<P: Ordering> {
+    pub(crate) config: Config<P::Params>,
+    pub(crate) rng: Rng,
+    pub(crate) maker: Maker,
+    pub(crate) batches: Batches,
+    pub(crate) incomplete: Incomplete<P::Data>,
+    pub(crate) dag: Dag<P::Data>,
+    pub(crate) blocks: Blocks,
+    pub(crate) pacemaker: Pacemaker,
+    pub(crate) numbers: Numbers,
+    pub(crate) own_messages: VecDeque<P::Message>,
+    /// The protocol's last messages to one validator or to all, which are not repeated yet.
+    pub(crate) sent: VecDeque<(Option<ValidatorId>, P::Message)>,
+    /// Whether anything has changed since the protocol last advanced.
+    pub(crate) has_news: bool,
+    pub(crate) has_work: bool,
+    /// See [`AWAKE_TICKS`].
+    pub(crate) awake_ticks: u32,
+    /// The state when [`Timer::Tick`] was set, if it is.
+    at_tick: Option<Progress>,
+    /// For how many ticks in a row this validator has waited.
+    waited_ticks: u32,
+    /// Many validators say that they are ahead, but one request is enough.
+    no_headers_until: Time,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Progress {
+    commits: u64,
+    height: Height,
+}
+
+/// The timers of the adapter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Timer {
+    /// Requests for vertices or batches are due.
+    Fetch,
+    /// Half of the round's time is over.
+    Repeat,
+    /// The protocol's round takes too long.
+    Round,
+    /// Once in a timeout, while anything waits.
+    Tick,
+}
+
+impl<P: Ordering> Engine for Ordered<P> {
+    const ABOUT: About = P::ABOUT;
+    const VOTERS_DECIDE: bool = true;
+
+    type Rule = Config<P::Params>;
+    type Message = MessageOf<P>;
+    type Timer = Timer;
+    type Record = RecordOf<P>;
+
+    fn check_header(
+        config: &Self::Rule,
+        _: &BlockTree,
+        header: &SharedHeader,
+        _: Time,
+    ) -> Result<(), HeaderError> {
+        let signers = config.signers(header).map_or(0, |signers| signers.len());
+        let is_valid =
+            signers >= quorum(config.validators.len()) && seal_of::<Position>(header).is_some();
+        if is_valid { Ok(()) } else { Err(HeaderError::Seal) }
+    }
+
+    fn restore(
+        config: &Self::Rule,
+        params: &Params,
+        _: &BlockTree,
+        disk: Vec<(Key, Self::Record)>,
+    ) -> Self {
+        let mut core = Core::new(config, params.extra);
+        let mut records = Vec::new();
+        for (_, record) in disk {
+            match record {
+                Record::Batch(number, batch) => {
+                    core.numbers.last = number;
+                    core.batches.insert(batch, Origin::Disk(number), false);
+                }
+                Record::Protocol(record) => records.push(record),
+                Record::Vertex(number, vertex) => {
+                    core.numbers.last = number;
+                    core.batches.refer(&vertex.batches);
+                    core.dag.insert(vertex, number);
+                }
+            }
+        }
+        Self { protocol: P::restore(&config.params, records), core }
+    }
+
+    fn on_event(&mut self, event: EventOf<'_, Self>, cx: &mut Context<'_>) {
+        self.handle(event, |_, _| {}, cx);
+    }
+
+    /// Each validator is the leader for the payments of its own clients.
+    fn request_interval(config: &Self::Rule) -> Option<Duration> {
+        Some(P::timeout(&config.params) * 2)
+    }
+
+    fn faulty_max(validators: usize) -> usize {
+        P::faulty_max(validators)
+    }
+
+    fn records_max(validators: usize) -> usize {
+        validators * RECORDS_PER_VALIDATOR
+    }
+
+    fn message_kind(encoding: &[u8]) -> Option<&'static str> {
+        message::kind::<P::Message>(encoding)
+    }
+
+    fn decided(&self) -> Vec<&Block> {
+        self.core.blocks.uncertified().collect()
+    }
+
+    fn state(&self, tip: &SharedHeader) -> EngineState {
+        let pacemaker = &self.core.pacemaker;
+        if pacemaker.leader.is_some() {
+            return EngineState::in_round("round", pacemaker.round(), pacemaker.leader);
+        }
+        // A follower knows only the last commit.
+        let last = seal_of::<Position>(tip).unwrap_or_default().frontier.leader;
+        EngineState::in_round("round", last.round, Some(last.author))
+    }
+
+    fn status(&self) -> Option<String> {
+        let pacemaker = &self.core.pacemaker;
+        (self.core.has_work && pacemaker.timeouts > 0)
+            .then(|| format!("round {} has timed out, and waits for votes", pacemaker.round()))
+    }
+
+    fn oracle() -> Option<Box<dyn Oracle>> {
+        Some(Box::new(Lemmas::default()))
+    }
+
+    fn adversaries() -> Vec<(&'static str, Box<dyn Adversary<Self>>)> {
+        P::adversaries().into_iter().map(|(name, it)| (name, Box::new(Faulty(it)) as _)).collect()
+    }
+}
+
+impl<P: Ordering> Ordered<P> {
+    fn handle(&mut self, event: EventOf<'_, Self>, mischief: Mischief<P>, host: &mut Context<'_>) {
+        let Some(me) = host.me() else { return };
+        let protocol = &mut self.protocol;
+        let cx = &mut Validator { me, core: &mut self.core, host };
+        match event {
+            ChainEvent::Message(peer, message) => {
+                let Some(from) = cx.host.validator_at(peer) else { return };
+                if let Err(reason) = cx.on_message(protocol, from, message) {
+                    cx.host.out.reject(peer, reason);
+                }
+            }
+            ChainEvent::Start | ChainEvent::Tip => cx.on_tip(),
+            ChainEvent::StepDone => cx.finish_step(protocol, mischief),
+            ChainEvent::Timer(Timer::Fetch) => cx.on_fetch_timer(),
+            ChainEvent::Timer(Timer::Repeat) => cx.repeat(),
+            ChainEvent::Timer(Timer::Round) => {
+                cx.host.count("timeouts");
+                cx.core.pacemaker.on_timer();
+                cx.core.has_news = true;
+                protocol.on_timeout(cx);
+            }
+            ChainEvent::Timer(Timer::Tick) => cx.on_tick(),
+            _ => {}
+        }
+    }
+}
+
+impl<P: Ordering> Core<P> {
+    fn new(config: &Config<P::Params>, seed: u64) -> Self {
+        Self {
+            config: config.clone(),
+            rng: Rng::new(seed, 0, "ordering"),
+            maker: Maker::default(),
+            batches: Batches::default(),
+            incomplete: Incomplete::new(),
+            dag: Dag::new(),
+            blocks: Blocks::default(),
+            pacemaker: Pacemaker::new(P::timeout(&config.params)),
+            numbers: Numbers::new(),
+            own_messages: VecDeque::new(),
+            sent: VecDeque::new(),
+            has_news: true,
+            has_work: false,
+            awake_ticks: 0,
+            at_tick: None,
+            waited_ticks: 0,
+            no_headers_until: Time::ZERO,
+        }
+    }
+
+    fn is_commit_awaited(&self) -> bool {
+        self.has_unordered_payments() || self.awake_ticks > 0
+    }
+
+    fn has_unordered_payments(&self) -> bool {
+        !self.batches.open().is_empty() || self.dag.has_unordered_batches() || self.maker.is_ready()
+    }
+}
+
+impl<P: Ordering> Validator<'_, '_, P> {
+    fn on_message(
+        &mut self,
+        protocol: &mut P,
+        from: ValidatorId,
+        message: MessageOf<P>,
+    ) -> Result<(), Reject> {
+        match message {
+            Message::Ahead if self.host.now < self.core.no_headers_until => {}
+            Message::Ahead => {
+                self.core.no_headers_until = self.host.now + self.core.pacemaker.base / 4;
+                self.host.request_headers();
+            }
+            Message::Batch(batch) => {
+                self.core.has_news |= P::SHAPE == Shape::Chain;
+                self.on_batch(from, batch)?;
+            }
+            Message::Endorsement(all) if all.len() > RESENT_MAX => return Err(Reject::TooMany),
+            Message::Endorsement(all) => {
+                for endorsement in all {
+                    self.core.blocks.on_endorsement(from, endorsement, self.host)?;
+                }
+            }
+            Message::Fetch(_, items) if items.len() > WANTED_MAX => return Err(Reject::TooMany),
+            Message::Fetch(height, items) => self.on_fetch(from, height, &items),
+            Message::Fetched(vertex) => self.on_fetched(vertex)?,
+            Message::Protocol(message) => {
+                self.core.has_news = true;
+                protocol.on_message(from, message, self)?;
+            }
+            Message::Waiting(_, ids) if ids.len() > NAMED_MAX => return Err(Reject::TooMany),
+            Message::Waiting(height, ids) => self.on_waiting(from, height, ids),
+        }
+        Ok(())
+    }
+
+    /// Another validator cannot go on alone. The next commit tells it of those that it has missed.
+    fn on_waiting(&mut self, from: ValidatorId, height: Height, batches: Vec<BatchId>) {
+        let mut endorsements = self.core.blocks.own_endorsements_above(height);
+        endorsements.drain(..endorsements.len().saturating_sub(RESENT_MAX));
+        if !endorsements.is_empty() {
+            self.host.send(from, MessageOf::<P>::Endorsement(endorsements));
+        }
+        if height < self.host.tip().height() {
+            return self.host.send(from, MessageOf::<P>::Ahead);
+        }
+        self.core.awake_ticks = AWAKE_TICKS;
+        batches.into_iter().for_each(|id| self.want(Item::Batch(id), from, self.host.now));
+    }
+
+    fn on_tip(&mut self) {
+        let position: Position = seal_of(self.host.tip().header()).unwrap_or_default();
+        let is_overruled = self.core.blocks.on_tip(&position, self.host);
+        if is_overruled {
+            self.host.count("overruled commits");
+        }
+        let frontier = position.frontier;
+        let decided = self.core.dag.decided();
+        if is_overruled || frontier.commits >= decided.commits && frontier != *decided {
+            self.core.dag.decide(frontier.clone());
+            self.core.batches.propose_only_own();
+        }
+        for stored in self.core.dag.certify(frontier) {
+            self.host.forget(stored.record);
+            self.core.batches.release(&stored.vertex.batches, self.host);
+        }
+        self.store_complete_vertices();
+        self.host.set_leader(Some(self.me));
+        self.core.has_news = true;
+    }
+
+    fn on_tick(&mut self) {
+        let now = self.progress();
+        let before = self.core.at_tick.take().unwrap_or(now);
+        let core = &mut *self.core;
+        core.awake_ticks = core.awake_ticks.saturating_sub(1);
+        core.pacemaker.fruitless_rounds = 0;
+        core.batches.on_tick(self.host);
+        for batch in core.batches.close_needless(self.host) {
+            core.maker.on_done(&batch, self.host);
+        }
+        let is_ordering_stuck = core.has_unordered_payments() && now.commits == before.commits;
+        let is_chain_stuck =
+            core.blocks.uncertified().next().is_some() && now.height == before.height;
+        core.maker.on_tick(is_ordering_stuck || is_chain_stuck, &core.batches, self.host);
+        let is_waiting =
+            is_ordering_stuck || is_chain_stuck || core.batches.overdue().next().is_some();
+        core.waited_ticks = if is_waiting { core.waited_ticks.wrapping_add(1) } else { 0 };
+        if core.waited_ticks % REMINDER_TICKS == 1 {
+            self.remind();
+        }
+        self.want_all_missing();
+    }
+
+    /// Wakes the others, and names batches that they may have missed.
+    fn remind(&mut self) {
+        // In a DAG, nobody else could propose them.
+        let overdue = self.core.batches.overdue().filter(|_| P::SHAPE == Shape::Chain);
+        let height = self.host.tip().height();
+        self.host.broadcast(MessageOf::<P>::Waiting(height, overdue.take(NAMED_MAX).collect()));
+    }
+
+    fn progress(&self) -> Progress {
+        Progress { commits: self.core.dag.decided().commits, height: self.host.tip().height() }
+    }
+
+    fn finish_step(&mut self, protocol: &mut P, mischief: Mischief<P>) {
+        let validators = self.count();
+        let height = self.host.tip().height();
+        for batch in self.core.blocks.take_done(height) {
+            self.core.maker.on_done(&batch, self.host);
+        }
+        self.core.maker.take_new_payments(self.me, validators, self.host);
+        self.advance(protocol, mischief);
+        while let Some(endorsement) = self.core.blocks.execute_next(self.me, self.host) {
+            self.host.broadcast(MessageOf::<P>::Endorsement(endorsement));
+        }
+        if let Some(block) = self.core.blocks.next_certified(self.quorum()) {
+            self.host.add_block(block);
+        }
+        self.core.pacemaker.set_running(self.core.has_work, self.host);
+        let is_busy = self.core.is_commit_awaited()
+            || self.core.blocks.uncertified().next().is_some()
+            || !self.host.mempool().is_empty();
+        match (self.core.at_tick, is_busy) {
+            (None, true) => {
+                self.host.set_timer(Timer::Tick, self.host.now + self.core.pacemaker.base)
+            }
+            (Some(_), false) => self.host.cancel_timer(Timer::Tick),
+            (None, false) | (Some(_), true) => return,
+        }
+        self.core.at_tick = is_busy.then_some(self.progress());
+        if !is_busy {
+            self.core.waited_ticks = 0;
+        }
+    }
+
+    /// Lets the protocol apply its rules and read its own messages, until nothing changes.
+    fn advance(&mut self, protocol: &mut P, mischief: Mischief<P>) {
+        loop {
+            // With nothing else under way, no message would come for a batch to leave with.
+            if self.core.batches.open().is_empty() && !self.core.dag.has_unordered_batches() {
+                self.send_batches();
+            }
+            let has_work = self.core.is_commit_awaited() && !self.core.pacemaker.is_resting();
+            let has_changed = core::mem::replace(&mut self.core.has_work, has_work) != has_work;
+            if core::mem::take(&mut self.core.has_news) || has_changed {
+                mischief(protocol, self);
+                protocol.advance(self);
+            } else if let Some(message) = self.core.own_messages.pop_front() {
+                let result = self.on_message(protocol, self.me, Message::Protocol(message));
+                assert_eq!(result, Ok(()), "a validator must accept its own messages");
+            } else {
+                return;
+            }
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Faulty<P: Ordering>(Mischief<P>);
+
+impl<P: Ordering> Adversary<Ordered<P>> for Faulty<P> {
+    fn on_event(
+        &mut self,
+        engine: &mut Ordered<P>,
+        event: EventOf<'_, Ordered<P>>,
+        cx: &mut Context<'_>,
+    ) {
+        engine.handle(event, self.0, cx);
+    }
+}

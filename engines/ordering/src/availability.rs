@@ -1,0 +1,278 @@
+//! Holds vertices back until their ancestors and batches are there, and fetches these.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+use synod_consensus::engine::{Height, Reject, Time, ValidatorId};
+
+use crate::adapter::Timer;
+use crate::batches::{Batch, BatchId, Origin};
+use crate::message::{Message, MessageOf};
+use crate::records::RecordOf;
+use crate::{Ordering, Ref, Shape, Validator, Vertex};
+
+/// A vertex of a round that is further ahead is ignored. Its receiver catches up by blocks, which
+/// are fewer rounds apart.
+const ROUNDS_AHEAD_MAX: u64 = 1_024;
+/// How many vertices of one author may wait. Its latest give way to those that they need.
+const WAITING_MAX: usize = 512;
+/// How many further vertices of equivocators are kept on the word of one validator.
+const TWINS_MAX: usize = 256;
+/// How many items are fetched on the word of one validator, and so the most of a request.
+pub(crate) const WANTED_MAX: usize = 256;
+/// After this many requests, an item is given up until the next tick.
+const ATTEMPTS_MAX: u32 = 7;
+/// What is missing is usually on its way, and so is first requested after this part of a timeout.
+const PATIENCE_PARTS: u32 = 16;
+
+/// Something that can be fetched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Item {
+    /// A batch.
+    Batch(BatchId),
+    /// A vertex.
+    Vertex(Ref),
+}
+
+#[derive(Debug)]
+pub(crate) struct Incomplete<D> {
+    /// The vertices that wait, each with a validator that should have all that it needs.
+    waiting: BTreeMap<Ref, (Vertex<D>, ValidatorId)>,
+    wanted: BTreeMap<Item, Request>,
+    /// The further vertices of equivocators that are not ordered, and who has referred to each.
+    twins: BTreeMap<Ref, ValidatorId>,
+    timer: Option<Time>,
+}
+
+#[derive(Debug)]
+struct Request {
+    holder: ValidatorId,
+    due: Time,
+    attempts: u32,
+}
+
+impl<D> Incomplete<D> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            waiting: BTreeMap::new(),
+            wanted: BTreeMap::new(),
+            twins: BTreeMap::new(),
+            timer: None,
+        }
+    }
+}
+
+impl<P: Ordering> Validator<'_, '_, P> {
+    /// Checks a vertex that its author has sent, also by [`Ordering::check_vertex`]. It becomes
+    /// available once its ancestors and batches are.
+    pub fn receive(&mut self, from: ValidatorId, vertex: &Vertex<P::Data>) -> Result<(), Reject> {
+        if vertex.author != from {
+            return Err(Reject::VotePrimary);
+        }
+        if self.core.dag.get(&vertex.reference()).is_some() {
+            return Ok(());
+        }
+        self.check(vertex)?;
+        // Further vertices of an equivocator are fetched if others refer to them.
+        if !self.is_twin(vertex) {
+            self.admit(vertex.clone(), from, self.patient_until());
+        }
+        Ok(())
+    }
+
+    /// Whether a vertex is available, or so old that it is not needed. Otherwise it is fetched.
+    pub fn obtain(&mut self, vertex: Ref) -> bool {
+        self.obtain_from(vertex.author, vertex)
+    }
+
+    /// Like [`obtain`](Self::obtain), for a vertex that only this validator vouches for.
+    pub fn obtain_from(&mut self, holder: ValidatorId, vertex: Ref) -> bool {
+        let is_lacking = self.core.dag.lacks(&vertex);
+        if is_lacking && self.has_work() {
+            self.want(Item::Vertex(vertex), holder, self.patient_until());
+        }
+        !is_lacking
+    }
+
+    pub(crate) fn on_fetched(&mut self, vertex: Vertex<P::Data>) -> Result<(), Reject> {
+        let request = self.core.incomplete.wanted.get(&Item::Vertex(vertex.reference()));
+        let Some(holder) = request.map(|request| request.holder) else { return Ok(()) };
+        self.check(&vertex)?;
+        if self.is_twin(&vertex) {
+            let twins = &mut self.core.incomplete.twins;
+            twins.retain(|twin, _| !self.core.dag.decided().covers(twin));
+            if twins.values().filter(|other| **other == holder).count() >= TWINS_MAX {
+                return Err(Reject::TooMany);
+            }
+            twins.insert(vertex.reference(), holder);
+        }
+        self.admit(vertex, holder, self.host.now);
+        Ok(())
+    }
+
+    pub(crate) fn on_batch(&mut self, from: ValidatorId, batch: Batch) -> Result<(), Reject> {
+        let item = Item::Batch(batch.id);
+        let is_wanted = self.core.incomplete.wanted.contains_key(&item);
+        let origin = if is_wanted { Origin::Fetched(from) } else { Origin::Peer(from) };
+        self.core.batches.check_room(&batch, origin)?;
+        if let Some(request) = self.core.incomplete.wanted.remove(&item) {
+            // While a line delivers batches, the others are more likely in its queue than lost.
+            let patient_until = self.host.now + self.core.pacemaker.base / 2;
+            let others = self.core.incomplete.wanted.values_mut();
+            for other in others.filter(|it| it.holder == request.holder && it.attempts > 0) {
+                other.due = other.due.max(patient_until);
+            }
+        }
+        self.core.pacemaker.fruitless_rounds = 0;
+        self.core.batches.insert(batch, origin, P::SHAPE == Shape::Chain);
+        self.store_complete_vertices();
+        Ok(())
+    }
+
+    pub(crate) fn on_fetch(&mut self, from: ValidatorId, height: Height, items: &[Item]) {
+        let mut has_all = true;
+        for item in items {
+            let answer: Option<MessageOf<P>> = match item {
+                Item::Batch(id) => self.core.batches.get(id).cloned().map(Message::Batch),
+                Item::Vertex(vertex) => self.core.dag.get(vertex).cloned().map(Message::Fetched),
+            };
+            match answer {
+                Some(answer) => self.host.send(from, answer),
+                None => has_all = false,
+            }
+        }
+        if !has_all && height < self.host.tip().height() {
+            self.host.send(from, MessageOf::<P>::Ahead);
+        }
+    }
+
+    /// Sends the requests that are due: to the holder, and every second time to another validator.
+    pub(crate) fn on_fetch_timer(&mut self) {
+        let now = self.host.now;
+        let others = Vec::from_iter(self.host.connected());
+        let mut wanted = core::mem::take(&mut self.core.incomplete.wanted);
+        let is_given_up =
+            |request: &Request| request.attempts >= ATTEMPTS_MAX && request.due <= now;
+        wanted.retain(|item, request| self.is_missing(item) && !is_given_up(request));
+        let another = self.core.rng.pick(&others).copied();
+        let mut requests: BTreeMap<ValidatorId, Vec<Item>> = BTreeMap::new();
+        for (item, request) in wanted.iter_mut().filter(|(_, request)| request.due <= now) {
+            let asks_holder = request.attempts % 2 == 0 && others.contains(&request.holder);
+            let to = another.filter(|_| !asks_holder).unwrap_or(request.holder);
+            requests.entry(to).or_default().push(*item);
+            request.due = now + self.core.pacemaker.base / 4 * (1 << request.attempts);
+            request.attempts += 1;
+        }
+        for (to, items) in requests {
+            for items in items.chunks(WANTED_MAX) {
+                self.host.send(to, MessageOf::<P>::Fetch(self.host.tip().height(), items.to_vec()));
+            }
+        }
+        self.core.incomplete.timer = None;
+        if let Some(due) = wanted.values().map(|request| request.due).min() {
+            self.set_fetch_timer(due);
+        }
+        self.core.incomplete.wanted = wanted;
+    }
+
+    /// Wants again what was given up.
+    pub(crate) fn want_all_missing(&mut self) {
+        for (vertex, holder) in Vec::from_iter(self.core.incomplete.waiting.values().cloned()) {
+            needs(&vertex).for_each(|item| self.want(item, holder, self.host.now));
+        }
+    }
+
+    pub(crate) fn want(&mut self, item: Item, holder: ValidatorId, due: Time) {
+        let wanted = &self.core.incomplete.wanted;
+        if self.is_missing(&item)
+            && !wanted.contains_key(&item)
+            && usize::from(holder.0) < self.count()
+            && wanted.values().filter(|request| request.holder == holder).count() < WANTED_MAX
+        {
+            self.core.incomplete.wanted.insert(item, Request { holder, due, attempts: 0 });
+            self.set_fetch_timer(due);
+        }
+    }
+
+    /// One pass is enough, because parents come first.
+    pub(crate) fn store_complete_vertices(&mut self) {
+        let mut waiting = core::mem::take(&mut self.core.incomplete.waiting);
+        waiting.retain(|reference, (vertex, _)| {
+            if self.core.dag.lacks(reference) && needs(vertex).all(|item| self.has(&item)) {
+                self.store(vertex.clone());
+            }
+            self.core.dag.lacks(reference)
+        });
+        self.core.incomplete.waiting = waiting;
+    }
+
+    pub(crate) fn store(&mut self, vertex: Vertex<P::Data>) {
+        self.core.batches.save(&vertex.batches, &mut self.core.numbers, self.host);
+        self.core.batches.refer(&vertex.batches);
+        let number = self.core.numbers.next();
+        self.host.save(number, &RecordOf::<P>::Vertex(number, vertex.clone()));
+        self.core.dag.insert(vertex, number);
+        self.core.has_news = true;
+    }
+
+    fn check(&mut self, vertex: &Vertex<P::Data>) -> Result<(), Reject> {
+        vertex.check(P::SHAPE, self.count(), self.host)?;
+        P::check_vertex(vertex, self)
+    }
+
+    fn admit(&mut self, vertex: Vertex<P::Data>, holder: ValidatorId, due: Time) {
+        let reference = vertex.reference();
+        let round = self.core.pacemaker.round().max(self.last_committed().round);
+        if !self.core.dag.lacks(&reference) || reference.round > round + ROUNDS_AHEAD_MAX {
+            return;
+        }
+        self.core.incomplete.wanted.remove(&Item::Vertex(reference));
+        if needs(&vertex).all(|item| self.has(&item)) {
+            self.store(vertex);
+            return self.store_complete_vertices();
+        }
+        needs(&vertex).for_each(|item| self.want(item, holder, due));
+        let waiting = &mut self.core.incomplete.waiting;
+        waiting.insert(reference, (vertex, holder));
+        let mut of_author = waiting.keys().filter(|other| other.author == reference.author);
+        if let Some(&latest) = of_author.nth(WAITING_MAX) {
+            waiting.remove(&latest);
+        }
+    }
+
+    /// Whether a vertex of the same round and author is stored or waits.
+    fn is_twin(&self, vertex: &Vertex<P::Data>) -> bool {
+        let slot = Ref::all_of(vertex.round, vertex.author);
+        self.vertices_at(vertex.round, vertex.author).next().is_some()
+            || self.core.incomplete.waiting.range(slot).next().is_some()
+    }
+
+    fn has(&self, item: &Item) -> bool {
+        match item {
+            Item::Batch(id) => self.core.batches.get(id).is_some(),
+            Item::Vertex(vertex) => !self.core.dag.lacks(vertex),
+        }
+    }
+
+    fn is_missing(&self, item: &Item) -> bool {
+        let waiting = &self.core.incomplete.waiting;
+        !self.has(item) && !matches!(item, Item::Vertex(vertex) if waiting.contains_key(vertex))
+    }
+
+    fn patient_until(&self) -> Time {
+        self.host.now + self.core.pacemaker.base / PATIENCE_PARTS
+    }
+
+    fn set_fetch_timer(&mut self, at: Time) {
+        if self.core.incomplete.timer.is_none_or(|set| at < set) {
+            self.core.incomplete.timer = Some(at);
+            self.host.set_timer(Timer::Fetch, at);
+        }
+    }
+}
+
+fn needs<D>(vertex: &Vertex<D>) -> impl Iterator<Item = Item> {
+    let parents = vertex.parents.iter().copied().map(Item::Vertex);
+    parents.chain(vertex.batches.iter().copied().map(Item::Batch))
+}

@@ -1,0 +1,120 @@
+//! Puts this validator's share of the mempool into batches.
+//!
+//! On the route `leader`, that is all payments, because each validator keeps those of its clients.
+//! On the other routes all validators have all payments, and divide them by their payers' keys. A
+//! payment that its validator neglects is taken by all.
+
+use alloc::collections::{BTreeSet, VecDeque};
+use alloc::vec::Vec;
+
+use synod_consensus::engine::{Context, IdSet, PaymentRoute, Tx, TxId, ValidatorId};
+
+use super::{BATCH_BYTES_MAX, Batch, BatchId, Batches, OVERHEAD_BYTES};
+
+/// No batch is made while this many bytes of own batches wait for their blocks.
+pub(super) const OPEN_BYTES_MAX: usize = 1 << 20;
+/// How many of the oldest payments are taken if they are neglected.
+const NEGLECTED_MAX: usize = 512;
+
+/// For how many ticks a payment is left to another validator that has put it into a batch.
+const TRUST_TICKS: u32 = 8;
+
+#[derive(Debug, Default)]
+pub(crate) struct Maker {
+    /// See [`Context::new_payments`].
+    cursor: u64,
+    queue: VecDeque<Tx>,
+    /// The payments in the queue and in open batches.
+    taken: IdSet<TxId>,
+    open: BTreeSet<BatchId>,
+    open_bytes: usize,
+    /// The mempool's oldest payment at the last tick.
+    oldest: Option<TxId>,
+    /// For how many ticks it has been the oldest, without those in which nothing could be ordered.
+    oldest_ticks: u32,
+    made: u64,
+}
+
+impl Maker {
+    /// Whether there are payments for a batch, and room for it.
+    pub(crate) fn is_ready(&self) -> bool {
+        !self.queue.is_empty() && self.open_bytes < OPEN_BYTES_MAX
+    }
+
+    pub(crate) fn take_new_payments(
+        &mut self,
+        me: ValidatorId,
+        validators: usize,
+        cx: &Context<'_>,
+    ) {
+        let mut new = cx.new_payments(&mut self.cursor).peekable();
+        if new.peek().is_none() || cx.chain().payment_route() == PaymentRoute::Leader {
+            return new.for_each(|tx| self.take(tx, cx));
+        }
+        let connected = cx.connected();
+        let owner = |tx: &Tx| {
+            let first = usize::from(tx.inputs.first()?.key.0.0[0]);
+            let mut turns =
+                (first..first + validators).map(|it| ValidatorId((it % validators) as u8));
+            turns.find(|it| *it == me || connected.contains(it))
+        };
+        new.filter(|tx| owner(tx) == Some(me)).for_each(|tx| self.take(tx, cx));
+    }
+
+    pub(crate) fn on_tick(&mut self, is_ordering_stuck: bool, batches: &Batches, cx: &Context<'_>) {
+        let oldest = cx.oldest_payments().next().map(Tx::id);
+        if core::mem::replace(&mut self.oldest, oldest) != oldest {
+            self.oldest_ticks = 0;
+        } else if !is_ordering_stuck {
+            self.oldest_ticks = self.oldest_ticks.saturating_add(1);
+            let trusted = batches.payments().filter(|_| self.oldest_ticks < TRUST_TICKS);
+            let trusted: IdSet<TxId> = trusted.map(Tx::id).collect();
+            let neglected = cx.oldest_payments().take(NEGLECTED_MAX);
+            neglected.filter(|tx| !trusted.contains(&tx.id())).for_each(|tx| self.take(tx, cx));
+        }
+        // While there is no room, the queue must not outgrow the mempool.
+        self.queue.retain(|tx| cx.mempool().contains(&tx.id()) || !self.taken.remove(&tx.id()));
+    }
+
+    pub(crate) fn next_batch(&mut self, cx: &Context<'_>) -> Option<Batch> {
+        if !self.is_ready() {
+            return None;
+        }
+        let mut payments = Vec::new();
+        let mut room = BATCH_BYTES_MAX - OVERHEAD_BYTES;
+        while let Some(tx) = self.queue.front().filter(|tx| tx.len() <= room) {
+            room -= tx.len();
+            payments.extend(self.queue.pop_front());
+        }
+        self.made += 1;
+        let batch =
+            Batch::new(cx.extra.rotate_left(32) ^ cx.now.0.wrapping_add(self.made), payments);
+        self.open.insert(batch.id);
+        self.open_bytes += batch.bytes;
+        Some(batch)
+    }
+
+    /// The blocks of a batch's commit are in the chain. Its payments that are still in the mempool
+    /// were dropped, perhaps for a parent that came later, and are batched again.
+    pub(crate) fn on_done(&mut self, batch: &Batch, cx: &Context<'_>) {
+        if !self.open.remove(&batch.id) {
+            return;
+        }
+        self.open_bytes -= batch.bytes;
+        for tx in batch.payments.iter() {
+            self.taken.remove(&tx.id());
+            cx.mempool().get(&tx.id()).into_iter().for_each(|tx| self.take(tx, cx));
+        }
+    }
+
+    /// Queues a payment after the unconfirmed ones that it depends on. The mempool limits these.
+    fn take(&mut self, tx: &Tx, cx: &Context<'_>) {
+        let is_free = |id: &TxId| cx.mempool().contains(id) && !self.taken.contains(id);
+        if tx.inputs.iter().any(|input| is_free(&input.coin.tx)) {
+            let family = cx.with_parents([tx].into_iter()).into_iter();
+            self.queue.extend(family.filter(|tx| self.taken.insert(tx.id())));
+        } else if self.taken.insert(tx.id()) {
+            self.queue.push_back(tx.clone());
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! A small trait for protocols that only order, and the engine that makes a ledger of them.
+//!
+//! An [`Ordering`] protocol makes [vertices](Vertex), votes on them and commits them. A vertex is
+//! what its paper calls a block or a header: it has a round, parents, and references to batches of
+//! payments. [`Ordered`] does everything else:
+//!
+//! - It makes the batches, and shows a vertex to the protocol only when its batches and ancestors
+//!   are on disk. It fetches what is missing.
+//! - It runs the round's timer while payments wait, and wakes the other validators.
+//! - It derives the same ledger blocks from each commit at every validator, and has them certified.
+//! - It lets a validator that was away resume from the last certified block.
+//!
+//! `docs/your-own-ordering.md` leads through a protocol.
+
+#![no_std]
+
+extern crate alloc;
+
+mod adapter;
+mod availability;
+mod batches;
+mod blocks;
+mod dag;
+mod frontier;
+mod message;
+mod oracle;
+mod pacemaker;
+mod records;
+mod validator;
+mod vertex;
+mod votes;
+
+use alloc::vec::Vec;
+use core::fmt::Debug;
+use core::time::Duration;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+pub use synod_consensus::engine::{About, Parameters, Reject, Rng, SwarmSetting, ValidatorId};
+use synod_consensus::engine::{Faults, HeaderProof};
+
+pub use self::adapter::Ordered;
+pub use self::pacemaker::TimeoutParams;
+pub use self::validator::Validator;
+pub use self::vertex::{Content, Ref, Vertex};
+pub use self::votes::{Quorum, Statement, Tally, Vote};
+
+/// A protocol that orders vertices. `Ordered<P>` is its engine.
+pub trait Ordering: Debug + Send + Sync + Sized + 'static {
+    /// Its name and its votes. Build it with `..about("name")`.
+    const ABOUT: About;
+    /// What its vertices form.
+    const SHAPE: Shape;
+    /// Whether honest validators may commit different vertices with a small probability. That is
+    /// then counted as `overruled commits`, and is no failure of a run.
+    const IS_PROBABILISTIC: bool = false;
+
+    /// Its parameters, such as [`TimeoutParams`].
+    type Params: Parameters;
+    /// What validators send to each other: an enum, whose variants name the kinds of messages.
+    type Message: Value;
+    /// What a vertex carries besides its parents, such as a certificate.
+    type Data: Value;
+    /// What must survive a crash, besides vertices.
+    type Record: Value;
+
+    /// How long a round may take. The time grows while rounds fail.
+    fn timeout(params: &Self::Params) -> Duration;
+
+    /// Creates a validator from the records that it has [saved](Validator::save).
+    fn restore(params: &Self::Params, records: Vec<Self::Record>) -> Self;
+
+    /// Checks what a vertex must show, whatever the validator's state is. Its author has signed it.
+    /// Its parents are of earlier rounds and of different authors.
+    fn check_vertex(
+        vertex: &Vertex<Self::Data>,
+        cx: &mut Validator<'_, '_, Self>,
+    ) -> Result<(), Reject>;
+
+    /// Takes note of a message, which may be this validator's own. An error blames the sender.
+    fn on_message(
+        &mut self,
+        from: ValidatorId,
+        message: Self::Message,
+        cx: &mut Validator<'_, '_, Self>,
+    ) -> Result<(), Reject>;
+
+    /// Applies the rules whose conditions hold. It is called at the start, after every change, and
+    /// again after it has entered a round, proposed or committed.
+    fn advance(&mut self, cx: &mut Validator<'_, '_, Self>);
+
+    /// The round takes too long. This is repeated until it ends, so send again what may be lost.
+    fn on_timeout(&mut self, cx: &mut Validator<'_, '_, Self>);
+
+    /// How many of these validators may lie. By default, fewer than a third.
+    fn faulty_max(validators: usize) -> usize {
+        Faults::Byzantine.faulty_max(validators)
+    }
+
+    /// Ways for a validator to misbehave, by name, besides those that every engine has.
+    fn adversaries() -> Vec<(&'static str, Mischief<Self>)> {
+        Vec::new()
+    }
+}
+
+/// What a faulty validator does before each [`advance`](Ordering::advance).
+pub type Mischief<P> = fn(&mut P, &mut Validator<'_, '_, P>);
+
+/// What the vertices of a protocol form.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Shape {
+    /// A vertex has one parent, and refers to the batches of any validator. Each vertex is a commit
+    /// of its own.
+    Chain,
+    /// A vertex has many parents, and refers to the batches of its author. A committed vertex
+    /// orders its whole history.
+    Dag,
+}
+
+/// A value that can be sent and stored.
+pub trait Value: Serialize + DeserializeOwned + Clone + Debug + Send + Sync + 'static {}
+
+impl<T: Serialize + DeserializeOwned + Clone + Debug + Send + Sync + 'static> Value for T {}
+
+/// The description of a protocol with this name, whose blocks are final.
+pub const fn about(name: &'static str) -> About {
+    About { proof: HeaderProof::Finality, faults: Faults::Byzantine, ..About::named(name) }
+}

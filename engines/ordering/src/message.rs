@@ -1,0 +1,40 @@
+//! The messages of the adapter, around those of its protocol.
+
+use alloc::vec::Vec;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use synod_consensus::engine::{Height, wire};
+
+use crate::availability::Item;
+use crate::batches::{Batch, BatchId};
+use crate::blocks::Endorsement;
+use crate::{Ordering, Vertex};
+
+/// A message between validators.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Message<M, D: Serialize> {
+    /// A message of the protocol. It must be the first variant, see [`kind`].
+    Protocol(M),
+    /// The sender has blocks that the receiver lacks.
+    Ahead,
+    /// The sender's new payments, or a batch that was fetched.
+    Batch(Batch),
+    /// The sender has executed these blocks.
+    Endorsement(Vec<Endorsement>),
+    /// The sender, whose tip has this height, lacks these items.
+    Fetch(Height, Vec<Item>),
+    /// A vertex that was fetched.
+    Fetched(Vertex<D>),
+    /// The sender, whose tip has this height, has waited for a commit for long, with these batches.
+    Waiting(Height, Vec<BatchId>),
+}
+
+pub(crate) type MessageOf<P> = Message<<P as Ordering>::Message, <P as Ordering>::Data>;
+
+/// The kind of an encoded message, if it is one of the protocol.
+pub(crate) fn kind<M: DeserializeOwned>(encoding: &[u8]) -> Option<&'static str> {
+    let [0, variant, ..] = encoding else { return None };
+    wire::variant_names::<M>().get(usize::from(*variant)).copied()
+}

@@ -1,0 +1,145 @@
+//! The timer of a round. It runs only while there is something to order.
+
+use alloc::format;
+use alloc::string::String;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use synod_consensus::engine::{Context, Parameters, Rng, SwarmSetting, ValidatorId};
+
+use crate::adapter::Timer;
+
+/// This many failed rounds are put down to their leaders. Each further one adds half a timeout, so
+/// that rounds outlast any bounded delay in the end.
+const FAILURES_EXCUSED: u32 = 3;
+/// The most doublings of the time between two timeouts of one round.
+const DOUBLINGS_MAX: u32 = 2;
+/// After this many rounds without a new or a committed batch, a validator rests until the next
+/// tick. Payments that cannot be ordered would otherwise keep the rounds going at the network's
+/// speed.
+const FRUITLESS_ROUNDS_MAX: u32 = 12;
+const TIMEOUT_MS_MAX: u64 = 86_400_000;
+
+/// The parameters of a protocol that has only a timeout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TimeoutParams {
+    /// How long a round may take. The default is that of Mysticeti's published runs.
+    pub timeout_ms: u64,
+}
+
+impl TimeoutParams {
+    /// The timeout.
+    pub const fn timeout(&self) -> Duration {
+        Duration::from_millis(self.timeout_ms)
+    }
+}
+
+impl Default for TimeoutParams {
+    fn default() -> Self {
+        Self { timeout_ms: 1_000 }
+    }
+}
+
+impl Parameters for TimeoutParams {
+    fn check(&self, _: usize) -> Result<(), String> {
+        match self.timeout_ms {
+            1..=TIMEOUT_MS_MAX => Ok(()),
+            wrong => Err(format!("`timeout_ms` is {wrong}, but must be 1 to {TIMEOUT_MS_MAX}")),
+        }
+    }
+
+    /// With timeouts that are too short at first, rounds fail at every stage.
+    fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
+        let unit_ms = setting.block_time.as_millis() as u64;
+        Self { timeout_ms: unit_ms / [1, 3, 8][rng.below(3) as usize] }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Pacemaker {
+    pub(crate) base: Duration,
+    round: u64,
+    pub(crate) leader: Option<ValidatorId>,
+    /// The timeouts of this round.
+    pub(crate) timeouts: u32,
+    /// The number of rounds that have timed out. A commit halves it.
+    failures: u32,
+    /// See [`FRUITLESS_ROUNDS_MAX`].
+    pub(crate) fruitless_rounds: u32,
+    is_running: bool,
+}
+
+impl Pacemaker {
+    pub(crate) fn new(base: Duration) -> Self {
+        Self { base, ..Self::default() }
+    }
+
+    pub(crate) const fn round(&self) -> u64 {
+        self.round
+    }
+
+    pub(crate) const fn is_resting(&self) -> bool {
+        self.fruitless_rounds > FRUITLESS_ROUNDS_MAX
+    }
+
+    pub(crate) fn enter(&mut self, round: u64, cx: &mut Context<'_>) {
+        self.round = round;
+        self.fruitless_rounds = self.fruitless_rounds.saturating_add(1);
+        self.timeouts = 0;
+        self.set_running(false, cx);
+        cx.count("rounds");
+    }
+
+    pub(crate) const fn on_commit(&mut self) {
+        self.failures /= 2;
+    }
+
+    pub(crate) const fn on_timer(&mut self) {
+        self.failures += (self.timeouts == 0) as u32;
+        self.timeouts = self.timeouts.saturating_add(1);
+        self.is_running = false;
+    }
+
+    pub(crate) fn set_running(&mut self, is_running: bool, cx: &mut Context<'_>) {
+        match (core::mem::replace(&mut self.is_running, is_running), is_running) {
+            (false, true) => {
+                cx.set_timer(Timer::Round, cx.now + self.wait());
+                if self.timeouts == 0 {
+                    cx.set_timer(Timer::Repeat, cx.now + self.wait() / 2);
+                }
+            }
+            (true, false) => {
+                cx.cancel_timer(Timer::Round);
+                cx.cancel_timer(Timer::Repeat);
+            }
+            (false, false) | (true, true) => {}
+        }
+    }
+
+    fn wait(&self) -> Duration {
+        match self.timeouts {
+            0 => self.base + self.base / 2 * self.failures.saturating_sub(FAILURES_EXCUSED),
+            timeouts => self.base * (1 << (timeouts / 4).min(DOUBLINGS_MAX)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rounds_grow_after_three_failures_but_a_long_outage_counts_as_one() {
+        let mut pacemaker = Pacemaker::new(Duration::from_secs(2));
+        let waits = [(); 5].map(|()| {
+            (0..100).for_each(|_| pacemaker.on_timer());
+            assert_eq!(pacemaker.wait().as_secs(), 8);
+            pacemaker.timeouts = 0;
+            pacemaker.wait().as_secs()
+        });
+        assert_eq!(waits, [2, 2, 2, 3, 4]);
+        pacemaker.on_commit();
+        assert_eq!(pacemaker.wait().as_secs(), 2);
+    }
+}

@@ -1,0 +1,304 @@
+//! [`Validator`]: what a protocol sees and can do.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use synod_consensus::engine::{Context, Rng, Stamp, ValidatorId, quorum};
+
+use crate::adapter::Core;
+use crate::batches::{BatchId, Origin};
+use crate::blocks::Commit;
+use crate::frontier::Frontier;
+use crate::message::MessageOf;
+use crate::oracle::Fact;
+use crate::records::RecordOf;
+use crate::vertex::BATCHES_MAX;
+use crate::{Content, Ordering, Ref, Shape, Vertex};
+
+/// A proposal and a vote.
+const REPEATED_MAX: usize = 2;
+
+/// What a protocol sees and can do. What it saves in a call is on disk before any message of that
+/// call leaves.
+pub struct Validator<'a, 'b, P: Ordering> {
+    pub(crate) me: ValidatorId,
+    pub(crate) core: &'a mut Core<P>,
+    pub(crate) host: &'a mut Context<'b>,
+}
+
+/// The validators, messages, records and rounds.
+impl<P: Ordering> Validator<'_, '_, P> {
+    /// This validator.
+    pub const fn me(&self) -> ValidatorId {
+        self.me
+    }
+
+    /// The number of validators.
+    pub fn count(&self) -> usize {
+        self.core.config.validators.len()
+    }
+
+    /// The least number of validators of which any two sets share an honest one: 2f + 1 of 3f + 1.
+    pub fn quorum(&self) -> usize {
+        quorum(self.count())
+    }
+
+    /// The least number of validators of which every quorum has one: f + 1 of 3f + 1.
+    pub fn blocking(&self) -> usize {
+        self.count() - self.quorum() + 1
+    }
+
+    /// The validator whose turn has this number, if all take turns.
+    pub fn in_turn(&self, turn: u64) -> ValidatorId {
+        ValidatorId((turn % self.count() as u64) as u8)
+    }
+
+    /// The validators that messages go to, with this one.
+    pub fn connected(&self) -> BTreeSet<ValidatorId> {
+        let mut connected = self.host.connected();
+        connected.insert(self.me);
+        connected
+    }
+
+    /// Whether a validator is one of the [`connected`](Self::connected).
+    pub fn is_connected(&self, validator: ValidatorId) -> bool {
+        validator == self.me || self.host.connected().contains(&validator)
+    }
+
+    /// The protocol's parameters.
+    pub const fn params(&self) -> &P::Params {
+        &self.core.config.params
+    }
+
+    /// This validator's random numbers.
+    pub const fn rng(&mut self) -> &mut Rng {
+        &mut self.core.rng
+    }
+
+    /// Sends a message to a validator, which may be this one. A message to another may be lost.
+    pub fn send(&mut self, to: ValidatorId, message: P::Message) {
+        self.send_batches_along();
+        if to == self.me {
+            self.core.own_messages.push_back(message);
+        } else {
+            self.transmit(Some(to), message);
+        }
+    }
+
+    /// Sends a message to all validators, and to this one too.
+    pub fn broadcast(&mut self, message: P::Message) {
+        self.send(self.me, message.clone());
+        self.transmit(None, message);
+    }
+
+    /// Saves a record under a number, in place of any earlier one. [`Ordering::restore`] gets the
+    /// records in the order of their numbers.
+    pub fn save(&mut self, number: u16, record: P::Record) {
+        self.host.save(number.into(), &RecordOf::<P>::Protocol(record));
+    }
+
+    /// Counts an event for a node's metrics and the reports of simulations.
+    pub fn count_event(&mut self, what: &'static str) {
+        self.host.count(what);
+    }
+
+    /// Says which round this validator is in. A new round starts the timer again.
+    pub fn set_round(&mut self, round: u64, leader: ValidatorId) {
+        self.core.pacemaker.leader = Some(leader);
+        if round != self.core.pacemaker.round() {
+            self.core.pacemaker.enter(round, self.host);
+            self.core.has_news = true;
+        }
+    }
+
+    /// How often the round has timed out.
+    pub const fn timeouts(&self) -> u32 {
+        self.core.pacemaker.timeouts
+    }
+
+    /// Whether somebody waits for a commit. Propose only then, so that an idle network is silent.
+    /// It stays the same during a call: a leader that commits the last payment still tells others.
+    pub const fn has_work(&self) -> bool {
+        self.core.has_work
+    }
+
+    /// The papers assume that no message is lost. Where only a quorum is up, each loss would cost a
+    /// round, so the last messages go once more before the timeout.
+    pub(crate) fn repeat(&mut self) {
+        for (to, message) in core::mem::take(&mut self.core.sent) {
+            self.transmit(to, message);
+        }
+        self.core.sent.clear();
+    }
+
+    fn transmit(&mut self, to: Option<ValidatorId>, message: P::Message) {
+        self.core.sent.truncate(REPEATED_MAX - 1);
+        self.core.sent.push_front((to, message.clone()));
+        match to {
+            Some(to) => self.host.send(to, MessageOf::<P>::Protocol(message)),
+            None => self.host.broadcast(MessageOf::<P>::Protocol(message)),
+        }
+    }
+}
+
+/// Vertices. Those that are ordered may be deleted at any time.
+impl<P: Ordering> Validator<'_, '_, P> {
+    /// A vertex, if it is available.
+    pub fn vertex(&self, reference: Ref) -> Option<Vertex<P::Data>> {
+        self.core.dag.get(&reference).cloned()
+    }
+
+    /// The available vertices of a round, in the order of their authors.
+    pub fn vertices_of(&self, round: u64) -> impl Iterator<Item = &Vertex<P::Data>> {
+        self.core.dag.between(Ref::first_of(round), Ref::first_of(round.saturating_add(1)))
+    }
+
+    /// The available vertices of a round and author. Only an equivocator has several.
+    pub fn vertices_at(
+        &self,
+        round: u64,
+        author: ValidatorId,
+    ) -> impl Iterator<Item = &Vertex<P::Data>> {
+        let slot = Ref::all_of(round, author);
+        self.core.dag.between(slot.start, slot.end)
+    }
+
+    /// The highest round of an available vertex.
+    pub fn highest_round(&self) -> u64 {
+        self.core.dag.highest_round()
+    }
+
+    /// An available vertex and its ancestors, as far as they are not ordered, the oldest first.
+    pub fn history(&self, last: Ref) -> Vec<&Vertex<P::Data>> {
+        self.core.dag.history(&[last])
+    }
+
+    /// The parents for a vertex of a DAG: each author's latest eligible vertex before this round,
+    /// unless that is ordered.
+    pub fn latest_before(
+        &self,
+        round: u64,
+        is_eligible: impl Fn(&Vertex<P::Data>) -> bool,
+    ) -> Vec<Ref> {
+        let mut authors = BTreeSet::new();
+        let earlier = self.core.dag.between(Ref::GENESIS, Ref::first_of(round)).rev();
+        let open = earlier.filter(|it| !self.is_ordered(it.reference()) && is_eligible(it));
+        open.filter(|it| authors.insert(it.author)).map(Vertex::reference).collect()
+    }
+
+    /// Whether a vertex is not from the future. Vote for no other, because a committed vertex gives
+    /// its blocks their time.
+    pub fn is_timely(&self, vertex: &Vertex<P::Data>) -> bool {
+        vertex.time <= self.host.proposal_time_max()
+    }
+
+    /// The last committed vertex. It leaps ahead when this validator gets blocks that it has
+    /// missed. After a restart it is that of the last certified block.
+    pub const fn last_committed(&self) -> Ref {
+        self.core.dag.decided().leader
+    }
+
+    /// Whether a vertex is ordered, or so old that it never will be.
+    pub fn is_ordered(&self, vertex: Ref) -> bool {
+        self.core.dag.decided().covers(&vertex)
+    }
+
+    /// Whether a vertex on these parents would have any payments.
+    pub fn has_payments_after(&self, parents: &[Ref]) -> bool {
+        self.core.maker.is_ready() || !self.batches_after(parents).is_empty()
+    }
+
+    /// Makes, signs and stores a vertex with the batches that its history lacks. Send it in a
+    /// message of the protocol.
+    ///
+    /// # Panics
+    ///
+    /// If a parent is not [available](Self::obtain), or not of an earlier round.
+    pub fn propose(&mut self, round: u64, mut parents: Vec<Ref>, data: P::Data) -> Vertex<P::Data> {
+        assert!(
+            parents.iter().all(|parent| parent.round < round && !self.core.dag.lacks(parent)),
+            "the parents of a proposal must be available, and of earlier rounds"
+        );
+        parents.sort_by_key(|parent| parent.author);
+        self.send_batches();
+        let batches = self.batches_after(&parents);
+        let time = self.host.proposal_time();
+        let content = Content { round, author: self.me, parents, data, batches, time };
+        let vertex = Vertex::sign(content, self.host);
+        if self.core.dag.lacks(&vertex.reference()) {
+            self.store(vertex.clone());
+        }
+        vertex
+    }
+
+    /// Commits a vertex with its history. Has no effect if it is ordered. If it is not available,
+    /// it is only fetched, so call this again.
+    pub fn commit(&mut self, leader: Ref) {
+        if self.is_ordered(leader) || !self.obtain(leader) {
+            return;
+        }
+        let history = Vec::from_iter(self.history(leader).into_iter().cloned());
+        match P::SHAPE {
+            Shape::Chain => {
+                self.host.report(Fact::CommittedDirectly(leader.round));
+                for link in history {
+                    self.order(self.core.dag.decided().after_link(link.reference()), &[link]);
+                }
+            }
+            Shape::Dag => {
+                let references = Vec::from_iter(history.iter().map(Vertex::reference));
+                let after =
+                    self.core.dag.decided().after_history(leader, &references, self.count());
+                self.order(after, &history);
+            }
+        }
+    }
+
+    pub(crate) fn send_batches(&mut self) {
+        while let Some(batch) = self.core.maker.next_batch(self.host) {
+            self.core.batches.insert(batch.clone(), Origin::Own, true);
+            self.host.broadcast(MessageOf::<P>::Batch(batch));
+            self.core.pacemaker.fruitless_rounds = 0;
+            self.core.has_news = true;
+        }
+    }
+
+    /// In a chain, a batch leaves with a vote, and so reaches the next leader just in time. After a
+    /// timeout, the lines may be full or cut.
+    fn send_batches_along(&mut self) {
+        if P::SHAPE == Shape::Chain && self.timeouts() == 0 {
+            self.send_batches();
+        }
+    }
+
+    fn batches_after(&self, parents: &[Ref]) -> Vec<BatchId> {
+        let open = self.core.batches.open();
+        let history = if open.is_empty() { Vec::new() } else { self.core.dag.history(parents) };
+        let included: BTreeSet<&BatchId> = history.iter().flat_map(|it| &it.batches).collect();
+        self.core.batches.proposable(&included).take(BATCHES_MAX).collect()
+    }
+
+    /// Makes one commit of these vertices, of which the leader is the last.
+    fn order(&mut self, after: Frontier, vertices: &[Vertex<P::Data>]) {
+        let leader = vertices.last().expect("a history ends with its leader");
+        let batches = self.core.batches.order(vertices.iter().flat_map(|it| &it.batches));
+        if !batches.is_empty() {
+            self.core.pacemaker.fruitless_rounds = 0;
+        }
+        self.core.blocks.commits.push_back(Commit {
+            before: self.core.dag.decided().clone(),
+            after: after.clone(),
+            stamp: Stamp::new(leader.author, leader.time, after.commits),
+            payments: batches.iter().flat_map(|batch| batch.payments.iter().cloned()).collect(),
+            batches,
+        });
+        if !P::IS_PROBABILISTIC {
+            self.host.report(Fact::Committed(after.commits, after.leader));
+        }
+        self.host.count("commits");
+        self.core.dag.decide(after);
+        self.core.pacemaker.on_commit();
+        self.core.awake_ticks = 0;
+        self.core.has_news = true;
+    }
+}

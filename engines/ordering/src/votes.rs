@@ -1,0 +1,162 @@
+//! Signed statements, and the certificates that a quorum of them makes.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+use synod_consensus::engine::{Bytes, Reject, Signature, ValidatorId, digest};
+
+use crate::{Ordering, Ref, Validator, Value};
+
+/// A [`Tally`] keeps this many of each validator's latest votes.
+const VOTES_KEPT: usize = 32;
+
+/// Something that validators sign.
+pub trait Statement: Value + Copy + Ord {
+    /// Tells the signatures of this type from those of the protocol's other statements.
+    const DOMAIN: &'static str;
+}
+
+/// A plain vote for a vertex.
+impl Statement for Ref {
+    const DOMAIN: &'static str = "vote";
+}
+
+/// A statement with the signature of its sender.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct Vote<S = Ref> {
+    /// What is signed.
+    pub statement: S,
+    signature: Signature,
+}
+
+/// A statement with the signatures of a quorum. The default is the certificate of the genesis.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Quorum<S = Ref> {
+    /// What is signed.
+    pub statement: S,
+    signatures: Vec<(ValidatorId, Signature)>,
+}
+
+/// Collects votes. It forgets old ones by itself.
+#[derive(Debug)]
+pub struct Tally<S = Ref> {
+    votes: BTreeMap<S, BTreeMap<ValidatorId, Signature>>,
+    latest: BTreeMap<ValidatorId, VecDeque<S>>,
+}
+
+impl<S: Statement> Vote<S> {
+    /// This validator's vote.
+    pub fn sign<P: Ordering>(statement: S, cx: &mut Validator<'_, '_, P>) -> Self {
+        let digest = digest_of(statement, cx);
+        Self { statement, signature: cx.host.sign(&digest) }
+    }
+
+    /// Checks that a validator has signed it.
+    pub fn check<P: Ordering>(
+        &self,
+        by: ValidatorId,
+        cx: &mut Validator<'_, '_, P>,
+    ) -> Result<(), Reject> {
+        let digest = digest_of(self.statement, cx);
+        if cx.host.verify(by, &digest, &self.signature) {
+            Ok(())
+        } else {
+            Err(Reject::VoteSignature)
+        }
+    }
+}
+
+impl<S: Statement> Quorum<S> {
+    /// Checks that at least `needed` validators have signed it.
+    pub fn check<P: Ordering>(
+        &self,
+        needed: usize,
+        cx: &mut Validator<'_, '_, P>,
+    ) -> Result<(), Reject> {
+        let digest = digest_of(self.statement, cx);
+        let is_valid = self.signatures.len() >= needed
+            && self.signatures.is_sorted_by(|one, other| one.0 < other.0)
+            && cx.host.verify_all(&digest, &self.signatures);
+        if is_valid { Ok(()) } else { Err(Reject::VoteCertificate) }
+    }
+}
+
+impl Quorum {
+    /// The round of the certified vertex.
+    pub const fn round(&self) -> u64 {
+        self.statement.round
+    }
+
+    /// Checks that more than two thirds have voted for the vertex, unless it is the genesis.
+    pub fn check_qc<P: Ordering>(&self, cx: &mut Validator<'_, '_, P>) -> Result<(), Reject> {
+        if self.statement == Ref::GENESIS && self.signatures.is_empty() {
+            return Ok(());
+        }
+        self.check(cx.quorum(), cx)
+    }
+}
+
+impl<S: Statement> Tally<S> {
+    /// Checks and adds a vote. Returns the certificate if this is the last of `needed` votes. Later
+    /// ones are ignored.
+    pub fn add<P: Ordering>(
+        &mut self,
+        from: ValidatorId,
+        vote: Vote<S>,
+        needed: usize,
+        cx: &mut Validator<'_, '_, P>,
+    ) -> Result<Option<Quorum<S>>, Reject> {
+        let statement = vote.statement;
+        let known = self.votes.get(&statement);
+        if known.is_some_and(|votes| votes.len() >= needed || votes.contains_key(&from)) {
+            return Ok(None);
+        }
+        if from != cx.me() {
+            vote.check(from, cx)?;
+        }
+        self.make_room(from, statement);
+        let votes = self.votes.entry(statement).or_default();
+        votes.insert(from, vote.signature);
+        let signatures = votes.iter().map(|(by, signature)| (*by, *signature));
+        Ok((votes.len() == needed).then(|| Quorum { statement, signatures: signatures.collect() }))
+    }
+
+    fn make_room(&mut self, from: ValidatorId, statement: S) {
+        let latest = self.latest.entry(from).or_default();
+        latest.push_back(statement);
+        if latest.len() > VOTES_KEPT
+            && let Some(oldest) = latest.pop_front()
+            && let Some(votes) = self.votes.get_mut(&oldest)
+        {
+            votes.remove(&from);
+            if votes.is_empty() {
+                self.votes.remove(&oldest);
+            }
+        }
+    }
+}
+
+/// No statement can pass for a signature of a ledger block, which has another domain.
+fn digest_of<S: Statement, P: Ordering>(statement: S, cx: &Validator<'_, '_, P>) -> Bytes<32> {
+    digest("statement", &(cx.host.tip().header().chain, S::DOMAIN, statement))
+}
+
+impl<S> Default for Tally<S> {
+    fn default() -> Self {
+        Self { votes: BTreeMap::new(), latest: BTreeMap::new() }
+    }
+}
+
+impl<S: fmt::Debug> fmt::Debug for Vote<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.statement.fmt(f)
+    }
+}
+
+impl<S: fmt::Debug> fmt::Debug for Quorum<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} votes for {:?}", self.signatures.len(), self.statement)
+    }
+}

@@ -1,0 +1,59 @@
+//! Random faults, and validators that run twice.
+
+use synod_scenario::check::twins;
+use synod_scenario::swarm::{Swarm, failure};
+
+use crate::engine;
+
+/// Runs the small networks among the first seeds, whose number `SYNOD_SEEDS` sets. A large one can
+/// take a minute here; `synod swarm` runs these too.
+fn assert_survives(name: &str) {
+    let seeds = std::env::var("SYNOD_SEEDS").map_or(20, |count| count.parse().expect("a number"));
+    let swarm = Swarm::Other(engine(name).about().name);
+    let mut timeouts = 0;
+    for seed in (1..seeds).filter(|seed| swarm.scenario(*seed).peers <= 6) {
+        let run = swarm.run_seed(seed);
+        assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+        timeouts += run.report.met.get("timeouts").unwrap_or(&0);
+    }
+    assert!(timeouts > 0);
+}
+
+#[test]
+fn bullshark_survives_the_swarm() {
+    assert_survives("bullshark");
+}
+
+#[test]
+fn hotstuff_survives_the_swarm() {
+    assert_survives("hotstuff");
+}
+
+#[test]
+fn jolteon_survives_the_swarm() {
+    assert_survives("jolteon");
+}
+
+#[test]
+fn mysticeti_survives_the_swarm() {
+    assert_survives("mysticeti");
+}
+
+#[test]
+fn simplex_survives_the_swarm() {
+    assert_survives("simplex");
+}
+
+#[test]
+fn snowman_survives_the_swarm() {
+    assert_survives("snowman");
+}
+
+#[test]
+fn two_twins_of_four_fork_the_chain_and_one_does_not() {
+    for name in ["bullshark", "hotstuff", "jolteon", "mysticeti", "simplex"] {
+        let name = engine(name).about().name;
+        assert_eq!(twins(name, 4, 1, 0..10), None, "{name}");
+        assert!(twins(name, 4, 2, 0..200).is_some(), "{name}");
+    }
+}

@@ -1,0 +1,52 @@
+//! The six ordering protocols in simulated networks. They share one program, which saves five
+//! builds of the simulator.
+
+mod costs;
+mod faults;
+mod published;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use synod_consensus::engine::{EngineType, Time, register};
+use synod_ordering::Ordered;
+use synod_scenario::measure::{MeasureParams, measure};
+use synod_scenario::{RunPlan, Scenario, Watch};
+
+fn engine(name: &str) -> &'static EngineType {
+    register::<Ordered<synod_bullshark::Bullshark>>();
+    register::<Ordered<synod_hotstuff::HotStuff>>();
+    register::<Ordered<synod_jolteon::Jolteon>>();
+    register::<Ordered<synod_mysticeti::Mysticeti>>();
+    register::<Ordered<synod_simplex::Simplex>>();
+    register::<Ordered<synod_snowman::Snowman>>();
+    EngineType::named(name).expect("one of these")
+}
+
+/// Linked validators, with payments from the third second on. `fields` has the links and the rate.
+fn plan(name: &str, peers: u32, seconds: u64, fields: &str) -> RunPlan {
+    let text = format!(
+        "name = 'test'
+        peers = {peers}
+        topology.kind = 'complete'
+        chain.engine.kind = '{}'
+        chain.coins = 200
+        load.from = '2 s'
+        stop.time = '{seconds} s'
+        {fields}",
+        engine(name).about().name
+    );
+    let plan = Scenario::parse(&text).and_then(|scenario| scenario.run_plan_in(1, Path::new(".")));
+    plan.unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn window(from: u64, until: u64) -> MeasureParams {
+    let [from, until] = [from, until].map(Time::from_secs);
+    MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 }
+}
+
+/// The figures of the payments between two seconds.
+fn figures(plan: RunPlan, from: u64, until: u64) -> BTreeMap<&'static str, f64> {
+    let measured = measure(plan, &window(from, until), |_| Watch::GoOn).expect("no broken peer");
+    measured.expect("nothing stops the run").0.figures
+}

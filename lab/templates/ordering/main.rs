@@ -1,0 +1,3 @@
+fn main() -> std::process::ExitCode {
+    synod::Program::new().engine::<synod::ordering::Ordered<baton::Baton>>().run()
+}
