@@ -432,6 +432,7 @@ impl Replica {
             Message::Block(block) => self.on_block(now, from, block, out),
             Message::GetBlocks(ids) => self.server.on_get_blocks(store, from, ids, out),
             Message::GetHeaders(locator) => {
+                self.announcements.note_loss();
                 out.send(
                     from,
                     Message::Headers(store.tree().headers_after(

@@ -57,6 +57,9 @@ const REPEAT_DELAY_FINAL: Duration = Duration::from_secs(5);
 
 /// After this many samples, an unchanged tip goes to all neighbours.
 const SAMPLES_MAX: u8 = 2;
+/// After a block was lost nearby, this many tips go to all neighbours. Where gossip loses blocks,
+/// it loses samples too.
+const WARY_TIPS: u8 = 32;
 
 /// The last announcement and the next one.
 #[derive(Debug)]
@@ -72,6 +75,8 @@ pub(crate) struct Announcements {
     /// The number of samples of the tip that was announced last. `None` if a neighbour may be
     /// behind.
     samples: Option<u8>,
+    /// See [`WARY_TIPS`].
+    wary_tips: u8,
     /// A random number, different for each peer.
     extra: u64,
 }
@@ -85,8 +90,15 @@ impl Announcements {
             postponed_since: None,
             is_tip_downloaded: false,
             samples: None,
+            wary_tips: 0,
             extra,
         }
+    }
+
+    /// This replica or a neighbour has missed a block.
+    pub(crate) const fn note_loss(&mut self) {
+        self.samples = None;
+        self.wary_tips = WARY_TIPS;
     }
 }
 
@@ -105,7 +117,7 @@ impl Announcer<'_> {
         let tip_work = self.store.tip().weight();
         let is_downloaded = core::mem::take(&mut self.state.is_tip_downloaded);
         if is_downloaded {
-            self.state.samples = None;
+            self.state.note_loss();
         }
         let may_lack_it =
             |neighbour: &Neighbour| neighbour.known_work(self.store.tree()) < tip_work;
@@ -181,9 +193,10 @@ impl Announcer<'_> {
         }
         if claimed_work < tip_work {
             let is_announced = self.state.last.0 == self.store.tip_index();
-            if self.state.samples.take().is_some_and(|count| count > 0 || !is_announced) {
+            if self.state.samples.is_some_and(|count| count > 0 || !is_announced) {
                 self.set_timer(self.now + DELAY_MIN);
             }
+            self.state.note_loss();
         }
         if claimed_work < tip_work && self.state.due.is_none() {
             let (last_tip, announced_at) = self.state.last;
@@ -207,8 +220,9 @@ impl Announcer<'_> {
     /// The one neighbour that stands for all in this announcement, if a sample is enough.
     fn next_sample(&mut self, is_repetition: bool) -> Option<PeerId> {
         let has_gossip = !self.store.headers.chain.rule().voters_decide();
+        self.state.wary_tips = self.state.wary_tips.saturating_sub(u8::from(!is_repetition));
         self.state.samples = match (self.state.samples, is_repetition) {
-            (None, false) => has_gossip.then_some(0),
+            (None, false) => (has_gossip && self.state.wary_tips == 0).then_some(0),
             (Some(_), false) => Some(1),
             (Some(count @ 1..SAMPLES_MAX), true) => Some(count + 1),
             (_, true) => None,

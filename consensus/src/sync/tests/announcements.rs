@@ -45,9 +45,11 @@ fn a_new_tip_is_sent_to_neighbours_that_may_lack_it() {
 fn replica_that_samples() -> (TestReplica, Vec<Block>) {
     let (mut node, blocks) = replica_and_blocks(2);
     node.connect(P3);
-    node.gossip_block(P4, &blocks[0]);
     for peer in [P1, P2] {
         node.receive(peer, claim(&node.peer.chain().block().clone()));
+    }
+    node.gossip_block(P4, &blocks[0]);
+    for peer in [P1, P2] {
         node.receive(peer, claim(&blocks[0]));
     }
     node.fire(Timer::Announce);
