@@ -183,9 +183,11 @@ fn add_engines(experiment: &mut Experiment) {
             .expect("the cases of built-in experiments have a table there");
         // The window must hold several rounds of finality, and begin after the first.
         if let Some(time) = time_to_finality(about.name, &experiment.scenario) {
+            // The search for the knee counts only what becomes final within the window.
+            let rounds = if experiment.knee.is_some() { 5 } else { 2 };
             for (field, span, least) in [
                 ("warm-up", experiment.warm_up, time * 3 / 2),
-                ("duration", experiment.duration, time * 2),
+                ("duration", experiment.duration, time * rounds),
                 ("settle", experiment.settle, time * 2),
             ] {
                 let span = span.max(Span::from_millis(least.as_millis() as u64));

@@ -64,7 +64,8 @@ pub enum Message {
 
 impl Ordering for HotStuff {
     const ABOUT: About = About {
-        summary: "Chained HotStuff: leaders collect the votes, and three certificates in a row commit",
+        summary: "Chained HotStuff: leaders collect the votes, and three certificates in a row \
+                  commit",
         votes: &["proposal", "vote"],
         // The batch, and seven from the proposal.
         message_delays: Some(8),

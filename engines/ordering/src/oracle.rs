@@ -82,7 +82,8 @@ impl Oracle for Lemmas {
     fn on_fact(&mut self, by: ValidatorId, fact: &dyn Any) -> Result<(), String> {
         let passes_by = |round: u64, committed: u64| {
             Err(format!(
-                "the certified vertex of round {round} does not extend the commit of round {committed}"
+                "the certified vertex of round {round} does not extend the commit of round \
+                 {committed}"
             ))
         };
         match *fact.downcast_ref().ok_or("a fact of another engine")? {

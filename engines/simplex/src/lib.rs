@@ -63,7 +63,8 @@ pub enum Message {
 
 impl Ordering for Simplex {
     const ABOUT: About = About {
-        summary: "Simplex: all vote to notarize a block, and to finalize it unless they have timed out",
+        summary: "Simplex: all vote to notarize a block, and to finalize it unless they have \
+                  timed out",
         votes: &["finalize", "notarize", "proposal"],
         // The batch, and three from the proposal.
         message_delays: Some(4),

@@ -73,8 +73,9 @@ fn figures(summary: &Summary, has_files: bool) -> Vec<String> {
 fn write_explanations(html: &mut String, summary: &Summary) {
     if summary.cells.iter().any(|cell| !cell.explanations.is_empty()) {
         html.push_str(
-            "<h2>Why did it take so long?</h2>\n<p>Each message is the last that its receiver needed \
-             to go on, such as the vote that completes a quorum. Its time includes queues.</p>\n",
+            "<h2>Why did it take so long?</h2>\n<p>Each message is the last that its receiver \
+             needed to go on, such as the vote that completes a quorum. Its time includes \
+             queues.</p>\n",
         );
     }
     for cell in &summary.cells {

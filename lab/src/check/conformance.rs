@@ -143,7 +143,8 @@ impl Suite<'_> {
 
     fn crash_of_the_leader(&mut self) {
         let net = &self.net;
-        let has_rounds = self.engine("peer1").round.is_some();
+        let round = self.engine("peer1").round;
+        let has_rounds = round.is_some();
         let leader = has_rounds.then(|| net.wait("a leader", || self.engine("peer1").leader));
         let killed = leader.as_deref().unwrap_or("peer1");
         let others: Vec<&str> = FULL_PEERS.into_iter().filter(|peer| *peer != killed).collect();
@@ -151,13 +152,10 @@ impl Suite<'_> {
         let id = net.pay("bob", others[0]);
         net.wait_confirmed(&id, &others);
         if has_rounds {
-            // Where leaders take turns, the network may come to rest at the killed one's.
-            net.wait("another leader", || {
-                let is_killed = self.engine(others[0]).leader? == killed;
-                if is_killed {
-                    net.wait_confirmed(&net.pay("bob", others[0]), &others);
-                }
-                (!is_killed).then_some(())
+            // Where leaders take turns, the network may come to rest at the killed one's next.
+            net.wait("another leader or round", || {
+                let engine = self.engine(others[0]);
+                engine.leader.filter(|leader| leader != killed || engine.round != round)
             });
             let chain = net.run(&["chain", "--peer", others[0]]);
             let newest: BlockSummary =

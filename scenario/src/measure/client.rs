@@ -66,7 +66,7 @@ pub const CERTIFICATE_DELAY: MetricInfo = (
     "certificate_delay",
     "s",
     Some(false),
-    "mean time from a validator's commit until it has the block's certificate, which followers need",
+    "mean time from a validator's commit until it has the block's certificate",
 );
 
 /// Sets the figures of the confirmed payments among `payments`. `heights` has the height of each
