@@ -12,6 +12,9 @@ mod journal;
 mod load;
 mod network;
 mod program;
+#[expect(dead_code, reason = "a month needs the program's engines, but not its `main`")]
+#[path = "../../src/main.rs"]
+mod protocols;
 mod resources;
 mod schedule;
 mod story;
@@ -66,7 +69,7 @@ struct Options {
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// The consensus engine
-    #[arg(long, default_value = "pow", value_parser = ["pbft", "pos", "pow"])]
+    #[arg(long, default_value = "pow", value_parser = engine_names())]
     consensus: String,
     /// The number of peers
     #[arg(
@@ -98,8 +101,13 @@ enum End {
     Interrupted,
 }
 
+fn engine_names() -> Vec<&'static str> {
+    synod_consensus::engine::all().map(|about| about.name).collect()
+}
+
 #[tokio::main]
 async fn main() -> ExitCode {
+    let _ = protocols::program();
     let options = Options::parse();
     match run(&options).await {
         Ok(code) => code,
@@ -233,7 +241,7 @@ fn open_journal(options: &Options) -> Result<Journal, String> {
             Rng::new(network::unix_ms(), 0, "month-seed").next_u64() % 1_000_000
         }),
         consensus: Consensus::named(&options.consensus)
-            .expect("the option takes built-in engines only"),
+            .expect("the option takes only known engines"),
         nodes: usize::from(options.nodes),
         rate: options.rate,
         seconds: if options.short { 600 } else { options.duration.duration().as_secs() },
