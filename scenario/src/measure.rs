@@ -562,8 +562,8 @@ fn mean_block_delay(blocks: &[&&Found], index: usize) -> Option<f64> {
 }
 
 /// The time until a payment is safe, in seconds. If blocks become final, this is the time until it
-/// is committed, provided that the engine tolerates lies and fewer than a third of the validators
-/// are faulty. Otherwise, it is `blocks_time`, which the chain takes for the confirmations that a
+/// is committed, provided that the engine tolerates lies of the attacker's share of the
+/// validators. Otherwise, it is `blocks_time`, which the chain takes for the confirmations that a
 /// formula requires. For proof of stake, the formulas assume that the attacker produces
 /// blocks like all other stakers.
 fn safety_time(
@@ -574,8 +574,9 @@ fn safety_time(
 ) -> Option<f64> {
     let about = plan.chain.about();
     if plan.chain.has_finality() {
-        return latency
-            .filter(|_| about.faults != Faults::Crashes && params.attacker_share < 1.0 / 3.0);
+        let is_tolerated = params.attacker_share < 1.0 / 3.0
+            && (100.0 * params.attacker_share) as usize <= about.faulty_max(100);
+        return latency.filter(|_| about.faults != Faults::Crashes && is_tolerated);
     }
     blocks_time
 }

@@ -193,7 +193,10 @@ fn of_chain(
 
 fn consensus(scenario: &Scenario) -> String {
     let about = scenario.chain.engine.about();
+    let percent_max = about.faulty_max(100);
+    let own_limit = format!("known validators vote, and up to {percent_max} % may be faulty");
     let makers = match (about.makers(), about.faults) {
+        (_, faults) if percent_max < faults.faulty_max(100) => own_limit.as_str(),
         (Makers::Miners, _) => "anybody may mine, and most of the hash rate must be honest",
         (Makers::Stakers, _) => "owners of stake take part, and most of the stake must be honest",
         (_, Faults::Byzantine) => "known validators vote, and fewer than a third may be faulty",

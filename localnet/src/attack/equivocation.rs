@@ -104,7 +104,9 @@ pub async fn equivocate(
         validators,
         faulty_max: match attack.target.chain.about().faults {
             Faults::Crashes => 0,
-            faults @ (Faults::Byzantine | Faults::Minority) => faults.faulty_max(validators),
+            Faults::Byzantine | Faults::Minority => {
+                attack.target.chain.about().faulty_max(validators)
+            }
         },
         colluders: colluders.map(|peer| network.name(peer).to_owned()).collect(),
         forked,

@@ -1,9 +1,11 @@
 //! Random faults, and validators that run twice.
 
+use synod_scenario::Watch;
 use synod_scenario::check::twins;
+use synod_scenario::measure::{MeasureParams, measure};
 use synod_scenario::swarm::{Swarm, failure};
 
-use crate::engine;
+use crate::{engine, plan, window};
 
 /// Runs the small networks among the first seeds, whose number `SYNOD_SEEDS` sets. A large one can
 /// take a minute here; `synod swarm` runs these too.
@@ -47,6 +49,18 @@ fn simplex_survives_the_swarm() {
 #[test]
 fn snowman_survives_the_swarm() {
     assert_survives("snowman");
+}
+
+#[test]
+fn snowman_is_not_called_safe_from_a_fifth_of_the_validators() {
+    let is_safe = |name, attacker_share| {
+        let plan = plan(name, 4, 8, "links.delay = '10 ms'\nload.rate = 5.0");
+        let run = measure(plan, &MeasureParams { attacker_share, ..window(2, 6) }, |_| Watch::GoOn);
+        let (measured, _) = run.expect("no broken peer").expect("nothing stops the run");
+        measured.figures.contains_key("safety_time")
+    };
+    assert!(is_safe("snowman", 0.1) && is_safe("simplex", 0.2));
+    assert!(!is_safe("snowman", 0.2));
 }
 
 #[test]
