@@ -4,7 +4,8 @@
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Amount, Block, Coinbase, Evidence, Header, Output, Seal, SharedHeader, Tx,
+    Address, Amount, Block, Coinbase, Evidence, Header, Height, Output, Rules, Seal, SharedHeader,
+    Tx,
 };
 use synod_machine::{Time, wire};
 
@@ -21,6 +22,20 @@ pub struct BlockTemplate {
 }
 
 impl BlockTemplate {
+    pub(crate) fn new(
+        parent: &SharedHeader,
+        time: Time,
+        coinbase: Coinbase,
+        payments: Vec<Tx>,
+        evidence: Vec<Evidence>,
+        seal: Seal,
+    ) -> Self {
+        let Coinbase { chain, height, .. } = coinbase;
+        let root = Block::root_with_evidence(&coinbase, &payments, &evidence);
+        let header = Header { chain, parent: parent.id(), height, time, root, seal };
+        Self { header, coinbase, payments, evidence }
+    }
+
     /// The block. Its header must have its final seal.
     pub fn into_block(self) -> Block {
         Block::with_evidence(self.header, self.coinbase, self.payments, self.evidence)
@@ -67,13 +82,22 @@ impl Context<'_> {
             let fee = self.mempool().fee(&tx.id()).expect("the payments come from the mempool");
             sum.checked_add(fee).expect("fees and stakes are parts of a limited supply")
         });
-        let reward =
-            rules.subsidy(height).checked_add(income).expect("a valid genesis limits the supply");
-        let to = to.filter(|_| reward > Amount::ZERO);
-        let outputs = to.into_iter().map(|to| Output::plain(reward, to)).collect();
-        let coinbase = Coinbase { chain: rules.chain, height, extra: self.extra, outputs };
-        let root = Block::root_with_evidence(&coinbase, &payments, &evidence);
-        let header = Header { chain: rules.chain, parent: parent.id(), height, time, root, seal };
-        BlockTemplate { header, coinbase, payments, evidence }
+        let coinbase = coinbase(rules, height, income, to, self.extra);
+        BlockTemplate::new(parent, time, coinbase, payments, evidence, seal)
     }
+}
+
+/// The coinbase that pays the subsidy and a block's other `income`.
+pub(crate) fn coinbase(
+    rules: &Rules,
+    height: Height,
+    income: Amount,
+    to: Option<Address>,
+    extra: u64,
+) -> Coinbase {
+    let reward =
+        rules.subsidy(height).checked_add(income).expect("a valid genesis limits the supply");
+    let to = to.filter(|_| reward > Amount::ZERO);
+    let outputs = to.into_iter().map(|to| Output::plain(reward, to)).collect();
+    Coinbase { chain: rules.chain, height, extra, outputs }
 }

@@ -7,12 +7,13 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 use synod_ledger::{
-    Amount, Block, Certificate, Coin, CoinView, Coinbase, ConnectedBlock, Header, IdMap, OutPoint,
-    Output, Seal, Signatures, State, Tx, check_payment,
+    Amount, Block, Certificate, Coin, CoinView, ConnectedBlock, IdMap, OutPoint, Seal, Signatures,
+    State, Tx, check_payment,
 };
 use synod_machine::{Time, wire};
 
 use super::{EngineEvent, validator};
+use crate::block_template::{BlockTemplate, coinbase};
 use crate::engine::{Context, Request, ValidatorId};
 
 /// A block without a certificate, and the coins after it.
@@ -120,21 +121,13 @@ impl Context<'_> {
         let state = self.state_after(parent.as_ref());
         let parent =
             parent.as_ref().map_or(self.tip().shared_header(), |it| it.block.shared_header());
-        let height = parent.height.next();
-        let reward = rules.subsidy(height).checked_add(fees).expect("the supply is limited");
         let maker = self.chain().genesis().engine.validators().get(usize::from(stamp.maker.0));
-        let paid = maker.filter(|_| reward > Amount::ZERO);
-        let outputs = Vec::from_iter(paid.map(|it| Output::plain(reward, it.key.address())));
-        let coinbase = Coinbase { chain: rules.chain, height, extra: stamp.extra, outputs };
-        let header = Header {
-            chain: rules.chain,
-            parent: parent.id(),
-            height,
-            time: stamp.time.max(self.earliest_time_after(parent)),
-            root: Block::root_of(&coinbase, &payments),
-            seal: Seal::Other { data: wire::encode(seal), certificate: Certificate::none() },
-        };
-        let block = Block::new(header, coinbase, payments);
+        let to = maker.map(|maker| maker.key.address());
+        let coinbase = coinbase(rules, parent.height.next(), fees, to, stamp.extra);
+        let time = stamp.time.max(self.earliest_time_after(parent));
+        let seal = Seal::Other { data: wire::encode(seal), certificate: Certificate::none() };
+        let block =
+            BlockTemplate::new(parent, time, coinbase, payments, Vec::new(), seal).into_block();
         let connected = block.connect(&state, rules, Signatures::Check);
         self.costs.add_payments(&block, self.pool.mempool());
         let event = EngineEvent::Decided(block.id());
