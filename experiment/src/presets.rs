@@ -19,8 +19,8 @@ pub struct Preset {
     pub name: &'static str,
     /// The experiment file, which defines the full grid.
     pub text: &'static str,
-    /// The values to which axes are restricted by default, so that the experiment takes less than
-    /// two minutes.
+    /// The values to which axes are restricted by default, so that the experiment takes minutes
+    /// and not hours.
     pub small: &'static [(&'static str, &'static [&'static str])],
 }
 

@@ -10,7 +10,7 @@
 //! branches of a large network would meanwhile grow faster than the winning one.
 //!
 //! While gossip loses nothing, nearly all claims are needless. After an announcement that has found
-//! nobody behind, the next ones therefore go to one neighbour only. Such a *sample* is also a
+//! no neighbour behind, the next ones go to one neighbour only. Such a *sample* is also a
 //! question: a replica that hears of less work than its own announces at once, and to all. So a
 //! peer that has missed a block learns of it by its own claim, which on average is due before those
 //! of its neighbours. Neighbours that do not ask in this way, such as light peers, get every claim.

@@ -99,8 +99,8 @@ impl Ordering for Mysticeti {
     }
 }
 
-/// A round ends with the blocks of a quorum and of its leaders. Nobody waits for a leader that is
-/// not connected, after a timeout, or when a quorum has gone on.
+/// A round ends with the blocks of a quorum and of its leaders. A validator does not wait for a
+/// leader that is not connected, after a timeout, or when a quorum has gone on.
 fn may_leave(round: u64, cx: &Cx<'_, '_>) -> bool {
     let has_quorum = |round| count_authors(round, |block| cx.is_timely(block), cx) >= cx.quorum();
     let is_awaited = |leader| {

@@ -341,7 +341,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// Wakes the others, and names batches that they may have missed.
     fn remind(&mut self) {
-        // In a DAG, nobody else could propose them.
+        // In a DAG, only their author proposes them.
         let overdue = self.core.batches.overdue().filter(|_| P::SHAPE == Shape::Chain);
         let height = self.host.tip().height();
         self.host.broadcast(MessageOf::<P>::Waiting(height, overdue.take(NAMED_MAX).collect()));

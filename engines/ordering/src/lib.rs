@@ -70,7 +70,7 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
     /// Creates a validator from the records that it has [saved](Validator::save).
     fn restore(params: &Self::Params, records: Vec<Self::Record>) -> Self;
 
-    /// Checks what a vertex must show, whatever the validator's state is. Its author has signed it.
+    /// Checks the rules for a vertex that need no state. Its author has signed it.
     /// Its parents are of earlier rounds and of different authors.
     fn check_vertex(
         vertex: &Vertex<Self::Data>,

@@ -116,8 +116,9 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.pacemaker.timeouts
     }
 
-    /// Whether somebody waits for a commit. Propose only then, so that an idle network is silent.
-    /// It stays the same during a call: a leader that commits the last payment still tells others.
+    /// Whether any validator waits for a commit. Propose only then, so that an idle network is
+    /// silent. It stays the same during a call: a leader that commits the last payment still tells
+    /// others.
     pub const fn has_work(&self) -> bool {
         self.core.has_work
     }

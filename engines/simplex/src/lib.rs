@@ -1,8 +1,8 @@
 //! Simplex (Chan and Pass, "Simplex Consensus", 2023, section 2). The paper's vote for the dummy
 //! block is called `nullify`, as in Commonware's form of it.
 //!
-//! There is no lock. Nobody sends both `finalize` and `nullify` in one view, and a block may skip
-//! only views that are nullified. So no block can pass a finalized one by.
+//! There is no lock. No honest validator sends both `finalize` and `nullify` in one view, and a
+//! block may skip only views that are nullified. So no block can skip a finalized one.
 
 #![no_std]
 
