@@ -7,6 +7,7 @@ use core::fmt;
 use core::hash::{Hash, Hasher};
 use core::num::NonZeroUsize;
 use core::ops::Deref;
+use core::panic::RefUnwindSafe;
 use core::sync::atomic::{AtomicBool, Ordering};
 
 use once_cell::race::OnceNonZeroUsize;
@@ -144,6 +145,9 @@ struct Shared {
     len: OnceNonZeroUsize,
     signatures_verified: AtomicBool,
 }
+
+// Its caches are filled once, from a payment that never changes.
+impl RefUnwindSafe for Shared {}
 
 impl Tx {
     /// Returns the payment's id: the digest of all fields except the signatures.
