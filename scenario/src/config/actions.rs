@@ -21,16 +21,6 @@ use crate::forge::Forgery;
     deny_unknown_fields
 )]
 pub enum Action {
-    /// Limits what each peer sends, over all its links together.
-    Bandwidth {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-        /// The limit. Without it, an earlier limit ends.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        rate: Option<Rate>,
-    },
     /// Changes clocks and their speed.
     Clock {
         /// The time since the beginning.
@@ -73,18 +63,6 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         notice: Option<Span>,
     },
-    /// Delays what peers send, in addition to the delays of their links.
-    Delay {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-        /// The delay, up to an hour. It replaces an earlier one.
-        delay: Span,
-        /// The largest random deviation from it, up or down.
-        #[serde(default, skip_serializing_if = "is_zero")]
-        jitter: Span,
-    },
     /// Sends forged blocks and payments to peers, which must refuse them.
     Forge {
         /// The time since the beginning.
@@ -98,6 +76,93 @@ pub enum Action {
     Heal {
         /// The time since the beginning.
         at: Span,
+    },
+    /// Makes peers lose a share of their messages.
+    Omit {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The share of sent messages that are lost, from 0 to 1.
+        #[serde(default)]
+        sent: f64,
+        /// The share of received messages that are lost, from 0 to 1.
+        #[serde(default)]
+        received: f64,
+    },
+    /// Pauses peers. Their messages and timers wait until a `resume` or `heal`.
+    Pause {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+    },
+    /// Spends mature mining rewards on each peer's chain. The payments are submitted to that peer.
+    Reap {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The maximum number of rewards to spend through each peer.
+        most: u32,
+    },
+    /// Ends all cuts.
+    Reconnect {
+        /// The time since the beginning.
+        at: Span,
+    },
+    /// Resumes paused peers.
+    Resume {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+    },
+    /// Starts peers from their disks, after a crash or for the first time if they were `absent`.
+    Start {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+    },
+    /// Changes the behaviour of peers until another `turn` or a `heal`.
+    Turn {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The new behaviour.
+        behaviour: PeerBehaviour,
+    },
+    /// Stops peers and erases their disks.
+    Wipe {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+    },
+    // New variants go below, so that the released ones keep their discriminants.
+    /// Limits what each peer sends, over all its links together.
+    Bandwidth {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The limit. Without it, an earlier limit ends.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        rate: Option<Rate>,
+    },
+    /// Delays what peers send, in addition to the delays of their links.
+    Delay {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The delay, up to an hour. It replaces an earlier one.
+        delay: Span,
+        /// The largest random deviation from it, up or down.
+        #[serde(default, skip_serializing_if = "is_zero")]
+        jitter: Span,
     },
     /// Cuts the link between two peers, or gives it a delay and a loss in both directions, in place
     /// of those of `delay` and `loss`. Without any of these, it repairs the link.
@@ -125,19 +190,6 @@ pub enum Action {
         /// The share, from 0 to 1.
         share: f64,
     },
-    /// Makes peers lose a share of their messages.
-    Omit {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-        /// The share of sent messages that are lost, from 0 to 1.
-        #[serde(default)]
-        sent: f64,
-        /// The share of received messages that are lost, from 0 to 1.
-        #[serde(default)]
-        received: f64,
-    },
     /// Divides the network, in place of all earlier cuts. Peers notice it after 15 seconds without
     /// an answer to their pings.
     Partition {
@@ -145,27 +197,6 @@ pub enum Action {
         at: Span,
         /// The peers of each side. Those that are on none form one more side.
         sides: Vec<PeerSelection>,
-    },
-    /// Pauses peers. Their messages and timers wait until a `resume` or `heal`.
-    Pause {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-    },
-    /// Spends mature mining rewards on each peer's chain. The payments are submitted to that peer.
-    Reap {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-        /// The maximum number of rewards to spend through each peer.
-        most: u32,
-    },
-    /// Ends all cuts.
-    Reconnect {
-        /// The time since the beginning.
-        at: Span,
     },
     /// Ends the cuts, delays, losses, limits, omissions, wrong clocks, rests and turns of peers, as
     /// `synod fault heal` does. Peers that are down or paused stay so.
@@ -178,36 +209,6 @@ pub enum Action {
     },
     /// Suspends mining and minting until a `repair` or `heal`. Validators go on voting.
     Rest {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-    },
-    /// Resumes paused peers.
-    Resume {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-    },
-    /// Starts peers from their disks, after a crash or for the first time if they were `absent`.
-    Start {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-    },
-    /// Changes the behaviour of peers until another `turn` or a `heal`.
-    Turn {
-        /// The time since the beginning.
-        at: Span,
-        /// The peers.
-        peers: PeerSelection,
-        /// The new behaviour.
-        behaviour: PeerBehaviour,
-    },
-    /// Stops peers and erases their disks.
-    Wipe {
         /// The time since the beginning.
         at: Span,
         /// The peers.
