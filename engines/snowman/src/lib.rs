@@ -149,6 +149,9 @@ impl Ordering for Snowman {
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_, '_>) {
+        if self.polls.are_fruitless(cx) {
+            self.contests.values_mut().for_each(Snowball::fade);
+        }
         let tip = self.preferred_tip(cx);
         self.polls.on_timeout(tip, cx);
     }

@@ -43,8 +43,7 @@ struct Poll {
 impl Polls {
     /// Starts as many polls as may run at once.
     pub(crate) fn start(&mut self, tip: Ref, cx: &mut Cx<'_, '_>) {
-        let fruitless_max = FRUITLESS_BETAS_MAX * cx.params().beta;
-        while self.open.len() < cx.params().polls as usize && self.fruitless < fruitless_max {
+        while self.open.len() < cx.params().polls as usize && !self.are_fruitless(cx) {
             let Some(population) = self.population(cx) else { return };
             self.fruitless += 1;
             let mut poll = Poll::default();
@@ -60,6 +59,11 @@ impl Polls {
                 .for_each(|to| cx.send(*to, Message::Query(number, tip)));
             self.open.push_back(Poll { number, ..poll });
         }
+    }
+
+    /// Whether so many polls have decided nothing that the next ones wait for a timeout.
+    pub(crate) fn are_fruitless(&self, cx: &Cx<'_, '_>) -> bool {
+        self.fruitless >= FRUITLESS_BETAS_MAX * cx.params().beta
     }
 
     pub(crate) fn on_answer(&mut self, from: ValidatorId, number: u64, tip: Ref) {

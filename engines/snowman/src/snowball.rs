@@ -44,6 +44,12 @@ impl Snowball {
         };
     }
 
+    /// Halves the strengths. Between two equal camps, a validator's lead is a random walk without
+    /// drift, which can take very long to return to zero. A majority soon earns its lead again.
+    pub(crate) fn fade(&mut self) {
+        self.strengths.values_mut().for_each(|polls| *polls /= 2);
+    }
+
     /// The block that has won β polls in a row, even if another is stronger.
     pub fn decided(&self, beta: u32) -> Option<Ref> {
         self.confidence.filter(|(_, count)| *count >= beta).map(|(block, _)| block)
@@ -110,6 +116,18 @@ mod tests {
             snowball.decided(2)
         });
         assert_eq!(decisions, [None, None, None, Some(block)]);
+    }
+
+    #[test]
+    fn a_lead_that_has_faded_keeps_the_preference_until_a_rival_wins_a_poll() {
+        let [first, second, _] = blocks();
+        let mut snowball = Snowball::default();
+        (0..7).for_each(|_| snowball.record(&[(second, 20)].into(), ALPHA));
+        assert_eq!(snowball.prefer(&blocks()), Some(second));
+        (0..3).for_each(|_| snowball.fade());
+        assert_eq!(snowball.prefer(&blocks()), Some(second));
+        snowball.record(&[(first, 20)].into(), ALPHA);
+        assert_eq!(snowball.prefer(&blocks()), Some(first));
     }
 
     #[test]

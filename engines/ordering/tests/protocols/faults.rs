@@ -65,6 +65,13 @@ fn snowman_goes_on_after_a_restart_of_all() {
     assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
 }
 
+/// After restarts, two validators prefer one block and two another.
+#[test]
+fn snowman_leaves_a_tie_between_equal_camps() {
+    let run = Swarm::Other(engine("snowman").about().name).run_seed(62_000_220);
+    assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+}
+
 #[test]
 fn snowman_is_not_called_safe_from_a_fifth_of_the_validators() {
     let is_safe = |name, attacker_share| {
