@@ -49,11 +49,15 @@ pub(crate) fn simulate_with<P: Process>(setup: &Setup, judge: fn(&Run<P>) -> Fin
         let seen = Seen::idle("the run has too many events, and was cut off");
         return Outcome { finding: Ok(Seen { is_cut_off, ..seen }), diagram, trace };
     }
+    let is_silent = world.net().stats().delivered == 0;
     let finding = match world.experiment().broken_order() {
         // Messages that wait for ever are no fault of the protocol.
         Some(reason) => Ok(Seen::idle(reason)),
         None => judge(&Run { setup: setup.clone(), n: setup.nodes, facts, world }),
     };
+    // Nodes that stop without having heard from each other have had no chance to go wrong.
+    let finding =
+        finding.map(|seen| Seen { is_idle: seen.is_idle || seen.is_stuck && is_silent, ..seen });
     Outcome { finding, diagram, trace }
 }
 

@@ -28,7 +28,7 @@ fn a_parameter_or_a_size_leaves_the_faults_on() {
 
 #[test]
 fn safety_is_told_from_progress() {
-    use PartVerdict::{Fails, Holds};
+    use PartVerdict::{Fails, Holds, NotTried};
     for (name, options, expected) in [
         ("paxos", "--delay 10ms", (Verdict::Holds, Holds, Holds)),
         ("paxos", "--crash p2+forever --loss 20%", (Verdict::Holds, Holds, Holds)),
@@ -41,7 +41,7 @@ fn safety_is_told_from_progress() {
         ),
         ("quorums", "--set w=3 --crash p5+forever", (Verdict::Holds, Holds, Fails)),
         ("ricart-agrawala", "--crash last@1ms", (Verdict::FailsAsItMay, Holds, Fails)),
-        ("total-order-broadcast", "--loss 100%", (Verdict::FailsAsItMay, Holds, Fails)),
+        ("total-order-broadcast", "--loss 100%", (Verdict::FailsAsItMay, NotTried, Fails)),
         ("oral-messages", "--pause p1+forever", (Verdict::FailsAsItMay, Holds, Fails)),
         ("signed-messages", "--pause p1+forever", (Verdict::FailsAsItMay, Holds, Fails)),
         ("oral-messages", "--nodes 3 --traitors p2", (Verdict::FailsAsItMay, Fails, Holds)),
@@ -57,6 +57,7 @@ fn a_claim_that_no_run_has_put_to_the_test_is_not_tried() {
     for (name, options) in [
         ("message-logging", "--delay 10ms"),
         ("cristian", "--loss 100%"),
+        ("paxos", "--loss 100%"),
         ("primary-backup", "--loss 100%"),
         ("chang-roberts", "--crash p0,p1,p2,p3,p4"),
         // No node sends that.
