@@ -20,6 +20,7 @@ pub type Detailed<N> = Observed<N, Detail<N>>;
 #[non_exhaustive]
 pub enum Detail<N> {
     /// Something has happened.
+    #[non_exhaustive]
     Observation {
         /// What has happened.
         #[serde(flatten)]
