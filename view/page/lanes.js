@@ -133,7 +133,7 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
   const rounds = Array.from({ length: columns }, (_, index) =>
     text([x(lowest + index), 18], "middle soft", `${model.round} ${lowest + index}`),
   );
-  const key = "✓ certified · light blue: ordered by a commit · orange: the reason";
+  const key = "✓ certified · tinted: ordered by a commit · orange: the reason";
   return [...rounds, ...edges, ...circles, text([right, bottom - 2], "end soft", key)];
 }
 
