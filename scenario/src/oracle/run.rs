@@ -405,7 +405,7 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
                 return if views > views_max { Err(late()) } else { Ok(()) };
             }
         }
-        if !has_paid && is_agreed(self.world) {
+        if !has_paid && self.run_until(self.now() + time_limit, |_, world| is_agreed(world))? {
             return Ok(()); // All coins are spent, too small, or rewards that cannot be spent yet.
         }
         Err(Verdict::NoProgress("no new payment was confirmed at all peers".to_string()))

@@ -53,6 +53,13 @@ fn simplex_survives_the_swarm() {
     assert_survives("simplex");
 }
 
+/// No coin is left for a last payment, and a peer lacks the last block when the backlog ends.
+#[test]
+fn a_run_without_a_last_payment_gets_time_to_agree() {
+    let run = Swarm::Other(engine("jolteon").about().name).run_seed(63_001_529);
+    assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+}
+
 #[test]
 fn snowman_survives_the_swarm() {
     assert_survives("snowman");
