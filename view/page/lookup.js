@@ -8,6 +8,8 @@ import { caption, clipped, isMinor } from "./words.js";
 
 /** With more nodes, only those that take part are named. */
 const NAMED_MAX = 24;
+/** With more nodes, ids would overlap at the top of the ring. The list of hops still has them. */
+const WITH_IDS_MAX = 16;
 const LINES_MAX = 8;
 
 /** @typedef {import("./route.js").Hop} Hop */
@@ -87,7 +89,7 @@ export function lookup(page, { line }, [width, height], search) {
         text(
           [x, y + 7],
           `middle value ${role ? "strong" : "soft"}`,
-          model.name(node) + (ids ? ` (${ids.of(node)})` : ""),
+          model.name(node) + (ids && moment.present.length <= WITH_IDS_MAX ? ` (${ids.of(node)})` : ""),
         ),
     );
   });

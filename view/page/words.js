@@ -111,5 +111,7 @@ export function caption(model, { kind, text, about }) {
   if (!model.hasChain) return text ?? kind;
   const block = model.blockById.get(about ?? "");
   const values = text ?? (block && `block ${block.height}`);
-  return kind.replace(/^push_/, "").replaceAll("_", "-") + (values ? `(${values})` : "");
+  const name = kind.replace(/^push_/, "").replaceAll("_", "-");
+  if (!values) return name;
+  return values.startsWith(`${name} `) ? values : `${name}(${values})`;
 }
