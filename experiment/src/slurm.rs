@@ -24,7 +24,7 @@ use crate::summary::{Platform, RunFailure};
 use crate::{ExperimentError, escape};
 
 /// Access to a cluster with Slurm.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct SlurmCluster {
     /// The directory of Slurm's commands, if they are not on the `PATH`.
     pub commands: Option<PathBuf>,
@@ -144,18 +144,7 @@ impl SlurmCluster {
         ];
         match place {
             // Networks of real processes on one computer would disturb each other's measurements.
-            // An exclusive computer comes with all its processors, but only `--mem=0` asks for all
-            // its memory. sbatch refuses it beside `--mem-per-cpu`.
-            Platform::Real => {
-                arguments.push("--exclusive".to_owned());
-                if !self
-                    .options
-                    .iter()
-                    .any(|option| option.starts_with("--mem=") || option.starts_with("--mem-per-"))
-                {
-                    arguments.push("--mem=0".to_owned());
-                }
-            }
+            Platform::Real => arguments.extend(self.whole_computers()),
             Platform::Simulated => arguments.push("--cpus-per-task=1".to_owned()),
         }
         arguments.extend(self.options.iter().cloned());
@@ -164,16 +153,7 @@ impl SlurmCluster {
         for (cell, seed, _) in &failed {
             folder.remove(cell, *seed)?;
         }
-        let submitted = self.output_of("sbatch", &arguments).and_then(|output| {
-            // The output is "ID" or "ID;CLUSTER".
-            let mut words = output.trim().split(';').map(str::to_owned);
-            let id = words.next().filter(|id| !id.is_empty());
-            let id = id.ok_or_else(|| {
-                ExperimentError::Slurm("sbatch did not return the id of a job".to_owned())
-            })?;
-            Ok(SlurmJob { id, cluster: words.next(), tasks })
-        });
-        let job = submitted.inspect_err(|_| {
+        let job = self.sbatch(&arguments, tasks).inspect_err(|_| {
             for (cell, seed, outcome) in &failed {
                 // If an outcome cannot be restored, its run counts as one that has not been done
                 // yet.
@@ -184,10 +164,32 @@ impl SlurmCluster {
         Ok(Some(job))
     }
 
-    /// The number of tasks of a job that are pending or running.
-    pub fn active_tasks(&self, job: &SlurmJob) -> Result<usize, ExperimentError> {
-        let mut arguments =
-            ["--noheader", "--array", "--format=%T", "--jobs", &job.id].map(str::to_owned).to_vec();
+    /// The options of `sbatch` that ask for whole computers.
+    pub fn whole_computers(&self) -> Vec<String> {
+        // An exclusive computer comes with all its processors, but only `--mem=0` asks for all its
+        // memory. sbatch refuses it beside `--mem-per-cpu`.
+        let sets_memory = |it: &String| it.starts_with("--mem=") || it.starts_with("--mem-per-");
+        let mut options = vec!["--exclusive".to_owned()];
+        options.extend((!self.options.iter().any(sets_memory)).then(|| "--mem=0".to_owned()));
+        options
+    }
+
+    /// Submits a job of this many tasks. `--parsable` must be among the arguments.
+    pub fn sbatch(&self, arguments: &[String], tasks: usize) -> Result<SlurmJob, ExperimentError> {
+        let output = self.output_of("sbatch", arguments)?;
+        // The output is "ID" or "ID;CLUSTER".
+        let mut words = output.trim().split(';').map(str::to_owned);
+        let id = words.next().filter(|id| !id.is_empty()).ok_or_else(|| {
+            ExperimentError::Slurm("sbatch did not return the id of a job".to_owned())
+        })?;
+        Ok(SlurmJob { id, cluster: words.next(), tasks })
+    }
+
+    /// The state of each task of a job that is pending or running, with Slurm's reason for it.
+    pub fn task_states(&self, job: &SlurmJob) -> Result<Vec<String>, ExperimentError> {
+        let mut arguments = ["--noheader", "--array", "--format=%T: %r", "--jobs", &job.id]
+            .map(str::to_owned)
+            .to_vec();
         arguments.extend(job.cluster.iter().map(|cluster| format!("--clusters={cluster}")));
         let output = self.run("squeue", &arguments)?;
         let error = String::from_utf8_lossy(&output.stderr);
@@ -195,10 +197,18 @@ impl SlurmCluster {
             let text = String::from_utf8_lossy(&output.stdout);
             // With `--clusters`, the list has a heading that names the cluster.
             let is_task = |line: &&str| !line.trim().is_empty() && !line.starts_with("CLUSTER:");
-            return Ok(text.lines().filter(is_task).count());
+            return Ok(text
+                .lines()
+                .filter(is_task)
+                .map(|line| line.replace(": None", ""))
+                .collect());
         }
         // Slurm forgets a job some minutes after its end.
-        if error.contains("Invalid job id") { Ok(0) } else { Err(command_error("squeue", &output)) }
+        if error.contains("Invalid job id") {
+            Ok(Vec::new())
+        } else {
+            Err(command_error("squeue", &arguments, &output))
+        }
     }
 
     /// Follows a job until all its tasks have ended, and records a failure for each run that none
@@ -246,10 +256,10 @@ impl SlurmCluster {
                 return Ok(false);
             }
             if ended_at.is_none() && last_query.elapsed() >= self.poll_times.queue_interval {
-                match self.active_tasks(job) {
+                match self.task_states(job) {
                     Ok(tasks) => {
                         last_answer = Instant::now();
-                        ended_at = (tasks == 0).then_some(last_answer);
+                        ended_at = tasks.is_empty().then_some(last_answer);
                     }
                     // A controller that restarts does not answer for a while, but its jobs
                     // continue.
@@ -284,10 +294,14 @@ impl SlurmCluster {
 
     /// Runs one of Slurm's commands and returns its standard output. An unsuccessful exit status is
     /// an error.
-    fn output_of(&self, command: &str, arguments: &[String]) -> Result<String, ExperimentError> {
+    pub fn output_of(
+        &self,
+        command: &str,
+        arguments: &[String],
+    ) -> Result<String, ExperimentError> {
         let output = self.run(command, arguments)?;
         if !output.status.success() {
-            return Err(command_error(command, &output));
+            return Err(command_error(command, arguments, &output));
         }
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
@@ -312,9 +326,10 @@ impl SlurmCluster {
     }
 }
 
-fn command_error(command: &str, output: &Output) -> ExperimentError {
+fn command_error(command: &str, arguments: &[String], output: &Output) -> ExperimentError {
     let message = String::from_utf8_lossy(&output.stderr);
-    let is_too_large = TOO_MANY_TASKS.iter().any(|reason| message.contains(reason));
+    let is_array = arguments.iter().any(|argument| argument.starts_with("--array="));
+    let is_too_large = is_array && TOO_MANY_TASKS.iter().any(|reason| message.contains(reason));
     let advice = if is_too_large { "; `--tasks N` divides the runs among fewer tasks" } else { "" };
     ExperimentError::Slurm(format!(
         "{command} failed ({}): {}{advice}",

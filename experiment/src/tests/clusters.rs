@@ -144,7 +144,7 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
         "the old failure must be replaced"
     );
     let arguments = fs::read_to_string(format!("{flag}.arguments")).expect("`squeue` was called");
-    assert_eq!(arguments, "--noheader --array --format=%T --jobs 42 --clusters=here\n");
+    assert_eq!(arguments, "--noheader --array --format=%T: %r --jobs 42 --clusters=here\n");
     assert_eq!(reason(3), "its task of job 42 ended without completing the run: out of memory");
     let job_file = SlurmJob::load(&folder).expect("a missing file is not an error");
     assert_eq!(job_file, None, "the job's file must be removed when the job ends");
@@ -190,7 +190,7 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
         Some(job.clone()),
         "the job must continue"
     );
-    let unreachable = slurm.active_tasks(&job).expect_err("`squeue` fails").to_string();
+    let unreachable = slurm.task_states(&job).expect_err("`squeue` fails").to_string();
     assert!(unreachable.contains("Unable to contact"), "{unreachable}");
     slurm
         .follow(&job, &runs, &folder, &AtomicBool::new(false), |_| {})
@@ -275,7 +275,7 @@ fn the_users_defaults_for_squeue_are_ignored() {
     let bin = tempfile::tempdir().expect("a temporary directory can be created");
     write_command(bin.path(), "squeue", "env | grep '^SQUEUE_'; exit 0");
     let job = SlurmJob { id: "45".to_owned(), cluster: None, tasks: 1 };
-    assert_eq!(mock_cluster(bin.path()).active_tasks(&job).expect("`squeue` succeeds"), 0);
+    assert_eq!(mock_cluster(bin.path()).task_states(&job).expect("`squeue` succeeds").len(), 0);
 }
 
 #[test]
