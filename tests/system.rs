@@ -59,6 +59,8 @@ mod joining;
 mod light;
 #[path = "system/limits.rs"]
 mod limits;
+#[path = "system/machines.rs"]
+mod machines;
 #[path = "system/metrics.rs"]
 mod metrics;
 #[path = "system/output.rs"]

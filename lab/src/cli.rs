@@ -10,10 +10,12 @@ mod discover;
 mod experiment;
 mod fault;
 mod groups;
+mod invite;
 mod layout;
 mod limits;
 mod load;
 mod logs;
+mod machines;
 #[cfg(test)]
 mod manual_tests;
 mod merchant;
@@ -93,7 +95,7 @@ struct Global {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Start the local network, and create it if it does not exist
+    /// Start the local network, or one on several machines; create it if it does not exist
     Up(up::UpArgs),
     /// Stop every peer of the network
     #[command(after_help = "Example:\n  synod down")]
@@ -106,6 +108,14 @@ enum Command {
     Logs(logs::LogsArgs),
     /// Run one peer in the foreground, or create the files of a new peer
     Node(node::NodeArgs),
+    /// Print an invitation, with which a node on another machine joins the network
+    #[command(after_help = "Example:\n  synod invite > invitation.toml")]
+    Invite,
+    /// Run a node that joins a network by its invitation
+    Join(invite::JoinArgs),
+    /// Run one machine's share of a network, for `synod up`
+    #[command(hide = true)]
+    Machine(machines::MachineArgs),
     /// Create, list, import and export wallets, and show balances
     #[command(
         subcommand,
@@ -270,6 +280,7 @@ fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
     match cli.command {
         // A node creates its own runtime.
         Command::Node(args) => node::run(&context, args)?,
+        Command::Join(args) => invite::join(&context, &args)?,
         Command::New(command) => new::run(&context, &command)?,
         Command::Completions { shell } => {
             let mut script = Vec::new();
@@ -314,6 +325,8 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Chain(args) => return chain::chain(context, args).await,
         Command::Find(args) => return discover::find(context, args).await,
         Command::Status(args) => return status::run(context, args).await,
+        Command::Invite => invite::invite(context),
+        Command::Machine(args) => machines::supervise(args).await,
         Command::Merchant(args) => merchant::run(context, args).await,
         Command::Up(args) => up::run(context, args).await,
         Command::View(args) => view::run(context, args).await,
@@ -334,6 +347,7 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Tx(command) => tx::run(context, command).await,
         Command::Stake(command) => stake::run(context, command).await,
         Command::Completions { .. }
+        | Command::Join(_)
         | Command::ManPages { .. }
         | Command::New(_)
         | Command::Node(_) => {

@@ -79,6 +79,8 @@ impl From<&LocalnetError> for Exit {
             E::AlreadyRunning { .. }
             | E::Busy { .. }
             | E::FaultsNeedTcp
+            | E::Machine { .. }
+            | E::MachinesLate { .. }
             | E::NoNetwork { .. }
             | E::NoPorts { .. }
             | E::NoProcessList
@@ -90,6 +92,7 @@ impl From<&LocalnetError> for Exit {
             | E::PeerStopped { .. }
             | E::PortInUse { .. }
             | E::Running { .. }
+            | E::Slurm { .. }
             | E::TimedOut { .. }
             | E::TooFewPeers { .. } => Self::Setup,
             E::NoPeerAnswers { .. } => Self::Network,

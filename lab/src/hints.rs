@@ -39,11 +39,12 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             "a key file contains the output of `synod wallet export`; a secret file contains 64 \
              hexadecimal digits"
         }
+        E::MachinesLate { .. } => "`--timeout` lets the command wait longer",
         E::NoNetwork { .. } => {
             "`synod up` creates one; --dir or SYNOD_DIR selects another directory"
         }
         E::NotLoopback { .. } => {
-            "attacks only run on networks that `synod up` created and that listen on 127.0.0.1"
+            "attacks only run on networks that `synod up` created and that listen where it has put them"
         }
         E::NoPeerAnswers { .. } | E::NotRunning { .. } => {
             "`synod up` or `synod fault restart PEER` starts peers"
@@ -70,6 +71,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::Interrupted
         | E::Io { .. }
         | E::Key { .. }
+        | E::Machine { .. }
         | E::NoPorts { .. }
         | E::NoProcessList
         | E::NoRandomness
@@ -78,6 +80,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::Api { .. }
         | E::Running { .. }
         | E::Setting { .. }
+        | E::Slurm { .. }
         | E::Toml { .. }
         | E::UnknownPeer { .. }
         | E::UnknownSnapshot { .. }

@@ -148,7 +148,7 @@ async fn measure(network: &mut Network, options: &Options) -> Result<(), Localne
         tokio::time::sleep(PUBLISHING_TIME).await;
         if round == 0 {
             for index in honest_count..honest_count + options.silent {
-                network.signal(index, Signal::SIGSTOP)?;
+                network.signal(&[index], Signal::SIGSTOP)?;
             }
             peers.drain(honest_count..honest_count + options.silent);
         }
@@ -175,7 +175,7 @@ async fn measure(network: &mut Network, options: &Options) -> Result<(), Localne
     }
     // A suspended process does not end when it is asked to.
     (honest_count..honest_count + options.silent)
-        .try_for_each(|index| network.signal(index, Signal::SIGCONT).map(drop))
+        .try_for_each(|index| network.signal(&[index], Signal::SIGCONT))
 }
 
 /// Prints the largest tables and the most memory of any peer.

@@ -5,6 +5,7 @@
 //! genesis.toml       the chain's first block
 //! episode.jsonl      the faults since the network was started
 //! scenario.toml      the scenario, if the network was made from one; its files are in inputs/
+//! machines/          the supervisors, if the network spans machines; it then has api.token, too
 //! wallets/           key files of alice, bob, …, and of each peer's miner
 //! peer1/node.toml    the peer's configuration
 //! peer1/node.log     the peer's log
@@ -13,7 +14,7 @@
 
 use std::fs;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -46,6 +47,8 @@ pub const CONFIG: &str = "node.toml";
 pub const LOG: &str = "node.log";
 /// The name of a peer's data folder.
 pub const DATA: &str = "data";
+/// Where peers listen, unless their network spans machines.
+pub const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// Creates a network in `dir`, which must be new or empty, and returns its lock. The directory
 /// appears complete or not at all.
@@ -107,15 +110,23 @@ fn remove_files(draft: &Path) -> Result<(), LocalnetError> {
 }
 
 /// The addresses that a peer listens on, without the peer's id.
-pub fn listen_addresses(transport: Transport, port: u16) -> Vec<Multiaddr> {
-    let tcp = format!("/ip4/127.0.0.1/tcp/{port}");
-    let quic = format!("/ip4/127.0.0.1/udp/{port}/quic-v1");
+pub fn listen_addresses(transport: Transport, ip: IpAddr, port: u16) -> Vec<Multiaddr> {
+    let host = Multiaddr::from(ip);
+    let tcp = format!("{host}/tcp/{port}");
+    let quic = format!("{host}/udp/{port}/quic-v1");
     let addresses = match transport {
         Transport::Both => vec![tcp, quic],
         Transport::Quic => vec![quic],
         Transport::Tcp => vec![tcp],
     };
     addresses.into_iter().map(|address| address.parse().expect("the address is valid")).collect()
+}
+
+/// The IP address with which a peer's address begins, unless it has a host's name.
+pub(crate) fn ip_of(address: &Multiaddr) -> Option<IpAddr> {
+    let text = address.to_string();
+    let rest = text.strip_prefix("/ip4/").or(text.strip_prefix("/ip6/"))?;
+    rest.split('/').next()?.parse().ok()
 }
 
 /// The configuration of the peer at `index` in the manifest.
@@ -139,9 +150,9 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
         name: entry.name.clone(),
         data: DATA.into(),
         genesis: Path::new("..").join(GENESIS),
-        listen: listen_addresses(transport, entry.port),
+        listen: listen_addresses(transport, entry.ip(), entry.port),
         bootstrap: bootstrap.collect(),
-        api: SocketAddr::from((Ipv4Addr::LOCALHOST, entry.api_port)),
+        api: SocketAddr::new(entry.ip(), entry.api_port),
         faults: true,
         mining: (!light).then_some(MiningConfig {
             address: entry.miner,
@@ -207,6 +218,11 @@ fn network_config(manifest: &Manifest, validators: usize) -> NetworkConfig {
 
 /// The maximum number of connections of a peer, besides those to validators.
 const CONNECTIONS_MAX: usize = 256;
+
+/// Reads a configuration without resolving its paths, so that it can be written again.
+pub(crate) fn read_config(path: &Path) -> Result<Config, LocalnetError> {
+    toml::from_str(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
+}
 
 /// Writes a peer's configuration to `path`. The peer's data folder must be in the same directory.
 pub fn save_config(path: &Path, config: &Config) -> Result<(), LocalnetError> {
@@ -320,7 +336,7 @@ fn make_peers(
             port: *port,
             reason: source.to_string(),
         };
-        ports::check_free(*port, Transport::Tcp).map_err(in_use)?;
+        ports::check_free(LOOPBACK, *port, Transport::Tcp).map_err(in_use)?;
     }
     let ports = ports::free(2 * count, &api_ports.iter().copied().collect())?;
     let mut peers = Vec::with_capacity(count);
@@ -343,7 +359,7 @@ fn make_peers(
         let api_port = api_ports.get(index).copied().unwrap_or(pair[1]);
         let peer_id = identity.peer().to_string();
         let port = pair[0];
-        peers.push((PeerEntry { name, peer_id, miner, port, api_port }, key.public()));
+        peers.push((PeerEntry { name, peer_id, miner, port, api_port, place: None }, key.public()));
     }
     Ok(peers)
 }

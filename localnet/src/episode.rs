@@ -24,6 +24,7 @@ use synod_sim::model::Span;
 use crate::create;
 use crate::error::LocalnetError;
 use crate::faults::{indices_in, selection};
+use crate::machines::Request;
 use crate::network::{Network, PeerState};
 
 /// The file in a network's directory, with an [`Entry`] in each line.
@@ -38,6 +39,16 @@ enum Entry {
     Action { time_unix_ms: u64, action: Action },
     /// All peers but these were connected. In a scenario, that is so after [`START_SPREAD`].
     Connected { time_unix_ms: u64, absent: Vec<usize> },
+}
+
+/// What a peer's files and process tell about faults that were no actions.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Traces {
+    index: usize,
+    /// What clients of its API have set.
+    changes: Vec<FaultChange>,
+    /// If it is dead or paused: the time of its last write, and the action that does that.
+    signal: Option<(u64, Action)>,
 }
 
 /// The time in milliseconds since the Unix epoch.
@@ -64,14 +75,19 @@ impl Network {
                 }
             }
         }
-        for index in self.indices() {
-            for change in read_lines::<FaultChange>(&self.data_path(index).join(CHANGES_FILE))? {
+        let mut signals = Vec::new();
+        for Traces { index, changes, signal } in self.traces(&self.indices())? {
+            let ours = |time: u64| time.saturating_add_signed(-self.clock_ahead_ms(index) as i64);
+            for change in changes {
                 let actions = changes::actions(self.peers(), index, &change);
-                timed.extend(actions.into_iter().map(|action| (change.time_unix_ms, action)));
+                timed.extend(actions.into_iter().map(|action| (ours(change.time_unix_ms), action)));
             }
+            signals.extend(signal.map(|(time, action)| (index, (ours(time), action))));
         }
         timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
-        timed.extend(self.signals_by_hand(&timed));
+        let explained = halted_by(&timed);
+        signals.retain(|(index, _)| !explained.contains(index));
+        timed.extend(signals.into_iter().map(|(_, signal)| signal));
         timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
         let origin = origin.or(timed.first().map(|(time, _)| *time)).unwrap_or_default();
         let spread_ms = START_SPREAD.as_millis() as u64;
@@ -140,39 +156,53 @@ impl Network {
         self.dir().join(EPISODE)
     }
 
-    /// The peers that are dead or paused without an action. The time is that of their last write.
-    fn signals_by_hand(&self, timed: &[(u64, Action)]) -> Vec<(u64, Action)> {
-        let mut explained = BTreeSet::new();
-        for (_, action) in timed {
-            match action {
-                Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
-                    explained.extend(indices_in(action));
-                }
-                Action::Heal { .. } => explained.clear(),
-                Action::Resume { .. } | Action::Start { .. } => {
-                    indices_in(action).iter().for_each(|index| _ = explained.remove(index));
-                }
-                _ => {}
-            }
-        }
-        let signal = |index: usize| {
-            let (at, peers, data) = (Span::ZERO, selection(&[index]), self.data_path(index));
-            let action = match self.state(index) {
-                PeerState::Paused { .. } => Action::Pause { at, peers },
-                // A peer that has stopped in order leaves no run file.
-                PeerState::Stopped if create::run_file(&data).is_some() => {
-                    Action::Crash { at, peers, tail: Tail::Kept }
-                }
-                PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => {
-                    return None;
-                }
-            };
-            let files = fs::read_dir(data).ok()?.flatten();
-            let written = files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()?;
-            Some((unix_ms(written), action))
-        };
-        self.indices().into_iter().filter(|it| !explained.contains(it)).filter_map(signal).collect()
+    /// The traces of these peers, but for those that a failed machine holds.
+    pub(crate) fn traces(&self, indices: &[usize]) -> Result<Vec<Traces>, LocalnetError> {
+        indices.iter().try_for_each(|index| self.unpack_returned(*index))?;
+        let (away, here): (Vec<usize>, Vec<usize>) =
+            indices.iter().partition(|index| self.holder_of(**index).is_some());
+        let others = self.ask_each::<Vec<Traces>>(&self.within_reach(&away), Request::Traces)?;
+        let own = here.into_iter().map(|index| {
+            let changes = read_lines(&self.data_path(index).join(CHANGES_FILE))?;
+            Ok(Traces { index, changes, signal: self.last_signal(index) })
+        });
+        own.chain(others.into_iter().flatten().map(Ok)).collect()
     }
+
+    fn last_signal(&self, index: usize) -> Option<(u64, Action)> {
+        let (at, peers, data) = (Span::ZERO, selection(&[index]), self.data_path(index));
+        let action = match self.state(index) {
+            PeerState::Paused { .. } => Action::Pause { at, peers },
+            // A peer that has stopped in order leaves no run file.
+            PeerState::Stopped if create::run_file(&data).is_some() => {
+                Action::Crash { at, peers, tail: Tail::Kept }
+            }
+            PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => {
+                return None;
+            }
+        };
+        let files = fs::read_dir(data).ok()?.flatten();
+        let written = files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()?;
+        Some((unix_ms(written), action))
+    }
+}
+
+/// The peers that are dead or paused after these actions.
+fn halted_by(timed: &[(u64, Action)]) -> BTreeSet<usize> {
+    let mut halted = BTreeSet::new();
+    for (_, action) in timed {
+        match action {
+            Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
+                halted.extend(indices_in(action));
+            }
+            Action::Heal { .. } => halted.clear(),
+            Action::Resume { .. } | Action::Start { .. } => {
+                indices_in(action).iter().for_each(|index| _ = halted.remove(index));
+            }
+            _ => {}
+        }
+    }
+    halted
 }
 
 /// The values in a file with one in each line. A line that a crash has cut short is left out.

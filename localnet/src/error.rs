@@ -204,6 +204,22 @@ pub enum LocalnetError {
         /// The reason.
         reason: String,
     },
+    /// A machine of the network cannot be reached, or cannot do what it is asked to.
+    #[error("machine {machine}: {reason}")]
+    Machine {
+        /// The machine's name.
+        machine: String,
+        /// The reason.
+        reason: String,
+    },
+    /// The machines of the network did not start in time.
+    #[error("{what} took longer than {}", humantime::format_duration(*limit))]
+    MachinesLate {
+        /// What was waited for.
+        what: String,
+        /// The time limit.
+        limit: Duration,
+    },
     /// The directory already contains a network.
     #[error("{} already contains a network", dir.display())]
     NetworkExists {
@@ -268,8 +284,11 @@ pub enum LocalnetError {
         /// The last lines of its log.
         log: Vec<String>,
     },
-    /// A peer has an address outside this machine, so no attack is allowed.
-    #[error("{peer} has the address {address}, but attacks are limited to networks on loopback")]
+    /// A peer has an address outside the network's machines, so no attack is allowed.
+    #[error(
+        "{peer} has the address {address}, but attacks are limited to loopback and to the \
+         machines that `synod up` has started"
+    )]
     NotLoopback {
         /// The peer.
         peer: String,
@@ -305,6 +324,12 @@ pub enum LocalnetError {
         name: &'static str,
         /// What the setting must be, or how to correct it.
         expected: &'static str,
+    },
+    /// Slurm did not run the network's job.
+    #[error("Slurm: {reason}")]
+    Slurm {
+        /// The reason.
+        reason: String,
     },
     /// An operation exceeded its time limit.
     #[error("{what} took longer than {}{}", humantime::format_duration(*limit), tail(log))]
@@ -402,6 +427,7 @@ impl LocalnetError {
             Self::Io { .. } => "io",
             Self::Key { .. } => "key",
             Self::KeyFormat { .. } => "key_format",
+            Self::Machine { .. } => "machine",
             Self::NetworkExists { .. } => "network_exists",
             Self::NoNetwork { .. } => "no_network",
             Self::NoPlay => "no_play",
@@ -424,8 +450,9 @@ impl LocalnetError {
             Self::Running { .. } => "running",
             Self::Schema { .. } => "schema",
             Self::Setting { .. } => "setting",
+            Self::Slurm { .. } => "slurm",
             Self::Stake { .. } => "insufficient_stake",
-            Self::TimedOut { .. } => "timed_out",
+            Self::MachinesLate { .. } | Self::TimedOut { .. } => "timed_out",
             Self::TooFewPeers { .. } => "too_few_peers",
             Self::UnknownPeer { .. } => "unknown_peer",
             Self::UnknownResult { .. } => "unknown_result",
@@ -440,6 +467,16 @@ impl LocalnetError {
     /// An error for one field that real nodes cannot run.
     pub(crate) fn unreal(field: &str, reason: &'static str) -> Self {
         Self::Unreal { fields: vec![(field.to_owned(), reason)] }
+    }
+
+    /// An error of a machine.
+    pub(crate) fn machine(machine: &str, reason: impl Into<String>) -> Self {
+        Self::Machine { machine: machine.to_owned(), reason: reason.into() }
+    }
+
+    /// The message, for a text that has named the machine already.
+    pub(crate) fn reason(&self) -> String {
+        if let Self::Machine { reason, .. } = self { reason.clone() } else { self.to_string() }
     }
 
     /// Adds a path to an I/O error.

@@ -25,6 +25,7 @@ use synod_scenario::config::{Action, PeerSelection};
 use crate::create::STORE;
 use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
+use crate::machines::Request;
 use crate::manifest::PeerEntry;
 use crate::network::{Network, POLL, PeerState};
 use crate::settings::Transport;
@@ -51,24 +52,52 @@ pub fn indices_in(action: &Action) -> Vec<usize> {
 }
 
 impl Network {
-    /// The indices of the peers in a list, such as `peer1,peer3` or `all`.
+    /// The indices of the peers in a list, such as `peer1,peer3` or `all`. A machine's name stands
+    /// for its peers.
     pub fn parse_peers(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
-        Ok(peer_list::parse_peers(text, &self.names())?)
+        Ok(peer_list::parse_peers(&self.with_machines_replaced(text), &self.names())?)
     }
 
     /// The side of each peer in a partition, such as `peer1,peer2|peer3|rest`. If the text is a
     /// single list, all peers that are not in the list form the second side.
     pub fn parse_sides(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
-        Ok(peer_list::parse_sides(text, &self.names())?)
+        Ok(peer_list::parse_sides(&self.with_machines_replaced(text), &self.names())?)
+    }
+
+    /// Writes the names of a machine's peers in place of its own, in a list or a partition.
+    fn with_machines_replaced(&self, text: &str) -> String {
+        let names = self.names();
+        let machines = self.by_machine(&self.indices());
+        let replace = |word| match machines.get(str::trim(word)) {
+            Some(peers) => peers.iter().map(|index| names[*index]).collect(),
+            None => vec![word],
+        };
+        let lists = text.split('|').map(|list| Vec::from_iter(list.split(',').flat_map(replace)));
+        lists.map(|list| list.join(",")).collect::<Vec<_>>().join("|")
     }
 
     /// Executes an action now, whatever its time, and adds it to the episode. Its peers must be
     /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a peer that is
-    /// down, or to start one that runs.
+    /// down, or to start one that runs. A machine that has failed misses the action.
     pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
         let _lock = self.lock_faults().await?;
         let time_unix_ms = now_unix_ms();
-        let indices = indices_in(action);
+        if self.spans_machines() {
+            let named = indices_in(action);
+            if self.within_reach(&named).is_empty() {
+                named.first().map_or(Ok(()), |index| self.check_machine(*index))?;
+            }
+            let request = |_| Request::Execute(action.clone());
+            self.ask_each::<()>(&self.within_reach(&self.indices()), request)?;
+        } else {
+            self.apply(action).await?;
+        }
+        self.note(time_unix_ms, action)
+    }
+
+    /// Executes an action on the peers of this machine.
+    pub(crate) async fn apply(&mut self, action: &Action) -> Result<(), LocalnetError> {
+        let indices = self.own(&indices_in(action));
         match action {
             Action::Crash { .. } => self.kill_all(&indices).await?,
             Action::Forge { .. } | Action::Reap { .. } => {
@@ -76,8 +105,9 @@ impl Network {
             }
             Action::Heal { .. } => {
                 self.change_faults(action).await?;
-                self.resume(&self.indices()).await?;
-                self.start_stopped(&self.indices()).await?;
+                let all = self.own(&self.indices());
+                self.resume(&all).await?;
+                self.start_stopped(&all).await?;
             }
             Action::Pause { .. } => self.pause(&indices).await?,
             Action::Resume { .. } => self.resume(&indices).await?,
@@ -85,7 +115,7 @@ impl Network {
             Action::Wipe { .. } => self.wipe(&indices).await?,
             _ => self.change_faults(action).await?,
         }
-        self.note(time_unix_ms, action)
+        Ok(())
     }
 
     /// Checks that the links of these peers can be delayed or limited now.
@@ -96,6 +126,7 @@ impl Network {
             return Err(LocalnetError::FaultsNeedTcp);
         }
         for &index in indices {
+            self.check_machine(index)?;
             let peer = || self.peers()[index].name.clone();
             match self.state(index) {
                 PeerState::Ready(_) => {}
@@ -149,9 +180,7 @@ impl Network {
 
     /// Suspends the processes of those of these peers that run.
     pub(crate) async fn pause(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        for &index in indices {
-            self.signal(index, Signal::SIGSTOP)?;
-        }
+        self.signal(indices, Signal::SIGSTOP)?;
         self.wait_paused(indices).await
     }
 
@@ -173,9 +202,7 @@ impl Network {
     async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut paused = indices.to_vec();
         paused.retain(|index| matches!(self.state(*index), PeerState::Paused { .. }));
-        for &index in &paused {
-            self.signal(index, Signal::SIGCONT)?;
-        }
+        self.signal(&paused, Signal::SIGCONT)?;
         self.send_faults(&paused).await
     }
 
@@ -205,7 +232,7 @@ impl Network {
     /// Changes the faults of all peers as an action says, even if one of them fails.
     async fn change_faults(&self, action: &Action) -> Result<(), LocalnetError> {
         let effect = effects::Effect::new(action, self.manifest());
-        let changes = self.indices().into_iter().map(async |index| {
+        let changes = self.own(&self.indices()).into_iter().map(async |index| {
             if !effect.concerns(index) {
                 return Ok(());
             }

@@ -1,19 +1,21 @@
 //! Creates the files of a new peer that joins an existing network.
 
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use synod_ledger::ChainId;
+use synod_ledger::{ChainId, VersionedGenesis};
 use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, load_genesis,
 };
 use synod_node::net::Multiaddr;
 
 use crate::create::{
-    CONFIG, DATA, GENESIS, listen_addresses, load_identity, overlays_config, save_config,
+    CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, overlays_config,
+    read_config, save_config,
 };
 use crate::error::LocalnetError;
+use crate::machines::own_address_towards;
 use crate::network::Network;
 use crate::settings::{Gossip, Transport};
 use crate::{files, ports};
@@ -21,8 +23,8 @@ use crate::{files, ports};
 /// A network that a peer can join.
 #[derive(Clone, Debug)]
 pub struct JoinTarget {
-    /// The chain's genesis file.
-    pub genesis: PathBuf,
+    /// The chain's genesis.
+    pub genesis: VersionedGenesis,
     /// The addresses of the bootstrap peers.
     pub bootstrap: Vec<Multiaddr>,
     /// The gossip protocol of the network.
@@ -47,6 +49,8 @@ pub struct NewPeer {
     pub mining: Option<MiningConfig>,
     /// The transport of its connections.
     pub transport: Transport,
+    /// The address at which it listens for peers.
+    pub ip: IpAddr,
 }
 
 /// The result of [`create_peer`]. The peer is not running yet.
@@ -73,7 +77,7 @@ impl JoinTarget {
             .take(BOOTSTRAP_PEERS)
             .flat_map(|entry| entry.addresses(settings.transport));
         Ok(Self {
-            genesis: network.genesis_path(),
+            genesis: load_genesis(&network.genesis_path())?,
             bootstrap: bootstrap.collect(),
             gossip: settings.gossip,
             payments: settings.payments,
@@ -81,6 +85,63 @@ impl JoinTarget {
             reserved_ports: network.manifest().ports().collect(),
         })
     }
+
+    /// The address of this machine that the network's peers can reach.
+    pub fn own_address(&self) -> Result<IpAddr, LocalnetError> {
+        let Some(other) = self.bootstrap.iter().find_map(ip_of) else { return Ok(LOOPBACK) };
+        own_address_towards(other)
+            .map_err(|error| LocalnetError::NoPeerAnswers { last: format!("{other}: {error}") })
+    }
+
+    /// A transport at which the bootstrap peers listen.
+    pub fn transport(&self) -> Transport {
+        let has_tcp = self.bootstrap.iter().any(|it| it.protocol_stack().any(|name| name == "tcp"));
+        if has_tcp { Transport::Tcp } else { Transport::Quic }
+    }
+
+    /// Checks that the network accepts other peers.
+    pub(crate) fn check(&self) -> Result<(), LocalnetError> {
+        if self.genesis.is_play() {
+            return Err(LocalnetError::Setting {
+                name: "genesis",
+                expected: "it belongs to a network to play with, which accepts no other peers; use \
+                       the genesis of an ordinary network",
+            });
+        }
+        if self.payments.is_some() {
+            crate::create::check_route(&self.genesis, self.payments)?;
+        }
+        Ok(())
+    }
+}
+
+/// Like [`create_peer`], but a peer of the same chain that is in `dir` gets the present addresses
+/// and the given options. Returns the path of its configuration.
+pub fn create_or_update_peer(
+    dir: &Path,
+    target: JoinTarget,
+    peer: NewPeer,
+) -> Result<PathBuf, LocalnetError> {
+    let path = dir.join(CONFIG);
+    if !path.exists() {
+        return Ok(create_peer(dir, target, peer)?.path);
+    }
+    if load_genesis(&Config::load(&path)?.genesis)?.chain_id() != target.genesis.chain_id() {
+        let message = format!("{} has a node of another chain; use another `--out`", dir.display());
+        return Err(LocalnetError::InvalidRequest { message });
+    }
+    let mut config = read_config(&path)?;
+    if !config.listen.iter().filter_map(ip_of).any(|ip| ip == peer.ip || ip.is_unspecified()) {
+        config.listen = listen_addresses(peer.transport, peer.ip, 0);
+    }
+    config.name = peer.name.unwrap_or(config.name);
+    config.light = peer.light || config.light && peer.mining.is_none();
+    config.mining = peer.mining.or(config.mining).filter(|_| !config.light);
+    config.bootstrap = target.bootstrap;
+    config.network.gossip = target.gossip;
+    config.network.payments = target.payments;
+    config.overlays = target.overlays;
+    save_config(&path, &config).map(|()| path)
 }
 
 /// Writes the configuration, the key and the genesis of a new peer to `dir`, which must not contain
@@ -94,27 +155,20 @@ pub fn create_peer(
     if path.exists() {
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });
     }
-    // An invalid genesis is reported here, not at the peer's first start.
-    let genesis = load_genesis(&target.genesis)?;
-    if genesis.is_play() {
-        return Err(LocalnetError::Setting {
-            name: "genesis",
-            expected: "it belongs to a network to play with, which accepts no other peers; use \
-                       the genesis of an ordinary network",
-        });
-    }
-    if target.payments.is_some() {
-        crate::create::check_route(&genesis, target.payments)?;
-    }
-    let chain_id = genesis.chain_id();
-    let genesis = files::read(&target.genesis)?;
+    target.check()?;
+    let chain_id = target.genesis.chain_id();
+    let genesis = toml::to_string(&target.genesis).expect("a genesis can be written as TOML");
     let genesis_path = dir.join(GENESIS);
-    if genesis_path.exists() && files::read(&genesis_path)? != genesis {
+    if genesis_path.exists()
+        && !load_genesis(&genesis_path).is_ok_and(|it| it.chain_id() == chain_id)
+    {
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });
     }
     let data = dir.join(DATA);
     files::create_dir(&data)?;
-    files::write(&genesis_path, genesis.as_bytes())?;
+    if !genesis_path.exists() {
+        files::write(&genesis_path, genesis.as_bytes())?;
+    }
     let peer_id = load_identity(&data)?.peer().to_string();
     let ports = ports::free(2, &target.reserved_ports)?;
     let directory_name = dir.file_name().map(|name| name.to_string_lossy().into_owned());
@@ -122,9 +176,9 @@ pub fn create_peer(
         name: peer.name.or(directory_name).unwrap_or_else(|| "peer".to_owned()),
         data: DATA.into(),
         genesis: GENESIS.into(),
-        listen: listen_addresses(peer.transport, ports[0]),
+        listen: listen_addresses(peer.transport, peer.ip, ports[0]),
         bootstrap: target.bootstrap,
-        api: SocketAddr::from((Ipv4Addr::LOCALHOST, ports[1])),
+        api: SocketAddr::from((LOOPBACK, ports[1])),
         faults: false,
         mining: peer.mining,
         adversary: None,
@@ -162,8 +216,13 @@ mod tests {
         Network::create(&dir, &settings, Path::new("unused")).expect("the directory is new");
         let out = base.path().join("carl");
         let create = || {
-            let peer =
-                NewPeer { name: None, light: false, mining: None, transport: Transport::Tcp };
+            let peer = NewPeer {
+                name: None,
+                light: false,
+                mining: None,
+                transport: Transport::Tcp,
+                ip: LOOPBACK,
+            };
             create_peer(&out, JoinTarget::open(&dir)?, peer)
         };
         create().expect("the directory is new");

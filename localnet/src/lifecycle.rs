@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use synod_node::config::RunFile;
 
 use crate::connectivity::Connectivity;
@@ -12,6 +12,7 @@ use crate::create;
 use crate::error::LocalnetError;
 use crate::files;
 use crate::lock::NetworkLock;
+use crate::machines::{self, Keep, Placement, Uncollected};
 use crate::network::{Network, POLL, PeerState, STOP_GRACE};
 use crate::process::{self, PeerProcess};
 use crate::scenario::Blueprint;
@@ -43,12 +44,27 @@ pub struct PreparedNetwork {
 }
 
 /// The peers that [`Network::stop_all`] stopped, by their names.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoppedPeers {
     /// All peers that were running.
     pub stopped: Vec<String>,
     /// Those that did not exit in time and were killed.
     pub killed: Vec<String>,
+    /// What failed machines still hold.
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub uncollected: Vec<Uncollected>,
+}
+
+impl StoppedPeers {
+    /// Adds those of another machine. The names stay in the order of their numbers.
+    pub(crate) fn add(&mut self, other: Self) {
+        for (names, more) in [(&mut self.stopped, other.stopped), (&mut self.killed, other.killed)]
+        {
+            names.extend(more);
+            names.sort_by_key(|name| (name.len(), name.clone()));
+        }
+        self.uncollected.extend(other.uncollected);
+    }
 }
 
 impl Network {
@@ -56,21 +72,25 @@ impl Network {
     ///
     /// `choose` receives the settings of the existing network, if there is one, and returns those
     /// to use from now on. An existing network must not be running, and settings that determine its
-    /// chain cannot change.
+    /// chain cannot change. They must fit `placement`, to which [`place`](Self::place) then brings
+    /// the peers.
     pub async fn prepare(
         dir: &Path,
         program: &Path,
+        placement: &Placement,
         choose: impl Fn(Option<&Settings>) -> Settings,
     ) -> Result<PreparedNetwork, LocalnetError> {
         let choose_checked = |network: &Self| {
             let current = &network.manifest().settings;
             let settings = choose(Some(current));
-            current.check_change(&settings).map(|()| settings)
+            current.check_change(&settings)?;
+            placement.check(&settings).map(|()| settings)
         };
         let existing = match Self::open(dir, program) {
             Err(LocalnetError::NoNetwork { .. }) => {
                 let settings = choose(None);
                 settings.check()?;
+                placement.check(&settings)?;
                 check_open_files(settings.nodes, process::raise_open_files())?;
                 match Self::create_locked(dir, &settings) {
                     // Another command has just created it.
@@ -118,10 +138,12 @@ impl Network {
     pub fn prepare_scenario(
         dir: &Path,
         program: &Path,
+        placement: &Placement,
         blueprint: &Blueprint,
     ) -> Result<PreparedNetwork, LocalnetError> {
         let settings = blueprint.settings();
         settings.check()?;
+        placement.check(&settings)?;
         check_open_files(settings.nodes, process::raise_open_files())?;
         let fill = |draft: &Path| create::fill(draft, &settings, Some(blueprint));
         let lock = create::create_with(&with_parents(dir)?, fill)?;
@@ -171,26 +193,23 @@ impl Network {
         mut on_progress: impl FnMut(StartProgress),
     ) -> Result<(), LocalnetError> {
         self.begin_episode()?;
-        for (count, &index) in indices.iter().enumerate() {
-            self.start(index, attached)?;
+        if self.manifest().layout.is_none() {
+            self.start_each(indices, attached).await?;
+        } else {
             // The mesh of a scenario's gossip grows peer by peer, as it does in the simulator.
-            if self.manifest().layout.is_some() {
+            for (count, &index) in indices.iter().enumerate() {
+                self.start_each(&[index], attached).await?;
                 on_progress(StartProgress::Starting { ready: count });
                 self.wait_ready(&[index], limit, |_| {}).await?;
                 self.wait_linked(index, &indices[..count], limit).await?;
             }
-            // Starting many processes takes a while, in which the caller wants to hear signals.
-            tokio::task::yield_now().await;
         }
         self.wait_ready(indices, limit, |ready| on_progress(StartProgress::Starting { ready }))
             .await?;
         let on_connecting = |now| on_progress(StartProgress::Connecting(now));
         tokio::select! {
             connected = self.wait_connected(indices, limit, on_connecting) => connected?,
-            stopped = self.wait_any_stopped(indices) => {
-                let peer = self.peers()[stopped].name.clone();
-                return Err(LocalnetError::PeerStopped { peer, log: self.log_tail(stopped) });
-            }
+            stopped = self.wait_any_stopped(indices) => return Err(self.stopped_error(stopped)),
         }
         self.note_connected(indices)
     }
@@ -206,13 +225,19 @@ impl Network {
     }
 
     /// Stops all peers that run, and ends their faults. Those that were killed no longer await
-    /// their restart.
+    /// their restart. Other machines return their peers' files, and end.
     pub async fn stop_all(&mut self) -> Result<StoppedPeers, LocalnetError> {
+        self.stop_keeping(Keep::All).await
+    }
+
+    async fn stop_keeping(&mut self, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
         stop_processes(self.conductor().into_iter().collect()).await?;
-        let running: Vec<usize> =
-            self.indices().into_iter().filter(|index| self.state(*index).pid().is_some()).collect();
+        let mut stopped = collect(self.dir(), self.program(), keep).await?;
+        let own = self.own(&self.indices());
+        let mut running = own.clone();
+        running.retain(|index| self.state(*index).pid().is_some());
         let killed = self.stop(&running, STOP_GRACE).await?;
-        for index in self.indices() {
+        for index in own {
             if self.state(index) == PeerState::Stopped {
                 // The peers have stopped, even if their folders are damaged.
                 let _ = RunFile::remove(&self.data_path(index));
@@ -222,7 +247,9 @@ impl Network {
         let names = |indices: &[usize]| {
             indices.iter().map(|index| self.peers()[*index].name.clone()).collect()
         };
-        Ok(StoppedPeers { stopped: names(&running), killed: names(&killed) })
+        let uncollected = Vec::new();
+        stopped.add(StoppedPeers { stopped: names(&running), killed: names(&killed), uncollected });
+        Ok(stopped)
     }
 
     /// Stops all peers of the network in `dir`, even if its files are damaged or gone: then their
@@ -231,7 +258,7 @@ impl Network {
         let mut opened = Self::open(dir, program);
         let mut stopped = match &mut opened {
             Ok(network) => network.stop_all().await?,
-            Err(_) => StoppedPeers::default(),
+            Err(_) => collect(dir, program, Keep::All).await?,
         };
         let mut remaining = process::find_peers(&resolve(dir)?);
         // Nodes with other names joined the network on their own.
@@ -249,16 +276,22 @@ impl Network {
     }
 
     /// Runs `work` and stops all peers afterwards, even if `work` failed. Returns the first error.
-    /// If the future is dropped, the peers are killed.
+    /// If the future is dropped, the peers are killed. Other machines return only the logs.
     pub async fn stop_after<T>(
         self,
         work: impl AsyncFnOnce(&mut Self) -> Result<T, LocalnetError>,
     ) -> Result<T, LocalnetError> {
         let mut temporary = TemporaryNetwork(self);
         let result = work(&mut temporary.0).await;
-        let stopped = temporary.0.stop_all().await;
+        let stopped = temporary.0.stop_keeping(Keep::Logs).await;
         let result = result?;
-        stopped.map(|_| result)
+        match stopped?.uncollected.first() {
+            Some(Uncollected { machine, peers, reason }) => {
+                let reason = format!("it failed with {}: {reason}", peers.join(", "));
+                Err(LocalnetError::machine(machine, reason))
+            }
+            None => Ok(result),
+        }
     }
 }
 
@@ -267,9 +300,14 @@ struct TemporaryNetwork(Network);
 
 impl Drop for TemporaryNetwork {
     fn drop(&mut self) {
-        let mut killed = self.0.indices();
+        if self.0.spans_machines() && !self.0.within_reach(&self.0.indices()).is_empty() {
+            // Otherwise the machines end when the network is dropped, but keep their files.
+            let _ = machines::collect(self.0.dir(), self.0.program(), Keep::Logs);
+        }
+        let mut killed = self.0.own(&self.0.indices());
+        killed.retain(|index| self.0.state(*index).pid().is_some());
         // A peer that cannot be killed ends soon after this process, to which it is attached.
-        killed.retain(|index| self.0.signal(*index, Signal::SIGKILL).unwrap_or(false));
+        let _ = self.0.signal(&killed, Signal::SIGKILL);
         let deadline = Instant::now() + STOP_GRACE;
         while !killed.is_empty() && Instant::now() < deadline {
             std::thread::sleep(POLL);
@@ -282,6 +320,13 @@ impl Drop for TemporaryNetwork {
 const LOCK_GRACE: Duration = Duration::from_secs(3);
 /// The interval at which the peers' processes are checked while the peers connect to each other.
 const STOPPED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Collects the machines of a network on another thread, so that a signal is heard meanwhile.
+async fn collect(dir: &Path, program: &Path, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
+    let [dir, program] = [dir, program].map(Path::to_owned);
+    let collecting = tokio::task::spawn_blocking(move || machines::collect(&dir, &program, keep));
+    collecting.await.expect("collecting does not panic")
+}
 
 /// Checks that a command may open enough files: two connections to each of `nodes` peers, and a few
 /// others.
@@ -313,7 +358,9 @@ fn resolve(dir: &Path) -> Result<PathBuf, LocalnetError> {
 
 /// Stops processes with SIGTERM, and those that still run after [`STOP_GRACE`] with SIGKILL.
 /// Returns the latter.
-async fn stop_processes(processes: Vec<PeerProcess>) -> Result<Vec<PeerProcess>, LocalnetError> {
+pub(crate) async fn stop_processes(
+    processes: Vec<PeerProcess>,
+) -> Result<Vec<PeerProcess>, LocalnetError> {
     // A paused process handles SIGTERM only after it is resumed.
     let killed = signal_until_ended(processes, &[Signal::SIGTERM, Signal::SIGCONT]).await?;
     let remaining = signal_until_ended(killed.clone(), &[Signal::SIGKILL]).await?;
@@ -368,7 +415,9 @@ mod tests {
         dir: &Path,
         choose: impl Fn(Option<&Settings>) -> Settings,
     ) -> PreparedNetwork {
-        Network::prepare(dir, Path::new("unused"), choose).await.expect("the settings are valid")
+        Network::prepare(dir, Path::new("unused"), &Placement::Here, choose)
+            .await
+            .expect("the settings are valid")
     }
 
     fn two_peers(current: Option<&Settings>) -> Settings {
@@ -393,14 +442,15 @@ mod tests {
         assert_eq!(again.network.manifest().settings.hash_rate, 7);
         // Another command is refused before it changes anything, and a wrong setting is named
         // first.
-        let error =
-            Network::prepare(&dir, program, faster).await.expect_err("the network is locked");
+        let error = Network::prepare(&dir, program, &Placement::Here, faster)
+            .await
+            .expect_err("the network is locked");
         assert!(matches!(error, LocalnetError::Busy { .. }), "{error}");
         let larger = |current: Option<&Settings>| Settings {
             nodes: 3,
             ..current.expect("the network exists").clone()
         };
-        let error = Network::prepare(&dir, program, larger)
+        let error = Network::prepare(&dir, program, &Placement::Here, larger)
             .await
             .expect_err("the number of peers is fixed");
         assert_eq!(error.code(), "contradiction");

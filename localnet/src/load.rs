@@ -11,6 +11,8 @@ mod batches;
 mod client;
 mod coins;
 mod follow;
+mod machines;
+mod part;
 mod prepare;
 mod report;
 mod schedule;
@@ -18,23 +20,24 @@ mod signing;
 mod tally;
 
 use std::io::Write;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use nix::sys::resource::{UsageWho, getrusage};
-use nix::sys::time::TimeValLike as _;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use synod_consensus::engine;
-use synod_ledger::{Amount, BlockId, TxId};
+use synod_ledger::{Amount, TxId};
 use synod_node::api::client::Client;
 use synod_node::api::types::{CoinInfo, Status};
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use self::signing::{Payers, SignedAhead};
+use self::machines::Site;
+use self::part::{ClientCoins, ReadyPart};
+use self::signing::Payers;
 use crate::error::LocalnetError;
+use crate::machines::Machines;
 use crate::network::Network;
 use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
@@ -42,11 +45,12 @@ use crate::wallets::UnlockedWallet;
 
 pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
-pub use report::{Latencies, Latency, LoadLimit, LoadReport};
+pub(crate) use machines::{LoadPart, serve};
+pub use report::{Latencies, Latency, LoadLimit, LoadReport, MachineLoad};
 pub use schedule::Schedule;
 
 /// The parameters of a load.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LoadPlan {
     /// Payments per second, of all clients together. `None` is as many as the network takes.
     pub rate: Option<f64>,
@@ -69,6 +73,18 @@ pub struct LoadPlan {
     /// Whether a payment counts as confirmed only when it is final, if the engine makes blocks
     /// final.
     pub waits_for_finality: bool,
+}
+
+impl LoadPlan {
+    fn schedule(&self) -> Option<Schedule> {
+        self.rate.map(|rate| Schedule::new(rate, self.duration))
+    }
+
+    /// The number of payments that these clients send, if there is a rate.
+    fn scheduled_for(&self, clients: Range<usize>) -> Option<u64> {
+        let count = self.schedule()?.count();
+        Some(clients.map(|it| count.saturating_sub(it as u64).div_ceil(self.clients as u64)).sum())
+    }
 }
 
 /// The number of coins with which a load keeps its rate if blocks take up to ten seconds. Each
@@ -96,25 +112,35 @@ pub struct Target {
     pub name: String,
     /// Its API.
     pub client: Client,
+    site: Option<Site>,
 }
 
 impl Target {
     /// The peer whose API listens at `address`.
     pub fn at(name: &str, address: &str) -> Self {
-        Self { name: name.to_owned(), client: Client::with_timeout(address, REQUEST_TIMEOUT) }
+        Self {
+            name: name.to_owned(),
+            client: Client::with_timeout(address, REQUEST_TIMEOUT),
+            site: None,
+        }
     }
 
     /// The peer at `index`.
     pub fn of(network: &Network, index: usize) -> Self {
-        let entry = &network.peers()[index];
-        Self::at(&entry.name, &entry.api_address())
+        let site = network.machine_of(index).map(|machine| Site {
+            machines: Arc::new(Machines::of(network.dir())),
+            machine: machine.to_owned(),
+            peer: index,
+        });
+        let name = network.peers()[index].name.clone();
+        Self { name, client: network.client_with_timeout(index, REQUEST_TIMEOUT), site }
     }
 
-    /// All full peers of a network. Light peers have no UTXO set and only relay payments.
+    /// All full peers of a network, but for those on failed machines. Light peers have no UTXO set
+    /// and only relay payments.
     pub fn all(network: &Network) -> Vec<Self> {
-        (0..network.manifest().settings.full_count())
-            .map(|index| Self::of(network, index))
-            .collect()
+        let full = Vec::from_iter(0..network.manifest().settings.full_count());
+        network.within_reach(&full).into_iter().map(|index| Self::of(network, index)).collect()
     }
 }
 
@@ -130,7 +156,7 @@ pub struct Acknowledged {
 }
 
 /// The progress of a load.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadProgress {
     /// Payments with a final result: accepted, refused, unknown or not sent.
     pub done: u64,
@@ -147,7 +173,11 @@ struct LoadContext {
     /// See [`backlog_max`].
     backlog_max: usize,
     start: Instant,
+    /// The clients that run in this process.
+    clients: Range<usize>,
     targets: Vec<Target>,
+    /// The first this many targets get the payments, as long as one of them answers.
+    preferred: usize,
     /// For each target, the payments that wait for its next request.
     queues: Vec<mpsc::UnboundedSender<batches::Queued>>,
     payers: Arc<Payers>,
@@ -171,119 +201,39 @@ pub async fn run(
         return Err(LocalnetError::InvalidRequest { message });
     }
     let peer = unless_stopped(reach_any(&targets), stop.clone()).await??;
+    let mut workers = machines::workers(&targets);
+    plan.clients = plan.clients.next_multiple_of(workers.len().max(1));
     let reserving =
         prepare::reserve_coins(&plan, &peer, &targets, &payers, reservations, stop.clone());
     let (claim, groups) = unless_stopped(reserving, stop.clone()).await??;
     plan.clients = plan.clients.min(groups.len());
-    let mut pools = distribute(groups, plan.clients);
-    if plan.rate.is_none_or(|rate| rate > signing::RATE_MIN) {
-        pools.iter_mut().for_each(CoinPool::spare_small_coins);
-    }
-    let payers = Arc::new(Payers::new(peer.status.chain.id, payers, &plan));
-    let coins: Vec<_> = pools.iter().map(CoinPool::confirmed_coins).collect();
-    let signing = tokio::task::spawn_blocking({
-        let (payers, plan, stop) = (Arc::clone(&payers), plan.clone(), stop.clone());
-        move || payers.sign_ahead(&coins, &plan, &stop)
-    });
-    let renewing = reservations.renew(&claim);
-    tokio::pin!(renewing);
-    let signed = tokio::select! {
-        signed = signing => signed.expect("signing does not panic"),
-        never = &mut renewing => match never {},
+    let clients = ClientCoins::new(distribute(groups, plan.clients), &payers);
+    let running = async {
+        if workers.is_empty() {
+            let ready = ReadyPart::sign(plan.clone(), clients, peer.status, &stop).await;
+            let preferred = targets.len();
+            return Ok((ready.run(targets, preferred, out, stop, on_progress).await?, Vec::new()));
+        }
+        machines::hand_out(&mut workers, &plan, &clients, out.is_some())?;
+        machines::follow(workers, &plan, out, stop, on_progress).await
     };
-    let pools = pools.into_iter().zip(signed).collect();
-    let (queues, queued): (_, Vec<_>) = targets.iter().map(|_| mpsc::unbounded_channel()).unzip();
-    let common = Arc::new(LoadContext {
-        schedule: plan.rate.map(|rate| Schedule::new(rate, plan.duration)),
-        backlog_max: backlog_max(&peer.status),
-        queues,
-        // Start slightly later, so that the first payment is not late.
-        start: Instant::now() + START_DELAY,
-        down_until_ms: targets.iter().map(|_| AtomicU64::new(0)).collect(),
-        payers,
-        targets,
-        plan,
-    });
-    // These tasks end when the set is dropped.
-    let mut senders = JoinSet::new();
-    for (peer, queue) in queued.into_iter().enumerate() {
-        senders.spawn(batches::run(Arc::clone(&common), peer, queue));
-    }
-    let tip = follow::followed_tip(&common.plan, &peer.status);
-    let clients = run_clients(common, tip, pools, out, stop, on_progress);
-    let report = tokio::select! {
-        report = clients => report,
-        never = renewing => match never {},
+    let result = tokio::select! {
+        result = running => result,
+        never = reservations.renew(&claim) => match never {},
     };
     // Otherwise the claim ends by itself.
     let _ = reservations.end_load(&claim).await;
-    report
-}
-
-async fn run_clients(
-    common: Arc<LoadContext>,
-    tip: BlockId,
-    pools: Vec<(CoinPool, SignedAhead)>,
-    mut out: Option<&mut (dyn Write + Send)>,
-    stop: watch::Receiver<bool>,
-    mut on_progress: impl FnMut(LoadProgress),
-) -> Result<LoadReport, LocalnetError> {
-    let (outcome_sender, mut outcomes) = mpsc::unbounded_channel();
-    let (listener, mut steps) = mpsc::unbounded_channel();
-    let mut listeners = vec![listener];
-    let mut tasks = JoinSet::new();
-    for (client_index, pool) in pools.into_iter().enumerate() {
-        let (listener, client_steps) = mpsc::unbounded_channel();
-        listeners.push(listener);
-        let common = Arc::clone(&common);
-        let outcome_sender = outcome_sender.clone();
-        tasks.spawn(client::run(
-            common,
-            client_index,
-            pool,
-            client_steps,
-            outcome_sender,
-            stop.clone(),
-        ));
-    }
-    // Only the clients keep senders, so that the channel closes when the last client ends.
-    drop(outcome_sender);
-    let follower = tokio::spawn(follow::run(Arc::clone(&common), tip, listeners));
-    let mut tally = tally::LoadTally::new(common.start);
-    let processor_time = processor_time_used();
-    let mut tick = tokio::time::interval(TICK);
-    let mut settle_until = None;
-    while settle_until
-        .is_none_or(|until| Instant::now() < until && !tally.is_settled() && !*stop.borrow())
-    {
-        tokio::select! {
-            biased;
-            outcome = outcomes.recv(), if settle_until.is_none() => match outcome {
-                Some(outcome) => tally.count_outcome(outcome, &common.targets, &mut out)?,
-                None => settle_until = Some(Instant::now() + common.plan.settle),
-            },
-            Some(step) = steps.recv() => tally.apply_step(&step),
-            _ = tick.tick() => on_progress(tally.progress()),
-        }
-    }
-    follower.abort();
-    on_progress(tally.progress());
-    let times = tally::Times {
-        interrupted_after: stop.borrow().then(|| common.start.elapsed()),
-        processor: processor_time_used().saturating_sub(processor_time),
-    };
-    Ok(tally.report(&common.plan, common.schedule.map(|schedule| schedule.count()), times))
-}
-
-/// The processor time that this process has used.
-fn processor_time_used() -> Duration {
-    let Ok(usage) = getrusage(UsageWho::RUSAGE_SELF) else { return Duration::ZERO };
-    Duration::from_micros(
-        (usage.user_time() + usage.system_time()).num_microseconds().unsigned_abs(),
-    )
+    result.map(|(counts, machines)| LoadReport { machines, ..counts.report(&plan) })
 }
 
 impl LoadContext {
+    /// The target of the payment with this number. The payments of this process take turns.
+    fn target_of(&self, number: u64) -> usize {
+        let clients = self.plan.clients as u64;
+        let turn = number / clients * self.clients.len() as u64 + number % clients;
+        (turn % self.preferred as u64) as usize
+    }
+
     fn is_up(&self, index: usize) -> bool {
         let now = u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.down_until_ms[index].load(Ordering::Relaxed) <= now
@@ -318,7 +268,7 @@ async fn unless_stopped<T>(
 async fn reach_any(targets: &[Target]) -> Result<ReachablePeer, LocalnetError> {
     let mut last_error = String::from("there are no peers");
     let mut loading = None;
-    for Target { name, client } in targets {
+    for Target { name, client, .. } in targets {
         let reached = |status| ReachablePeer { name: name.clone(), client: client.clone(), status };
         match client.status().await {
             Ok(status) if status.settled => return Ok(reached(status)),

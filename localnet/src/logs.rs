@@ -15,6 +15,13 @@ pub fn tail(log: &Path, start: u64, lines_max: usize) -> Vec<String> {
     last().unwrap_or_default()
 }
 
+/// The end of what a program has reported, as one line.
+pub(crate) fn last_words(log: &Path) -> Option<String> {
+    let lines = tail(log, 0, 3);
+    let lines: Vec<&str> = lines.iter().map(|it| it.trim()).filter(|it| !it.is_empty()).collect();
+    (!lines.is_empty()).then(|| lines.join("; "))
+}
+
 /// Reads the last lines in a range of a file. It reads backwards, so that a few lines of a long log
 /// are found at once.
 fn last_lines(

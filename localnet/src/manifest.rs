@@ -1,16 +1,18 @@
 //! The manifest of a network, `net.toml` in its directory: its settings and its peers.
 
 use std::fs;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::Address;
 use synod_node::net::Multiaddr;
+use synod_sim::model::Links;
 
-use crate::create::listen_addresses;
+use crate::create::{LOOPBACK, listen_addresses};
 use crate::error::LocalnetError;
 use crate::scenario::Layout;
-use crate::settings::{Settings, Transport};
+use crate::settings::{Settings, Transport, links_between};
 
 /// The version of the manifest's layout that this crate writes and reads.
 pub const SCHEMA: u32 = 1;
@@ -49,20 +51,42 @@ pub struct PeerEntry {
     pub port: u16,
     /// The port of its HTTP API.
     pub api_port: u16,
+    /// Where it runs, if the network spans machines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<Place>,
+}
+
+/// The machine of a peer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Place {
+    /// The machine's name.
+    pub machine: String,
+    /// The address at which the peer listens.
+    pub ip: IpAddr,
+    /// The region whose latencies the machine's links get.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
 }
 
 impl PeerEntry {
+    /// The address at which it listens.
+    pub fn ip(&self) -> IpAddr {
+        self.place.as_ref().map_or(LOOPBACK, |place| place.ip)
+    }
+
     /// The addresses that other peers connect to, with the peer's id.
     pub fn addresses(&self, transport: Transport) -> Vec<Multiaddr> {
         let with_id = |address| {
             format!("{address}/p2p/{}", self.peer_id).parse().expect("the manifest has valid ids")
         };
-        listen_addresses(transport, self.port).into_iter().map(with_id).collect()
+        listen_addresses(transport, self.ip(), self.port).into_iter().map(with_id).collect()
     }
 
     /// The address of the peer's HTTP API.
     pub fn api_address(&self) -> String {
-        format!("127.0.0.1:{}", self.api_port)
+        SocketAddr::new(self.ip(), self.api_port).to_string()
     }
 }
 
@@ -100,6 +124,12 @@ impl Manifest {
             return Err(LocalnetError::Toml { path: path.to_owned(), reason });
         }
         Ok(Some(manifest))
+    }
+
+    /// The links between the regions of the peers' machines, or between those of the settings.
+    pub(crate) fn links(&self) -> Option<Links> {
+        let of_machines = self.peers.iter().map(|entry| entry.place.as_ref()?.region.clone());
+        links_between(of_machines.collect::<Option<_>>().unwrap_or(self.settings.regions.clone()))
     }
 
     /// All ports of the peers, whether they run or not.

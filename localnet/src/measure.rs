@@ -1,4 +1,4 @@
-//! Runs a scenario with real processes on this machine and measures it like the simulator.
+//! Runs a scenario with real processes and measures it like the simulator.
 //!
 //! Messages are counted by the same [`Host`](synod_machine::Host) counters as in the simulator, and
 //! payments are committed by the same rule. The start of the network is not measured.
@@ -15,6 +15,7 @@ mod whole_run;
 mod window;
 
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 pub use self::costs::{MeasuredSpan, MessageCosts, SentMessages};
@@ -24,17 +25,52 @@ pub(crate) use self::metrics_page::sent;
 pub use self::virtual_time::simulate;
 pub use self::whole_run::run;
 use crate::error::LocalnetError;
+use crate::files;
+use crate::machines::{Patience, Placement};
 use crate::network::Network;
 use crate::scenario::{Blueprint, first_peers};
 
 /// Where real peers run.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct Options<'a> {
     /// The `synod` program that runs the peers.
     pub program: PathBuf,
     /// A new directory for keys, stores and logs. It is not deleted after the run.
     pub dir: PathBuf,
+    /// The machines of the peers.
+    pub placement: Placement,
+    /// Ends the wait for other machines.
+    pub stop: &'a AtomicBool,
 }
+
+impl Options<'_> {
+    /// Brings a new network to its machines, runs `work` on it, and stops it.
+    async fn run<T>(
+        &self,
+        network: Network,
+        work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
+    ) -> Result<T, LocalnetError> {
+        let placed = async |network: &mut Network| {
+            network.place(
+                &self.placement,
+                &[],
+                &Patience::new(MACHINES_LIMIT, self.stop),
+                &drop,
+            )?;
+            if network.spans_machines() {
+                let machines = serde_json::to_vec_pretty(&network.machine_statuses());
+                files::write(&self.dir.join(MACHINES), &machines.expect("all keys are strings"))?;
+            }
+            work(network).await
+        };
+        network.stop_after(placed).await
+    }
+}
+
+/// The file with the peers and the clock of each machine, which is kept with the logs.
+const MACHINES: &str = "machines.json";
+/// The maximum time to log in to the machines and to copy the program.
+const MACHINES_LIMIT: Duration = Duration::from_secs(300);
 
 /// The maximum time for peers to start and connect. One takes a second on an idle machine.
 const START_LIMIT: Duration = Duration::from_secs(60);
@@ -42,13 +78,15 @@ const START_LIMIT: Duration = Duration::from_secs(60);
 /// Creates and starts the network of a scenario, runs `work` on it, and stops it.
 async fn on_network<T>(
     blueprint: &Blueprint,
-    options: &Options,
+    options: &Options<'_>,
     on_start: impl FnMut(crate::lifecycle::StartProgress),
     work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
 ) -> Result<T, LocalnetError> {
-    let network = Network::prepare_scenario(&options.dir, &options.program, blueprint)?.network;
-    network
-        .stop_after(async |network| {
+    let network =
+        Network::prepare_scenario(&options.dir, &options.program, &options.placement, blueprint)?
+            .network;
+    options
+        .run(network, async |network| {
             network
                 .start_peers(&first_peers(blueprint.plan()), true, START_LIMIT, on_start)
                 .await?;

@@ -2,8 +2,10 @@
 //!
 //! Separate `synod` commands share only the network's directory. They find a peer's process by the
 //! run file, which the peer writes when it is ready, or by the file with its process id, which
-//! [`Network::start`] writes.
+//! [`Network::start`] writes. For a peer on [another machine](crate::machines), its supervisor does
+//! the same there.
 
+mod inspect;
 mod reconfigure;
 
 use std::collections::BTreeMap;
@@ -15,24 +17,28 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
+use serde::{Deserialize, Serialize};
 use synod_consensus::Chain;
+use synod_node::api::TOKEN_FILE;
 use synod_node::api::client::Client;
 use synod_node::config::{Config, RunFile, load_genesis};
 use synod_scenario::config::{Action, Tail};
 use synod_sim::model::Span;
 
-use crate::create::{self, CONFIG, DATA, GENESIS, LOG};
+use crate::create::{self, CONFIG, DATA, GENESIS, IDENTITY_FILE, LOG};
 use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::faults::selection;
 use crate::lock::{self, NetworkLock};
-use crate::logs;
+use crate::machines::{Machines, Placement, Request};
 use crate::manifest::{Manifest, PeerEntry};
-use crate::process::{self, Activity, ResourceUsage};
+use crate::process::{self, Activity};
 use crate::settings::Settings;
 
+pub use self::inspect::FollowedLog;
+
 /// The state of a peer's process.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerState {
     /// Stopped by SIGSTOP.
     Paused {
@@ -89,11 +95,18 @@ pub struct Network {
     /// Whether this process has started peers that end with it. Those that actions start do so,
     /// too.
     pub(crate) is_attached: bool,
+    /// The supervisors of its peers, if it spans machines.
+    pub(crate) machines: Machines,
+    /// In a supervisor: the machine whose peers it runs.
+    pub(crate) share_of: Option<String>,
+    /// The token of the peers' APIs, if they listen beyond loopback.
+    token: Option<String>,
 }
 
 impl Network {
     /// Creates a network in `dir`. `program` is the `synod` program that runs its peers.
     pub fn create(dir: &Path, settings: &Settings, program: &Path) -> Result<Self, LocalnetError> {
+        Placement::Here.check(settings)?;
         Self::create_locked(dir, settings)?;
         Self::open(dir, program)
     }
@@ -109,6 +122,10 @@ impl Network {
         };
         let manifest = Manifest::load(&canonical)?.ok_or_else(missing)?;
         Ok(Self {
+            machines: Machines::of(&canonical),
+            share_of: None,
+            // Without it, the peers say that it is missing.
+            token: crate::files::read(&canonical.join(TOKEN_FILE)).ok(),
             dir: canonical,
             manifest,
             program: program.to_owned(),
@@ -116,6 +133,24 @@ impl Network {
             log_starts: BTreeMap::new(),
             is_attached: false,
         })
+    }
+
+    /// Opens a machine's share of a network, for its supervisor.
+    pub(crate) fn open_share(
+        dir: &Path,
+        program: &Path,
+        machine: &str,
+    ) -> Result<Self, LocalnetError> {
+        let share_of = Some(machine.to_owned());
+        Ok(Self { share_of, is_attached: true, ..Self::open(dir, program)? })
+    }
+
+    /// Reads the manifest and the token again.
+    pub(crate) fn reload(&mut self) -> Result<(), LocalnetError> {
+        let Self { manifest, token, .. } = Self::open(&self.dir, &self.program)?;
+        self.manifest = manifest;
+        self.token = token;
+        Ok(())
     }
 
     /// The absolute path of its directory.
@@ -143,6 +178,20 @@ impl Network {
         (0..self.peers().len()).collect()
     }
 
+    /// Those of these peers whose processes and files this process manages itself.
+    pub(crate) fn own(&self, indices: &[usize]) -> Vec<usize> {
+        let is_own = |&index: &usize| match self.peers().get(index).map(|entry| &entry.place) {
+            // A peer whose key the machine has lost would make a new one.
+            Some(Some(place)) => {
+                Some(&place.machine) == self.share_of.as_ref()
+                    && self.data_path(index).join(IDENTITY_FILE).exists()
+            }
+            Some(None) => true,
+            None => false,
+        };
+        indices.iter().copied().filter(is_own).collect()
+    }
+
     /// Its peers' names.
     pub fn names(&self) -> Vec<&str> {
         self.peers().iter().map(|entry| entry.name.as_str()).collect()
@@ -159,7 +208,12 @@ impl Network {
 
     /// A client of a peer's API, whether the peer runs or not.
     pub fn client(&self, index: usize) -> Client {
-        Client::new(&self.peers()[index].api_address())
+        self.authorize(Client::new(&self.peers()[index].api_address()))
+    }
+
+    /// Like [`client`](Self::client), with another time limit for its requests.
+    pub(crate) fn client_with_timeout(&self, index: usize, timeout: Duration) -> Client {
+        self.authorize(Client::with_timeout(&self.peers()[index].api_address(), timeout))
     }
 
     /// A peer's configuration file.
@@ -188,15 +242,11 @@ impl Network {
             .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })
     }
 
-    /// The last lines of a peer's log. If this process started the peer, earlier lines are left
-    /// out.
-    pub fn log_tail(&self, index: usize) -> Vec<String> {
-        let start = self.log_starts.get(&index).copied().unwrap_or(0);
-        logs::tail(&self.log_path(index), start, LOG_TAIL_LINES)
-    }
-
     /// The state of a peer's process.
     pub fn state(&self, index: usize) -> PeerState {
+        if let Some(machine) = self.machine_of(index) {
+            return self.state_on(machine, index);
+        }
         let config = self.config_path(index);
         let run = create::run_file(&self.data_path(index));
         if let Some(run) = run {
@@ -236,12 +286,6 @@ impl Network {
             || self.manifest.settings.play.is_some() && self.indices().into_iter().any(was_killed)
     }
 
-    /// The resource usage of the running peers.
-    pub fn resource_usage(&self) -> Vec<ResourceUsage> {
-        let pids = self.indices().into_iter().filter_map(|index| self.state(index).pid());
-        pids.filter_map(ResourceUsage::of).collect()
-    }
-
     /// Locks the directory against other commands that start or change the network, until the lock
     /// is dropped.
     pub fn lock(&self) -> Result<NetworkLock, LocalnetError> {
@@ -274,6 +318,9 @@ impl Network {
     /// Starts a peer's process. It ends with this process if `attached`, and otherwise with the
     /// `synod up` in the foreground that supervises the network, if there is one.
     pub fn start(&mut self, index: usize, attached: bool) -> Result<(), LocalnetError> {
+        if let Some(machine) = self.machine_of(index) {
+            return self.machines.ask(machine, &Request::Start(vec![index]));
+        }
         let folder = self.peer_dir(index);
         // Two commands that start the same peer at once would not see each other's process.
         let locked_folder = File::open(&folder).and_then(|file| file.lock().map(|()| file));
@@ -298,9 +345,29 @@ impl Network {
         crate::files::write(&self.pid_path(index), format!("{pid}\n").as_bytes())
     }
 
+    /// Like [`start`](Self::start) for several peers. Machines start theirs at the same time.
+    pub(crate) async fn start_each(
+        &mut self,
+        indices: &[usize],
+        attached: bool,
+    ) -> Result<(), LocalnetError> {
+        self.ask_each::<()>(indices, Request::Start)?;
+        for index in self.own(indices) {
+            self.start(index, attached)?;
+            // Starting many processes takes a while, in which the caller wants to hear signals.
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    /// Collects the exit status of peers that have ended, so that no zombie processes remain.
+    pub fn reap(&mut self) {
+        self.children.retain(|_, child| !matches!(child.try_wait(), Ok(Some(_))));
+    }
+
     /// Reaps ended child processes. Returns whether the peer with index `index` has ended.
     pub fn has_ended(&mut self, index: usize) -> bool {
-        self.children.retain(|_, child| !matches!(child.try_wait(), Ok(Some(_))));
+        self.reap();
         !self.children.contains_key(&index) && self.state(index) == PeerState::Stopped
     }
 
@@ -320,10 +387,7 @@ impl Network {
             let Some(&first) = unready.first() else { return Ok(()) };
             for &index in &unready {
                 if self.has_ended(index) {
-                    return Err(LocalnetError::PeerStopped {
-                        peer: self.peers()[index].name.clone(),
-                        log: self.log_tail(index),
-                    });
+                    return Err(self.stopped_error(index));
                 }
             }
             if Instant::now() >= deadline {
@@ -334,11 +398,17 @@ impl Network {
         }
     }
 
-    /// Sends a signal to a peer's process. Returns false if there is no process.
-    pub fn signal(&self, index: usize, signal: Signal) -> Result<bool, LocalnetError> {
-        let Some(pid) = self.state(index).pid() else { return Ok(false) };
-        let config = self.config_path(index);
-        process::send(pid, &config, signal).map_err(|error| LocalnetError::io(&config, error))
+    /// Sends a signal to those of these peers that have a process, even if it fails for one.
+    pub fn signal(&self, indices: &[usize], signal: Signal) -> Result<(), LocalnetError> {
+        let request = |peers| Request::Signal(peers, signal as i32);
+        let mut result = self.ask_each::<()>(&self.within_reach(indices), request).map(drop);
+        for index in self.own(indices) {
+            let Some(pid) = self.state(index).pid() else { continue };
+            let config = self.config_path(index);
+            let sent = process::send(pid, &config, signal).map(drop);
+            result = result.and(sent.map_err(|error| LocalnetError::io(&config, error)));
+        }
+        result
     }
 
     /// Stops peers with SIGTERM. Those that still run after `grace` are killed with SIGKILL;
@@ -348,12 +418,9 @@ impl Network {
         indices: &[usize],
         grace: Duration,
     ) -> Result<Vec<usize>, LocalnetError> {
-        for &index in indices {
-            if self.signal(index, Signal::SIGTERM)? {
-                // A paused process handles SIGTERM only after it is resumed.
-                self.signal(index, Signal::SIGCONT)?;
-            }
-        }
+        self.signal(indices, Signal::SIGTERM)?;
+        // A paused process handles SIGTERM only after it is resumed.
+        self.signal(indices, Signal::SIGCONT)?;
         let killed = self.wait_ended(indices, grace).await;
         self.kill_all(&killed).await.map(|()| killed)
     }
@@ -368,9 +435,7 @@ impl Network {
 
     /// Kills those of these peers that run, all at once, and waits until they are gone.
     pub(crate) async fn kill_all(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
-        for &index in indices {
-            self.signal(index, Signal::SIGKILL)?;
-        }
+        self.signal(indices, Signal::SIGKILL)?;
         match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
             None => Ok(()),
             Some(&index) => {
@@ -390,13 +455,12 @@ impl Network {
             self.complete_change()?;
         }
         self.check_files(indices)?;
+        self.renew_machines(indices, limit).await?;
         self.note_restart_begun(indices)?;
         self.stop(indices, STOP_GRACE).await?;
         self.wait_for_ports(indices).await;
         self.note(now_unix_ms(), &Action::Start { at: Span::ZERO, peers: selection(indices) })?;
-        for &index in indices {
-            self.start(index, false)?;
-        }
+        self.start_each(indices, false).await?;
         self.wait_ready(indices, limit, |_| {}).await?;
         self.restore_faults(indices).await
     }
@@ -419,6 +483,13 @@ impl Network {
                 return remaining;
             }
             tokio::time::sleep(POLL).await;
+        }
+    }
+
+    fn authorize(&self, client: Client) -> Client {
+        match &self.token {
+            Some(token) => client.with_token(token),
+            None => client,
         }
     }
 
@@ -477,11 +548,11 @@ mod tests {
         assert!(matches!(state, PeerState::Starting { .. }), "{state:?}");
         assert_eq!(other.state(1), PeerState::Stopped);
         assert!(matches!(network.start(0, false), Err(LocalnetError::Running { .. })));
-        assert!(other.signal(0, Signal::SIGSTOP).expect("the peer can be signalled"));
+        other.signal(&[0], Signal::SIGSTOP).expect("the peer can be signalled");
         while !matches!(other.state(0), PeerState::Paused { .. }) {
             tokio::task::yield_now().await;
         }
-        assert!(!other.signal(1, Signal::SIGSTOP).expect("a missing process is not an error"));
+        other.signal(&[1], Signal::SIGSTOP).expect("a missing process is not an error");
         network.kill(0).await.expect("the peer runs");
         assert_eq!(other.state(0), PeerState::Stopped);
         assert!(matches!(network.kill(0).await, Err(LocalnetError::NotRunning { .. })));

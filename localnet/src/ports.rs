@@ -10,9 +10,10 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{IpAddr, TcpListener, UdpSocket};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 
+use crate::create::LOOPBACK;
 use crate::error::LocalnetError;
 use crate::settings::Transport;
 
@@ -35,7 +36,7 @@ pub fn free(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<u16>, Localnet
         if found.contains(&port) || reserved.contains(&port) {
             continue;
         }
-        match check_free(port, Transport::Both) {
+        match check_free(LOOPBACK, port, Transport::Both) {
             Ok(()) => found.push(port),
             Err(error) => last = Some(error),
         }
@@ -74,13 +75,13 @@ fn read_counter(file: &fs::File) -> Option<u32> {
     file.read_exact_at(&mut bytes, 0).ok().map(|()| u32::from_le_bytes(bytes))
 }
 
-/// Checks that a port on loopback is free for this transport.
-pub(crate) fn check_free(port: u16, transport: Transport) -> io::Result<()> {
+/// Checks that a port of this machine is free for this transport.
+pub(crate) fn check_free(ip: IpAddr, port: u16, transport: Transport) -> io::Result<()> {
     if transport != Transport::Quic {
-        TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+        TcpListener::bind((ip, port))?;
     }
     if transport != Transport::Tcp {
-        UdpSocket::bind((Ipv4Addr::LOCALHOST, port))?;
+        UdpSocket::bind((ip, port))?;
     }
     Ok(())
 }
@@ -107,10 +108,8 @@ mod tests {
     fn ports_are_different_and_can_be_bound() {
         let ports = free(40, &BTreeSet::new()).expect("there are enough free ports");
         assert_eq!(ports.iter().collect::<BTreeSet<_>>().len(), 40);
-        let bound = ports
-            .iter()
-            .filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, **port)).is_ok())
-            .count();
+        let bound =
+            ports.iter().filter(|port| TcpListener::bind((LOOPBACK, **port)).is_ok()).count();
         assert!(
             bound >= 38,
             "only {bound} of 40 ports are free, but other programs may take at most two"

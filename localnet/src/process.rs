@@ -16,6 +16,7 @@ use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
+use serde::{Deserialize, Serialize};
 use sysinfo::{ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
 use crate::error::LocalnetError;
@@ -181,7 +182,7 @@ pub fn find_peers(dir: &Path) -> Vec<PeerProcess> {
 }
 
 /// The processor time and memory that a process has used.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ResourceUsage {
     /// User and system time, in seconds.
     pub cpu_seconds: f64,

@@ -65,6 +65,7 @@ impl ReachablePeer {
 impl Network {
     /// Reaches the peer at `index`.
     pub async fn reach(&self, index: usize) -> Result<ReachablePeer, LocalnetError> {
+        self.check_machine(index)?;
         self.check_not_paused(index)?;
         ReachablePeer::reach(self.peers()[index].name.clone(), self.client(index)).await
     }

@@ -10,7 +10,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::Makers;
-use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion, VALIDATORS_MAX};
 use synod_machine::Bytes;
 pub use synod_node::config::GossipKind as Gossip;
@@ -24,7 +23,7 @@ pub use self::consensus::Consensus;
 use crate::error::LocalnetError;
 use crate::files;
 
-/// The maximum number of peers on one machine. Each needs about 40 MB of memory.
+/// The maximum number of peers of a network. Each needs about 40 MB of memory.
 pub const NODES_MAX: usize = real::PEERS_MAX;
 
 /// The transport of the peers' connections.
@@ -258,15 +257,12 @@ impl Settings {
         }
     }
 
-    /// Checks the settings of a new network, and that its peers fit into the memory.
+    /// Checks the settings of a new network.
     pub fn check(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         if self.nodes == 0 || self.nodes > NODES_MAX {
             return setting("nodes", "a network must have from 1 to 500 peers");
         }
-        MemoryBound::of_processes()
-            .check(&MemoryNeed::of_real_peers(self.nodes))
-            .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
         if self.light >= self.nodes {
             return setting(
                 "light",
@@ -290,18 +286,8 @@ impl Settings {
         names.into_iter().try_for_each(crate::wallets::check_name)
     }
 
-    /// The links between the regions, if there are any.
-    pub(crate) fn links(&self) -> Option<Links> {
-        let locations = self.regions.clone();
-        (!locations.is_empty()).then(|| Links {
-            regions: Some("aws".to_owned()),
-            locations,
-            ..Links::default()
-        })
-    }
-
     fn check_regions(&self) -> Result<(), LocalnetError> {
-        let Some(links) = self.links() else { return Ok(()) };
+        let Some(links) = links_between(self.regions.clone()) else { return Ok(()) };
         if self.transport != Transport::Tcp {
             return Err(LocalnetError::Setting {
                 name: "regions",
@@ -463,6 +449,12 @@ impl Settings {
             None => Ok(()),
         }
     }
+}
+
+/// The links between peers that take these regions in turn, if there are any.
+pub(crate) fn links_between(locations: Vec<String>) -> Option<Links> {
+    let regions = Some("aws".to_owned());
+    (!locations.is_empty()).then(|| Links { regions, locations, ..Links::default() })
 }
 
 /// The path of the first value that differs, such as `ledger.subsidy` or `wallets.alice.coins`, and

@@ -232,9 +232,7 @@ impl Network {
         let mut indices = indices.to_vec();
         indices.retain(|index| self.state(*index).is_active());
         let suspended = Suspended { network: self, indices };
-        for &index in &suspended.indices {
-            self.signal(index, Signal::SIGSTOP)?;
-        }
+        self.signal(&suspended.indices, Signal::SIGSTOP)?;
         self.wait_paused(&suspended.indices).await?;
         work()
     }
@@ -248,10 +246,8 @@ struct Suspended<'a> {
 
 impl Drop for Suspended<'_> {
     fn drop(&mut self) {
-        for &index in &self.indices {
-            // The peer may have ended.
-            let _ = self.network.signal(index, Signal::SIGCONT);
-        }
+        // Peers may have ended.
+        let _ = self.network.signal(&self.indices, Signal::SIGCONT);
     }
 }
 

@@ -14,7 +14,7 @@ use synod_node::config::{
 };
 use synod_node::net::Multiaddr;
 
-use crate::create::listen_addresses;
+use crate::create::{LOOPBACK, listen_addresses};
 use crate::error::LocalnetError;
 use crate::process;
 use crate::settings::Transport;
@@ -61,7 +61,7 @@ pub(crate) fn write_config(
             .map_or_else(|| "bench".into(), |name| name.to_string_lossy().into_owned()),
         data: "data".into(),
         genesis: "genesis.toml".into(),
-        listen: listen_addresses(options.transport, 0),
+        listen: listen_addresses(options.transport, LOOPBACK, 0),
         bootstrap: options.bootstrap,
         api: ([127, 0, 0, 1], 0).into(),
         faults: options.faults,

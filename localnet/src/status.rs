@@ -8,6 +8,7 @@ use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Status, ViolationInfo};
 
 use crate::error::LocalnetError;
+use crate::machines::MachineStatus;
 use crate::network::{Network, PeerState};
 use crate::settings::Consensus;
 
@@ -31,6 +32,9 @@ pub struct NetworkStatus {
     /// The nodes that have joined on their own, such as those of `synod node`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub joined: Vec<JoinedNode>,
+    /// Its machines, if it spans any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub machines: Vec<MachineStatus>,
 }
 
 /// A node that is connected to the network without being one of its peers.
@@ -57,8 +61,11 @@ const ASKED_MAX: usize = 32;
 pub struct PeerStatus {
     /// The peer's name.
     pub name: String,
-    /// `ready`, `starting`, `paused` or `stopped`.
+    /// `ready`, `starting`, `paused`, `stopped`, or `unreachable` if its machine has failed.
     pub state: &'static str,
+    /// Its machine, if the network spans machines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
     /// The peer's process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pid: Option<u32>,
@@ -87,7 +94,9 @@ pub struct SafetyViolation {
 impl Network {
     /// Requests the status of all peers concurrently.
     pub async fn status(&self) -> NetworkStatus {
-        let peers = join_all(self.indices().into_iter().map(|index| self.peer_status(index))).await;
+        let machines = self.machine_statuses();
+        let peers = self.indices().into_iter().map(|index| self.peer_status(index, &machines));
+        let peers = join_all(peers).await;
         let tip = common_tip(&peers);
         NetworkStatus {
             chain_id: self.manifest().chain_id.clone(),
@@ -96,6 +105,7 @@ impl Network {
             tip,
             height_max: reported(&peers).map(|status| status.height).max(),
             joined: self.joined(&peers).await,
+            machines,
             peers,
         }
     }
@@ -117,7 +127,7 @@ impl Network {
         joined.into_values().collect()
     }
 
-    async fn peer_status(&self, index: usize) -> PeerStatus {
+    async fn peer_status(&self, index: usize, machines: &[MachineStatus]) -> PeerStatus {
         let entry = &self.peers()[index];
         let state = self.state(index);
         let (status, error) = match &state {
@@ -129,9 +139,12 @@ impl Network {
                 (None, None)
             }
         };
+        let machine = machines.iter().find(|it| Some(&*it.name) == self.machine_of(index));
+        let has_failed = machine.is_some_and(|machine| machine.error.is_some());
         PeerStatus {
             name: entry.name.clone(),
-            state: state.name(),
+            state: if has_failed { "unreachable" } else { state.name() },
+            machine: machine.map(|machine| machine.name.clone()),
             pid: state.pid(),
             peer_id: entry.peer_id.clone(),
             api: entry.api_address(),
@@ -207,6 +220,7 @@ mod tests {
     #[test]
     fn unknown_values_are_omitted_from_json() {
         let peer = PeerStatus {
+            machine: None,
             name: "peer1".to_owned(),
             state: "stopped",
             pid: None,

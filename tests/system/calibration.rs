@@ -23,7 +23,12 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
     let blueprint = Blueprint::new(&scenario, scenario.seed, |_| unreachable!("it has no files"))
         .expect("real nodes can run it");
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let options = Options { program: program().to_owned(), dir: folder.path().join("net") };
+    let options = Options {
+        program: program().to_owned(),
+        dir: folder.path().join("net"),
+        placement: Default::default(),
+        stop: &false.into(),
+    };
     let real = measure::run(&blueprint, &options, |_| {}).await.expect("a run with real peers");
     let simulated = measure::simulate(&blueprint, || Watch::GoOn);
     eprintln!("real {real:#?}\nsimulated {simulated:#?}");

@@ -18,7 +18,7 @@ const SHORT: &str = "\
     bench-connect bench-decode block-show chain completions diff down fault-bandwidth fault-clock \
     fault-delay fault-heal fault-kill fault-link fault-loss fault-omit fault-partition fault-pause \
     fault-rest fault-restart fault-resume fault-show fault-turn fault-wipe find fund man-pages \
-    mempool new-classic new-engine new-overlay node-init overlay peers put reorg report \
+    invite mempool new-classic new-engine new-overlay node-init overlay peers put reorg report \
     scenario-export sim-list sim-schema snapshot-list snapshot-remove snapshot-revert \
     snapshot-save stake-show time-forward time-show tx-list tx-show wallet-balance wallet-export \
     wallet-import wallet-list wallet-new wallet-show";
@@ -98,7 +98,10 @@ const ON_A_NETWORK: [Case; 6] = [
 const MINE: [Case; 1] =
     [Case::new("mine 10", &[Blocks(1)]).prints(REPORT).has("/blocks/9/height").only_once()];
 
-const NODE: [Case; 1] = [Case::new("node --config net/peer1/node.toml", &[Blocks(1)]).succeeds()];
+const NODE: [Case; 2] = [
+    Case::new("join net/invitation.toml", &[Printed("/p2p/")]).succeeds(),
+    Case::new("node --config net/peer1/node.toml", &[Blocks(1)]).succeeds(),
+];
 
 const WITH_OWN_PEERS: [Case; 5] = [
     Case::new("bench agree --duration 1h", &[Nodes(4)]).prints(REPORT),
@@ -177,7 +180,10 @@ async fn a_signal_ends_benchmarks() {
 #[tokio::test]
 async fn a_signal_stops_the_peers_that_a_command_has_started() {
     walk(&STARTS, None).await;
-    walk(&NODE, Some(&Net::create(1, |_| {}))).await;
+    let net = Net::create(1, |_| {});
+    let invitation = net.synod(&["invite"]).stdout;
+    std::fs::write(net.network.dir().join("invitation.toml"), invitation).expect("our folder");
+    walk(&NODE, Some(&net)).await;
 }
 
 #[tokio::test]

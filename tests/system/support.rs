@@ -153,7 +153,7 @@ impl Drop for Net {
     fn drop(&mut self) {
         for index in 0..self.network.peers().len() {
             // The peer may have ended already.
-            let _ = self.network.signal(index, nix::sys::signal::Signal::SIGKILL);
+            let _ = self.network.signal(&[index], nix::sys::signal::Signal::SIGKILL);
         }
         if std::thread::panicking() {
             for index in 0..self.network.peers().len() {

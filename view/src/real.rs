@@ -13,7 +13,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use synod_localnet::logs;
 use synod_localnet::network::Network;
 use synod_localnet::wallets::{Wallets, is_test};
 use synod_node::api::types::FindMode;
@@ -111,12 +110,11 @@ impl RealNetwork {
         let peer = self.network.peers().get(node)?;
         let status =
             tokio::time::timeout(Duration::from_secs(1), self.network.client(node).status()).await;
-        let store = std::fs::metadata(self.network.data_path(node).join("store.redb"));
         Some(json!({
             "api": peer.api_address().to_string(),
             "status": status.ok().and_then(Result::ok),
-            "store_bytes": store.ok().map(|file| file.len()),
-            "log": logs::tail(&self.network.log_path(node), 0, LOG_LINES),
+            "store_bytes": self.network.store_bytes(node),
+            "log": self.network.log_lines(node, LOG_LINES).unwrap_or_default(),
         }))
     }
 

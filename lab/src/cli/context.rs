@@ -67,8 +67,19 @@ impl Context {
         Ok(wallets.unlock(wallet, passphrase.read(wallet)?.as_bytes())?)
     }
 
+    /// Replaces the address of a peer on another machine by its name, so that it gets the token.
+    pub(super) fn by_name(&self, selected: &PeerArg) -> PeerArg {
+        let name = selected.address().and_then(|address| {
+            let address = address.trim_start_matches("http://").trim_end_matches('/');
+            let network = self.network().ok().filter(Network::spans_machines)?;
+            Some(network.peers().iter().find(|it| it.api_address() == address)?.name.clone())
+        });
+        PeerArg { peer: name.or_else(|| selected.peer.clone()) }
+    }
+
     /// Connects to the API of the selected peer, or of the first peer that answers.
     pub(super) async fn reach(&self, selected: &PeerArg) -> Result<ReachablePeer, CommandError> {
+        let selected = &self.by_name(selected);
         if let Some(address) = selected.address() {
             return Ok(ReachablePeer::at(address).await?);
         }

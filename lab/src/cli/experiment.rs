@@ -26,7 +26,7 @@ use synod_experiment::{
 use synod_machine::text::decode;
 use synod_scenario::input;
 
-use self::execution::{Execution, run_all, run_part};
+use self::execution::{Execution, HOSTS, run_all, run_part};
 use self::text::{ExperimentResults, changes_text, results_text, warn_of_letters};
 use super::COMMIT;
 use super::context::Context;
@@ -51,9 +51,12 @@ struct GridArgs {
     /// The number of parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
-    /// Use real peers on this machine instead of the simulator, one run at a time
+    /// Use real peers instead of the simulator, one run at a time
     #[arg(long)]
     real: bool,
+    /// With --real: spread each network over the machines in this file, as `synod up` does
+    #[arg(long, value_name = "FILE", conflicts_with = "on")]
+    hosts: Option<PathBuf>,
     /// Where to run: on this machine, or on a Slurm cluster that has this folder and this program
     /// at the same paths
     #[arg(long, value_enum, value_name = "WHERE", default_value = "here")]
@@ -77,15 +80,15 @@ struct GridArgs {
 }
 
 impl GridArgs {
-    /// The options with a number of parallel runs that fits into this machine's memory. On a
-    /// cluster, each task checks its own machine.
+    /// The options with a number of parallel runs that fits into this machine's memory. Other
+    /// machines check their own.
     fn within_memory(
         &self,
         experiment: &Experiment,
         cells: &[GridCell],
         platform: Platform,
     ) -> Result<Self, ExperimentError> {
-        if self.on == RunLocation::Slurm {
+        if self.on == RunLocation::Slurm || self.hosts.is_some() {
             return Ok(self.clone());
         }
         let jobs = memory::jobs(experiment, cells, platform, self.jobs.map(usize::from))?;
@@ -196,6 +199,7 @@ Example:
   synod compare search --only peers=100,1000,10000
   synod compare consensus --real --only peers=4,8
   synod compare faults --real
+  synod compare throughput --real --hosts hosts.txt
   synod compare search --real --only churn=2-min
 
 By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in
@@ -303,6 +307,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
     if args.grid.real {
         command += " --real";
     }
+    command.extend(args.grid.hosts.iter().map(|file| format!(" --hosts {}", quote_path(file))));
     for AxisValues { axis, values } in &args.grid.only {
         command += &format!(" --only {}", quote(format!("{axis}={}", values.join(","))));
     }
@@ -391,6 +396,7 @@ fn start(
         ExperimentFolder::create(&args.results, &experiment, &manifest).map_err(to_error)?;
     inputs::save(&cells, &folder).map_err(to_error)?;
     execution.log_to(&folder);
+    execution.save_hosts(&folder)?;
     let stored = StoredExperiment { folder, experiment, cells };
     run_all(shell, &stored, &execution)
 }
@@ -405,6 +411,8 @@ fn resume(
     let to_error = |source| CommandError::Experiment { file: path.to_path_buf(), source };
     let manifest = stored.folder.manifest().map_err(to_error)?;
     warn_of_other_program(&manifest);
+    let saved = Some(stored.folder.path().join(HOSTS)).filter(|file| file.exists());
+    let args = GridArgs { hosts: args.hosts.clone().or(saved), ..args.clone() };
     let args =
         args.within_memory(&stored.experiment, &stored.cells, manifest.place).map_err(to_error)?;
     let mut execution = Execution::new(manifest.place == Platform::Real, &args)?;

@@ -211,6 +211,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         Need::Process => {
             if let Some(index) = indices.iter().find(|it| network.state(**it) == PeerState::Stopped)
             {
+                network.check_machine(*index)?;
                 let peer = network.peers()[*index].name.clone();
                 return Err(LocalnetError::NotRunning { peer }.into());
             }

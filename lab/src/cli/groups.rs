@@ -9,7 +9,10 @@ struct Group {
 const GROUPS: [Group; 7] = [
     Group {
         heading: "Network",
-        commands: &["up", "down", "status", "view", "logs", "node", "fault", "load", "scenario"],
+        commands: &[
+            "up", "down", "status", "view", "logs", "node", "invite", "join", "fault", "load",
+            "scenario",
+        ],
     },
     Group {
         heading: "Ledger",
@@ -64,8 +67,11 @@ mod tests {
     fn every_command_is_in_exactly_one_group() {
         let mut program = definition();
         program.build();
-        let mut defined: Vec<&str> =
-            program.get_subcommands().map(clap::Command::get_name).collect();
+        let mut defined: Vec<&str> = program
+            .get_subcommands()
+            .filter(|it| !it.is_hide_set())
+            .map(clap::Command::get_name)
+            .collect();
         let mut grouped: Vec<&str> =
             GROUPS.iter().flat_map(|group| group.commands).copied().collect();
         defined.sort_unstable();

@@ -6,13 +6,15 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use synod_experiment::escape;
 use synod_ledger::Amount;
-use synod_localnet::load::{self, Latencies, LoadLimit, LoadPlan, LoadReport, Target};
+use synod_localnet::load::{self, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Target};
 use synod_localnet::wallets::UnlockedWallet;
 use synod_sim::model::ModelError;
 use tokio::sync::watch;
 
 use super::context::{Context, PeerArg};
+use super::machines::clock_text;
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -77,7 +79,7 @@ fn rate(text: &str) -> Result<Rate, ModelError> {
 }
 
 pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, CommandError> {
-    let targets = targets(context, &args.peer)?;
+    let targets = targets(context, &context.by_name(&args.peer))?;
     let payers = payers(context, &args)?;
     let fee = match args.fee {
         Some(fee) => fee,
@@ -179,6 +181,7 @@ fn text(context: &Context, report: &LoadReport) -> String {
     if report.rate.is_none() {
         lines.push(format!("capacity    {:.0} confirmed per second", report.confirmed_rate));
     }
+    lines.extend(report.machines.iter().map(machine_line));
     lines.extend(report.limit.map(|limit| limit_text(limit).to_owned()));
     lines.extend(report.interrupted.then(|| "interrupted before the load's end".to_owned()));
     let mut table = context.shell.table(&["LATENCY (ms)", "#P50", "#P95", "#P99", "#MAX", "#MEAN"]);
@@ -188,6 +191,15 @@ fn text(context: &Context, report: &LoadReport) -> String {
         table.add_row(row(name, latency));
     }
     format!("{}\n\n{}", lines.join("\n"), render(&table))
+}
+
+fn machine_line(machine: &MachineLoad) -> String {
+    let MachineLoad { name, accepted, clock, error, .. } = machine;
+    let end = match error {
+        Some(error) => format!("then it FAILED ({error}), and its latencies are missing"),
+        None => clock_text(*clock),
+    };
+    escape::line(&format!("from {name}: {accepted} accepted; {end}")).into_owned()
 }
 
 const fn limit_text(limit: LoadLimit) -> &'static str {

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use synod_localnet::logs::{self, LogFollower};
 
 use super::context::Context;
 use super::signals::wait_for_signal;
@@ -26,17 +25,7 @@ pub(super) struct LogsArgs {
 
 pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), CommandError> {
     let network = context.network()?;
-    let path = network.log_path(network.find(&args.peer)?);
-    let to_error = |error| CommandError::io(&path, error);
-    let (mut follower, mut lines) = LogFollower::after_tail(&path, args.lines).map_err(to_error)?;
-    if !args.follow {
-        // Without more to come, a last line without an end is shown, too.
-        lines = logs::tail(&path, 0, args.lines);
-    }
-    if !args.follow && context.shell.json {
-        context.shell.result(&json!({ "peer": args.peer, "lines": lines }), String::new);
-        return Ok(());
-    }
+    let index = network.find(&args.peer)?;
     let print = |lines: Vec<String>| {
         for line in lines {
             match context.shell.json {
@@ -45,12 +34,21 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
             }
         }
     };
-    let signal = args.follow.then(wait_for_signal);
-    print(lines);
-    let Some(signal) = signal else { return Ok(()) };
+    if !args.follow {
+        let lines = network.log_lines(index, args.lines)?;
+        match context.shell.json {
+            true => {
+                context.shell.result(&json!({ "peer": args.peer, "lines": lines }), String::new)
+            }
+            false => print(lines),
+        }
+        return Ok(());
+    }
+    let mut follower = network.follow_log(index, args.lines)?;
+    let signal = wait_for_signal();
     let following = async {
         loop {
-            print(follower.new_lines().map_err(to_error)?);
+            print(follower.new_lines()?);
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };

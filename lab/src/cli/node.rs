@@ -7,11 +7,13 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use synod_experiment::escape;
+use synod_localnet::LocalnetError;
+use synod_localnet::create::LOOPBACK;
 use synod_localnet::join::{JoinTarget, NewPeer, create_peer};
 use synod_localnet::process;
 use synod_localnet::settings::{Gossip, Transport};
 use synod_node::StartError;
-use synod_node::config::{Config, MiningConfig, OverlaysConfig, parse_hash_rate};
+use synod_node::config::{Config, MiningConfig, OverlaysConfig, load_genesis, parse_hash_rate};
 use synod_node::net::Multiaddr;
 use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -127,9 +129,6 @@ struct InitArgs {
     /// The new peer's directory
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
-    /// The peer's name [default: the directory's name]
-    #[arg(long)]
-    name: Option<String>,
     /// Join the network in this directory [default: the value of --dir]
     #[arg(long, value_name = "DIR", conflicts_with_all = ["genesis", "bootstrap"])]
     from_dir: Option<PathBuf>,
@@ -139,15 +138,8 @@ struct InitArgs {
     /// A peer to connect to first; can be repeated
     #[arg(long, value_name = "ADDRESS", requires = "genesis")]
     bootstrap: Vec<Multiaddr>,
-    /// Create a light peer, which stores headers only and fetches blocks and payments from others
-    #[arg(long, conflicts_with = "miner")]
-    light: bool,
-    /// Mine, and pay the rewards to this wallet or address [default: no mining]
-    #[arg(long, value_name = "WALLET", requires = "hash_rate")]
-    miner: Option<String>,
-    /// The hash rate for mining, in hashes per second
-    #[arg(long, value_name = "RATE", value_parser = parse_hash_rate, requires = "miner")]
-    hash_rate: Option<u64>,
+    #[command(flatten)]
+    role: RoleArgs,
     /// The transport protocol of the peer's connections
     #[arg(long, default_value = "tcp", value_parser = choices::transport())]
     transport: Transport,
@@ -159,6 +151,42 @@ struct InitArgs {
     /// if it is unknown]
     #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
     payments: Option<synod_consensus::PaymentRoute>,
+}
+
+/// What a new peer is called, and what it does.
+#[derive(Debug, Args)]
+pub(super) struct RoleArgs {
+    /// The peer's name [default: the directory's name]
+    #[arg(long)]
+    name: Option<String>,
+    /// Create a light peer, which stores headers only and fetches blocks and payments from others
+    #[arg(long, conflicts_with = "miner")]
+    light: bool,
+    /// Mine, and pay the rewards to this wallet or address [default: no mining]
+    #[arg(long, value_name = "WALLET", requires = "hash_rate")]
+    miner: Option<String>,
+    /// The hash rate for mining, in hashes per second
+    #[arg(long, value_name = "RATE", value_parser = parse_hash_rate, requires = "miner")]
+    hash_rate: Option<u64>,
+}
+
+impl RoleArgs {
+    /// A peer that listens on loopback.
+    pub(super) fn peer(
+        &self,
+        context: &Context,
+        transport: Transport,
+    ) -> Result<NewPeer, CommandError> {
+        let mining = match (&self.miner, self.hash_rate) {
+            (Some(miner), Some(hash_rate)) => Some(MiningConfig {
+                address: context.wallets().resolve(miner)?.address,
+                hash_rate,
+                threads: 1,
+            }),
+            _ => None,
+        };
+        Ok(NewPeer { name: self.name.clone(), light: self.light, mining, transport, ip: LOOPBACK })
+    }
 }
 
 pub(super) fn run(context: &Context, args: NodeArgs) -> Result<(), CommandError> {
@@ -177,7 +205,7 @@ fn log_levels() -> Targets {
     levels.unwrap_or_else(|| Targets::new().with_default(LevelFilter::INFO))
 }
 
-fn serve(
+pub(super) fn serve(
     context: &Context,
     config: &Path,
     light: bool,
@@ -230,7 +258,7 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
     let mut target = match &args.genesis {
         None => JoinTarget::open(args.from_dir.as_deref().unwrap_or(&context.dir))?,
         Some(genesis) => JoinTarget {
-            genesis: genesis.clone(),
+            genesis: load_genesis(genesis).map_err(LocalnetError::from)?,
             bootstrap: args.bootstrap.clone(),
             gossip: Gossip::default(),
             payments: None,
@@ -240,16 +268,7 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
     };
     target.payments = args.payments.or(target.payments);
     target.gossip = args.gossip.unwrap_or(target.gossip);
-    let mining = match (&args.miner, args.hash_rate) {
-        (Some(miner), Some(hash_rate)) => Some(MiningConfig {
-            address: context.wallets().resolve(miner)?.address,
-            hash_rate,
-            threads: 1,
-        }),
-        _ => None,
-    };
-    let new =
-        NewPeer { name: args.name.clone(), light: args.light, mining, transport: args.transport };
+    let new = args.role.peer(context, args.transport)?;
     let peer = create_peer(&args.out, target, new)?;
     let result = json!({
         "config": peer.path.display().to_string(),

@@ -10,7 +10,7 @@ use synod_localnet::waiting;
 use super::context::Context;
 use super::layout::{self, Screen};
 use super::signals::wait_for_signal;
-use super::violation;
+use super::{machines, violation};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, short};
@@ -61,8 +61,16 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
 /// not grow.
 pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
     let rows = network.peers.iter().map(|peer| row(shell, peer, network));
-    let rows: Vec<Vec<Cell>> = rows.chain(network.joined.iter().map(joined_row)).collect();
-    let table = layout::table(shell, &HEADER, &rows, &OPTIONAL_COLUMNS);
+    let mut rows: Vec<Vec<Cell>> = rows.chain(network.joined.iter().map(joined_row)).collect();
+    let mut header = HEADER.to_vec();
+    if !network.machines.is_empty() {
+        header.insert(1, "MACHINE");
+        for (index, row) in rows.iter_mut().enumerate() {
+            let machine = network.peers.get(index).and_then(|peer| peer.machine.as_deref());
+            row.insert(1, Cell::new(machine.unwrap_or("-")));
+        }
+    }
+    let table = layout::table(shell, &header, &rows, &OPTIONAL_COLUMNS);
     let agreement = match (network.tip, network.height_max) {
         (Some(_), Some(height)) => format!("all peers agree on the tip at height {height}"),
         (None, Some(_)) => {
@@ -73,6 +81,7 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
     let lines: Vec<String> = std::iter::once(agreement)
         .chain(consensus_line(network))
         .chain(waiting::reasons(network))
+        .chain(network.machines.iter().map(machines::status_line))
         .collect();
     violation::append(format!("{table}\n\n{}", lines.join("\n")), network.violation().as_ref())
 }
@@ -116,7 +125,7 @@ fn joined_row(node: &JoinedNode) -> Vec<Cell> {
 fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
     let color = match peer.state {
         "ready" if peer.status.is_some() => Color::Green,
-        "stopped" => Color::Red,
+        "stopped" | "unreachable" => Color::Red,
         _ => Color::Yellow,
     };
     let role = peer.status.as_ref().and_then(|status| match status.light {
@@ -170,6 +179,7 @@ mod tests {
     fn a_stopped_peer_is_listed() {
         let shell = Shell { json: false, terminal: false, color: false };
         let peer = PeerStatus {
+            machine: None,
             name: "peer1".to_owned(),
             state: "stopped",
             pid: None,
@@ -179,6 +189,7 @@ mod tests {
             error: None,
         };
         let network = NetworkStatus {
+            machines: Vec::new(),
             joined: Vec::new(),
             chain_id: "00".to_owned(),
             consensus: Consensus::Pow,

@@ -1,4 +1,4 @@
-//! `synod up` creates and starts a local network and shows its status; `synod down` stops it.
+//! `synod up` creates and starts a network and shows its status; `synod down` stops it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::future::OptionFuture;
+use nix::sys::signal::{Signal, raise};
 use serde::Serialize;
 use synod_consensus::PaymentRoute;
 use synod_consensus::adversary::Behaviour;
@@ -16,11 +17,13 @@ use synod_localnet::LocalnetError;
 use synod_localnet::create::miner_wallet;
 use synod_localnet::lifecycle::{PreparedNetwork, StartProgress};
 use synod_localnet::lock::NetworkLock;
+use synod_localnet::machines::{Patience, Placement};
 use synod_localnet::network::Network;
 use synod_localnet::scenario::{Blueprint, first_peers};
 use synod_localnet::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_localnet::status::{NetworkStatus, SafetyViolation};
 use synod_localnet::waiting;
+use synod_node::api::TOKEN_FILE;
 use synod_node::config::{
     DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,
 };
@@ -28,7 +31,8 @@ use synod_view::{Server, Source};
 use tokio::runtime::Handle;
 
 use super::context::{Context, program};
-use super::signals::{unless_interrupted, wait_for_signal, workers};
+use super::machines::{self, PlacementArgs};
+use super::signals::{stop_flag, unless_interrupted, wait_for_signal, workers};
 use super::view;
 use super::{choices, layout, sim, status, violation};
 use crate::error::CommandError;
@@ -50,6 +54,8 @@ Example:
   synod up --consensus pbft --nodes 4 --adversary peer1=equivocator
   synod up --nodes 10 --consensus pbft --regions us-east-1,eu-west-1,ap-northeast-1
   synod up --scenario mine.toml              # that network, with its faults on schedule
+  synod up --hosts hosts.txt --nodes 30      # on machines that `ssh` reaches
+  synod up --on slurm --nodes 500 --sbatch=--nodes=10
   synod up --dir /tmp/fast --block-time 500ms
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # for tests; see `synod help mine`
 
@@ -150,6 +156,8 @@ pub(super) struct UpArgs {
     /// A TOML file with settings; options override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    #[command(flatten)]
+    machines: PlacementArgs,
     /// Return when the network is ready and leave it running in the background
     #[arg(long)]
     detach: bool,
@@ -159,7 +167,7 @@ pub(super) struct UpArgs {
     /// Stop the network when the process that runs this command ends, however it ends
     #[arg(long, conflicts_with = "detach")]
     with_parent: bool,
-    /// How long to wait until all peers have started and are connected
+    /// How long to wait for the machines, for all peers to start, and for them to connect
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = units::duration)]
     timeout: Duration,
 }
@@ -184,6 +192,7 @@ struct UpReport {
 pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandError> {
     let args = Arc::new(args);
     let from_file = args.config.as_deref().map(Settings::load).transpose()?;
+    let placement = args.machines.placement(context)?;
     let program = program()?;
     if let Some(original) = &args.copy_of {
         // The lock is taken again below.
@@ -195,27 +204,29 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
     let PreparedNetwork { mut network, mut lock, created, new_ports } = match blueprint.clone() {
         Some(blueprint) => {
             let dir = context.dir.clone();
-            workers::compute(move || Network::prepare_scenario(&dir, &program, &blueprint))??
+            let placement = placement.clone();
+            workers::compute(move || {
+                Network::prepare_scenario(&dir, &program, &placement, &blueprint)
+            })??
         }
-        None => prepare(context.dir.clone(), program, Arc::clone(&args), from_file)?,
-    };
-    let interrupt = wait_for_signal();
-    let signal = async {
-        tokio::select! {
-            () = interrupt => {}
-            () = ended(parent), if args.with_parent => {}
+        None => {
+            prepare(context.dir.clone(), program, placement.clone(), Arc::clone(&args), from_file)?
         }
     };
+    let signal = wait_for_signal();
+    if args.with_parent {
+        tokio::spawn(stop_after(parent));
+    }
     tokio::pin!(signal);
     lock.note_start(!args.detach).map_err(|error| CommandError::io(network.dir(), error))?;
     let ready = tokio::select! {
         biased; // After a signal, no further peer starts.
         () = &mut signal => Err(LocalnetError::Interrupted),
-        result = start(context, &mut network, &args, blueprint.as_ref()) => result,
+        result = start(context, &mut network, &args, &placement, blueprint.as_ref()) => result,
     };
     if let Err(error) = ready {
         // Stop the peers that did start. If that fails too, only the first error is reported.
-        let _ = network.stop_all().await;
+        let _ = stop(&mut network).await;
         return Err(error.into());
     }
     // The network is of use without its page.
@@ -259,11 +270,15 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         // place.
         return Ok(());
     }
-    let stopped = network.stop_all().await;
+    let stopped = stop(&mut network).await;
     match violation {
         Some(violation) => Err(violation.error().into()),
-        None => Ok(stopped.map(|_| ())?),
+        None => Ok(stopped?),
     }
+}
+
+async fn stop(network: &mut Network) -> Result<(), LocalnetError> {
+    network.stop_all().await.map(|stopped| machines::warn_of(&stopped.uncollected))
 }
 
 /// Creates or opens the network. To write the files of hundreds of peers takes seconds, so a worker
@@ -271,35 +286,41 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
 fn prepare(
     dir: PathBuf,
     program: PathBuf,
+    placement: Placement,
     args: Arc<UpArgs>,
     from_file: Option<Settings>,
 ) -> Result<PreparedNetwork, CommandError> {
     let runtime = Handle::current();
     let prepared = workers::compute(move || {
         let choose = |current: Option<&Settings>| {
+            let mut defaults = Settings::default();
+            defaults.nodes = placement.nodes().unwrap_or(defaults.nodes);
             let mut settings =
-                args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default());
+                args.apply(from_file.as_ref().or(current).cloned().unwrap_or(defaults));
             // A stored network without a route keeps the engine's own.
             let route = current.map_or(Some(PaymentRoute::Batches), |current| current.payments);
             settings.payments = settings.payments.or(route);
             settings
         };
-        runtime.block_on(Network::prepare(&dir, &program, choose))
+        runtime.block_on(Network::prepare(&dir, &program, &placement, choose))
     })?;
     Ok(prepared?)
 }
 
-/// Completes when the process that started this one has ended. Then another one is the parent.
-async fn ended(parent: u32) {
+/// Signals this process when the one that started it has ended. Then another one is the parent.
+async fn stop_after(parent: u32) {
     while std::os::unix::process::parent_id() == parent {
         tokio::time::sleep(PARENT_CHECK_INTERVAL).await;
     }
+    raise(Signal::SIGTERM).expect("a process can signal itself");
 }
 
 /// `synod down`.
 pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
     let result = Network::stop_in(&context.dir, &program()?).await?;
+    machines::warn_of(&result.uncollected);
     context.shell.result(&result, || match result.stopped.len() {
+        0 if !result.uncollected.is_empty() => "no peer could be stopped".to_owned(),
         0 => "no peer was running".to_owned(),
         count if result.killed.is_empty() => format!("stopped {count} peers"),
         count => format!(
@@ -402,9 +423,14 @@ async fn start(
     context: &Context,
     network: &mut Network,
     args: &UpArgs,
+    placement: &Placement,
     blueprint: Option<&Blueprint>,
 ) -> Result<(), LocalnetError> {
     let bar = context.shell.spinner("starting");
+    let patience = Patience::new(args.timeout, stop_flag());
+    let uncollected = network
+        .place(placement, &args.machines.abandon, &patience, &|text| bar.set_message(text))?;
+    bar.suspend(|| machines::warn_of(&uncollected));
     let total = network.peers().len();
     let show = |progress| {
         bar.set_message(match progress {
@@ -416,8 +442,12 @@ async fn start(
         });
     };
     let peers = blueprint.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
+    let peers = network.without(&peers, &uncollected);
     network.start_peers(&peers, !args.detach, args.timeout, show).await?;
     bar.finish_and_clear();
+    if args.detach {
+        network.detach()?;
+    }
     let Some(blueprint) = blueprint else { return Ok(()) };
     for approximation in blueprint.approximations() {
         write_remark("note", &format!("real nodes only approximate {approximation}"));
@@ -449,6 +479,10 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
     );
     let first = &network.peers()[0];
     text += &format!("The API of {} is at http://{}\n", first.name, first.api_address());
+    if network.spans_machines() {
+        text += &format!("It asks for the token in the directory's file {TOKEN_FILE}.\n");
+        text.extend(started.network.machines.iter().map(|it| machines::status_line(it) + "\n"));
+    }
     text += &match &started.page {
         Some(url) => format!("See it live at {url}\n"),
         None => format!("See it live in a browser: synod view{dir}\n"),
@@ -540,14 +574,13 @@ async fn watch_status(
             ));
             return None;
         }
-        for index in network.indices() {
-            // Collects the exit status of peers that ended, so that no zombie processes remain.
-            network.has_ended(index);
-        }
+        network.reap();
         let now = network.status().await;
         // `synod fault restart all` stops all peers for a moment.
-        let is_running =
-            now.peers.iter().any(|peer| peer.pid.is_some()) || network.awaits_restart();
+        let is_cut_off = network.hold_machines();
+        let is_running = is_cut_off
+            || now.peers.iter().any(|peer| peer.pid.is_some())
+            || network.awaits_restart();
         if !is_running && !was_running {
             shell.print_text("All peers have stopped.");
             return None;
@@ -591,8 +624,9 @@ fn status_key(network: &NetworkStatus) -> StatusKey {
 fn summary(network: &NetworkStatus) -> String {
     let tip = network.tip.map_or("no common tip".to_owned(), |tip| format!("tip {}", short(tip)));
     let height = network.height_max.map_or("-".to_owned(), |height| height.to_string());
-    let reasons: String =
-        waiting::reasons(network).iter().map(|reason| format!("; {reason}")).collect();
+    let failed = network.machines.iter().filter(|machine| machine.error.is_some());
+    let reasons = waiting::reasons(network).into_iter().chain(failed.map(machines::status_line));
+    let reasons: String = reasons.map(|reason| format!("; {reason}")).collect();
     format!(
         "{} of {} peers, height {height}, {tip}, {} payments pending{reasons}",
         network.ready_count(),

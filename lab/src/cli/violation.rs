@@ -45,7 +45,7 @@ pub(super) fn text(proof: &ViolationInfo) -> String {
             if first.view == second.view { ", which proves that they are dishonest" } else { "" };
         let _ = write!(text, "\nVoted for both{guilt}: {}.", both.join(", "));
     }
-    text + "\n`synod status --json` has the certificates with all signatures."
+    text + "\nWith `--json`, `violation` has the certificates and all signatures."
 }
 
 fn names(block: &CertifiedBlock) -> Vec<&str> {
@@ -89,7 +89,7 @@ mod tests {
                         block aaaaaaaaaaaa in view 0: votes of peer1, peer2, peer3\n  \
                         block bbbbbbbbbbbb in view 0: votes of peer1, peer2, peer4\n\
                         Voted for both, which proves that they are dishonest: peer1, peer2.\n\
-                        `synod status --json` has the certificates with all signatures.";
+                        With `--json`, `violation` has the certificates and all signatures.";
         assert_eq!(text(&ViolationInfo { height: Height(7), blocks }), expected);
     }
 }

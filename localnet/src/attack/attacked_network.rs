@@ -58,7 +58,7 @@ pub struct AttackedNetwork {
 
 impl AttackedNetwork {
     /// Opens a network for an attack. Fails unless it has at least two full peers, all of them run
-    /// and none is partitioned, and all peers listen on loopback only.
+    /// and none is partitioned, and all peers listen only where `synod up` has put them.
     pub async fn open(network: Network, roles: Roles) -> Result<Self, LocalnetError> {
         let genesis = load_genesis(&network.genesis_path())?;
         let full_peers: Vec<usize> = (0..network.manifest().settings.full_count()).collect();
@@ -70,12 +70,13 @@ impl AttackedNetwork {
             genesis,
             network,
         };
-        target.check_loopback()?;
+        target.check_addresses()?;
         if target.full_peers.len() < 2 {
             return Err(LocalnetError::TooFewPeers { wanted: 2, running: target.full_peers.len() });
         }
         for index in target.full_peers.clone() {
             let peer = target.name(index).to_owned();
+            target.network.check_machine(index)?;
             if !matches!(target.network.state(index), PeerState::Ready(_)) {
                 return Err(LocalnetError::NotRunning { peer });
             }

@@ -11,6 +11,8 @@ use synod_node::config::{MiningConfig, RunFile};
 use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT, set_faults};
 use crate::create::DATA;
 use crate::error::LocalnetError;
+use crate::machines::local_folder;
+use crate::network::Network;
 use crate::process::ResourceUsage;
 use crate::settings::Transport;
 use crate::standalone::{self, NodeOptions, StandaloneNode};
@@ -20,11 +22,19 @@ pub(super) const NAME: &str = "the attacker's node";
 /// The folder for attackers' files in a network's directory.
 const FOLDER: &str = "attackers";
 
-/// The attacker's node in the network in `dir`, while one runs.
-pub fn running_attacker(dir: &Path) -> Option<RunFile> {
-    let folders = std::fs::read_dir(dir.join(FOLDER)).ok()?.flatten();
+/// The attacker's node in a network, while one runs.
+pub fn running_attacker(network: &Network) -> Option<RunFile> {
+    let folders = std::fs::read_dir(folder_of(network)).ok()?.flatten();
     let mut nodes = folders.filter_map(|folder| RunFile::read(&folder.path().join(DATA)).ok()?);
     nodes.find(|node| ResourceUsage::of(node.pid).is_some())
+}
+
+/// The directory of a network that spans machines may be shared, so no node runs there.
+fn folder_of(network: &Network) -> PathBuf {
+    match network.spans_machines().then(local_folder) {
+        Some(Ok(local)) => local.join(FOLDER).join(&network.manifest().chain_id),
+        Some(Err(_)) | None => network.dir().join(FOLDER),
+    }
 }
 
 /// The attacker's node. Dropping it ends the process and removes its files.
@@ -39,9 +49,9 @@ pub(super) struct AttackerNode {
 pub(super) struct NodeFolder(PathBuf);
 
 impl NodeFolder {
-    /// This process's folder for a purpose, in the network in `dir`.
-    pub(super) fn of(dir: &Path, purpose: &str) -> Self {
-        Self(dir.join(FOLDER).join(format!("{}-{purpose}", std::process::id())))
+    /// This process's folder for a purpose, in a network.
+    pub(super) fn of(network: &Network, purpose: &str) -> Self {
+        Self(folder_of(network).join(format!("{}-{purpose}", std::process::id())))
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -88,7 +98,7 @@ impl AttackerNode {
             .saturating_mul(target.miner_count() as u64);
         let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
         let mining = Some(MiningConfig { address, hash_rate, threads: 1 });
-        let folder = NodeFolder::of(target.network.dir(), "miner");
+        let folder = NodeFolder::of(&target.network, "miner");
         let (process, client) = launch(&folder.0, target, program, mining, adversary).await?;
         let miner = Self { client, process: Some(process), folder };
         target.wait_until_connected(NAME, &miner.client).await?;

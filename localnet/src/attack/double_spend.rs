@@ -95,6 +95,12 @@ impl Series {
                            deliver; attack one that makes them by itself";
             return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
         }
+        let moves_peers = attack.forks_final_blocks() && !options.is_on_copy(&attack);
+        if moves_peers && network.network.spans_machines() {
+            let message = "`--in-place` needs a network on one machine; leave it out to attack a \
+                           copy of this one";
+            return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
+        }
         let lock = network.lock()?;
         let mut attackers = Vec::new();
         if settings.consensus.makers() == Makers::Stakers {

@@ -11,8 +11,10 @@ use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy};
 
 use super::attacked_network::AttackedNetwork;
 use super::double_spend::{DoubleSpendOptions, DoubleSpendProgress, Series};
+use super::network_copy::NetworkCopy;
 use super::report::{PairStatus, Timeline, TimelineEntry};
 use crate::error::LocalnetError;
+use crate::network::Network;
 
 /// The result of an equivocation attack.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -52,20 +54,36 @@ const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Runs `colluders` validators twice, and submits conflicting payments until the chain forks,
 /// `duration` has passed or `stop` completes. With `None`, as many collude as a fork takes.
+///
+/// The twins need their peers on one machine, so a network that spans several is copied first.
 pub async fn equivocate(
-    network: AttackedNetwork,
+    mut network: AttackedNetwork,
     program: &Path,
     colluders: Option<usize>,
     duration: Duration,
     stop: impl Future<Output = ()>,
 ) -> Result<EquivocationReport, LocalnetError> {
     let attack = attack(&network, colluders, duration)?;
+    let dir = network.network.dir().display().to_string();
+    let mut stop = std::pin::pin!(stop);
+    let mut kept_copy = None;
+    if network.network.spans_machines() {
+        let lock = network.lock()?;
+        let copy = tokio::select! {
+            copy = NetworkCopy::start(&network) => copy?,
+            () = &mut stop => return Err(LocalnetError::Interrupted),
+        };
+        network = network.with_network(Network::open(copy.attacked.network.dir(), program)?);
+        kept_copy = Some((copy, lock));
+    }
     let options = DoubleSpendOptions { tries: 1, joules_per_hash: 0.0, is_in_place: true };
     let mut series = Series::new(network, attack, options).await?;
     let mut timeline = Timeline::start();
+    if kept_copy.is_some() {
+        timeline.record("the attack runs on a copy of the network, on this machine");
+    }
     timeline.record(&series.attack.needs.text);
     let started_at = std::time::Instant::now();
-    let mut stop = std::pin::pin!(stop);
     let mut violation = series.network.network.status().await.violation();
     let mut is_complete = true;
     let is_forked =
@@ -99,7 +117,7 @@ pub async fn equivocate(
     let colluders = (0..validators).filter(|peer| *peer != attack.target.merchant).take(count);
     Ok(EquivocationReport {
         attack: "equivocation",
-        dir: network.network.dir().display().to_string(),
+        dir,
         chain_id: network.network.manifest().chain_id.clone(),
         validators,
         faulty_max: match attack.target.chain.about().faults {

@@ -39,7 +39,7 @@ impl FarSide {
         honest: Vec<usize>,
         colluders: &[usize],
     ) -> Result<(), LocalnetError> {
-        let folder = self.folder.insert(NodeFolder::of(network.dir(), "far")).path().to_owned();
+        let folder = self.folder.insert(NodeFolder::of(network, "far")).path().to_owned();
         self.moved = honest;
         network.stop(&self.moved, STOP_GRACE).await?;
         let members = [&self.moved[..], colluders].concat();
@@ -62,7 +62,7 @@ impl FarSide {
             network.forget_contacts(index, config.data.join(STORE))?;
             let others = entries.iter().filter(|other| other.name != entry.name);
             config.bootstrap = others.flat_map(|other| other.addresses(transport)).collect();
-            config.listen = create::listen_addresses(transport, entry.port);
+            config.listen = create::listen_addresses(transport, entry.ip(), entry.port);
             config.network = NetworkConfig { discover: false, ..config.network };
             config.overlays = OverlaysConfig::default();
             create::save_config(&own.join(CONFIG), &config)?;

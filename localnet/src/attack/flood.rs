@@ -236,7 +236,7 @@ async fn spend(
         settle: Duration::ZERO,
         waits_for_finality: false,
     };
-    let own_node = Target { name: "the attacker's node".to_owned(), client: node.client().clone() };
+    let own_node = Target::at("the attacker's node", node.client().base());
     let wallet = target.attacker_wallet().clone();
     let reservations = Reservations::of(target.network.dir());
     let report =
@@ -246,14 +246,14 @@ async fn spend(
 
 /// The address at which the flooded peer listens for other peers.
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
-    let port = target.network.peers()[target.merchant_peer].port;
+    let peer = &target.network.peers()[target.merchant_peer];
     if target.network.manifest().settings.transport == crate::settings::Transport::Quic {
         let message =
             "a flood of connections needs TCP; create a network with `synod up --transport tcp`"
                 .to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
-    Ok(SocketAddr::from(([127, 0, 0, 1], port)))
+    Ok(SocketAddr::new(peer.ip(), peer.port))
 }
 
 /// Opens connections that send nothing, at the given rate, and closes the oldest when there are too

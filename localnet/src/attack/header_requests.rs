@@ -60,7 +60,7 @@ impl HeaderRequester {
         let settings = &target.network.manifest().settings;
         let entry = &target.network.peers()[target.merchant_peer];
         let target_peer: PeerId = entry.peer_id.parse().expect("the manifest has valid ids");
-        let addresses = listen_addresses(settings.transport, entry.port);
+        let addresses = listen_addresses(settings.transport, entry.ip(), entry.port);
         let mut secret = [0; 32];
         getrandom::fill(&mut secret).map_err(|_| LocalnetError::NoRandomness)?;
         let defaults = NetworkConfig::default();

@@ -21,9 +21,9 @@ pub(super) struct NetworkCopy {
 }
 
 impl NetworkCopy {
-    /// Copies a network in its present state, and starts the copy on other ports.
+    /// Copies a network in its present state, and starts the copy on other ports of this machine.
     pub(super) async fn start(original: &AttackedNetwork) -> Result<Self, LocalnetError> {
-        let folder = NodeFolder::of(original.network.dir(), "copy");
+        let folder = NodeFolder::of(&original.network, "copy");
         let dir = folder.path().join("net");
         original.network.copy_running(&folder.path().join("state"), &dir).await?;
         let network = Network::open(&dir, original.network.program())?;
@@ -40,10 +40,8 @@ impl NetworkCopy {
 impl Drop for NetworkCopy {
     fn drop(&mut self) {
         let AttackedNetwork { network, full_peers, .. } = &mut self.attacked;
-        for index in &*full_peers {
-            // A peer that cannot be killed ends with this process.
-            let _ = network.signal(*index, Signal::SIGKILL);
-        }
+        // A peer that cannot be killed ends with this process.
+        let _ = network.signal(full_peers, Signal::SIGKILL);
         let deadline = Instant::now() + KILL_TIMEOUT;
         while !full_peers.iter().all(|it| network.has_ended(*it)) && Instant::now() < deadline {
             std::thread::sleep(POLL / 10);

@@ -77,6 +77,7 @@ mod tests {
     #[test]
     fn a_change_becomes_the_actions_for_what_differs() {
         let peers = ["a", "b"].map(|id| PeerEntry {
+            place: None,
             name: id.to_owned(),
             peer_id: id.to_owned(),
             miner: Address(Bytes::ZERO),

@@ -56,7 +56,7 @@ pub(super) fn of(network: &Network) -> Result<Scenario, LocalnetError> {
     if settings.nodes > COMPLETE_MAX && settings.validator_count() == 0 {
         scenario.topology = Topology::RandomRegular { degree: DEGREE };
     }
-    scenario.links = settings.links().unwrap_or(scenario.links);
+    scenario.links = network.manifest().links().unwrap_or(scenario.links);
     scenario.load = scenario.load.filter(|_| settings.consensus.about().is_final());
     for (name, adversary) in &settings.adversaries {
         let peers = selection(&[network.find(name)?]);

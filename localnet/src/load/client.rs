@@ -225,7 +225,7 @@ impl Sender {
         while self.has_room() {
             let Some(&due) = self.waiting.front() else { return };
             let needed = Amount(self.common.plan.amount.0 + self.common.plan.fee.0);
-            let peer = (due.number % self.common.targets.len() as u64) as usize;
+            let peer = self.common.target_of(due.number);
             let Some(selected) = self.pool.take(needed, peer, |peer| self.common.is_up(peer))
             else {
                 if self.in_flight.is_empty() {

@@ -9,10 +9,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use serde::{Deserialize, Serialize};
 use synod_ledger::{Amount, INPUTS_MAX, IdMap, OutPoint, TxId};
 
 /// A coin that a client may spend.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnCoin {
     /// The output, which identifies the coin.
     pub point: OutPoint,

@@ -1,10 +1,14 @@
 //! The results of a load: counts and latencies.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+
+use super::{LoadPlan, LoadProgress};
+use crate::machines::ClockOffset;
 
 /// The results of a load. Every scheduled payment is counted in exactly one of `accepted`,
 /// `refused`, `unknown` and `not_sent`.
@@ -46,10 +50,106 @@ pub struct LoadReport {
     pub confirmation: Latencies,
     /// Whether the load was stopped early.
     pub interrupted: bool,
+    /// The machines that sent the payments, if the network spans machines.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub machines: Vec<MachineLoad>,
+}
+
+/// A machine's part of a load.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct MachineLoad {
+    /// The machine's name.
+    pub name: String,
+    /// Its payments that a peer acknowledged.
+    pub accepted: u64,
+    /// Its clock. No latency depends on it.
+    pub clock: ClockOffset,
+    /// Why it did not finish. Then its latencies are missing, and its other payments are unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// The results of some clients, in a form that can be added up. [`LoadReport`] has the meanings.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Counts {
+    pub(super) scheduled: u64,
+    pub(super) accepted: u64,
+    pub(super) refused: BTreeMap<String, u64>,
+    pub(super) unknown: u64,
+    pub(super) not_sent: u64,
+    pub(super) confirmed: u64,
+    pub(super) unknown_confirmed: u64,
+    pub(super) elapsed: Duration,
+    pub(super) confirmed_rate: f64,
+    pub(super) limit: Option<LoadLimit>,
+    pub(super) acceptance: Latency,
+    pub(super) confirmation: Latency,
+    pub(super) interrupted: bool,
+}
+
+impl Counts {
+    /// What is known of clients whose machine has failed after this progress.
+    pub(super) fn of_lost(plan: &LoadPlan, clients: Range<usize>, last: LoadProgress) -> Self {
+        let LoadProgress { done, accepted, confirmed } = last;
+        let scheduled = plan.scheduled_for(clients).unwrap_or(done);
+        Self {
+            scheduled,
+            accepted,
+            confirmed,
+            unknown: scheduled.saturating_sub(accepted),
+            confirmed_rate: confirmed as f64 / plan.duration.as_secs_f64(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds the results of other clients that ran at the same time.
+    pub(super) fn add(&mut self, other: Self) {
+        self.scheduled += other.scheduled;
+        self.accepted += other.accepted;
+        for (code, count) in other.refused {
+            *self.refused.entry(code).or_default() += count;
+        }
+        self.unknown += other.unknown;
+        self.not_sent += other.not_sent;
+        self.confirmed += other.confirmed;
+        self.unknown_confirmed += other.unknown_confirmed;
+        self.elapsed = self.elapsed.max(other.elapsed);
+        self.confirmed_rate += other.confirmed_rate;
+        self.limit = self.limit.or(other.limit);
+        self.acceptance.0 += other.acceptance.0;
+        self.confirmation.0 += other.confirmation.0;
+        self.interrupted |= other.interrupted;
+    }
+
+    pub(super) fn report(self, plan: &LoadPlan) -> LoadReport {
+        // If all machines have failed, none has told its time.
+        let elapsed = if self.elapsed.is_zero() { plan.duration } else { self.elapsed };
+        LoadReport {
+            rate: plan.rate,
+            duration_ms: u64::try_from(plan.duration.as_millis()).unwrap_or(u64::MAX),
+            clients: plan.clients,
+            scheduled: self.scheduled,
+            accepted: self.accepted,
+            refused: self.refused,
+            unknown: self.unknown,
+            not_sent: self.not_sent,
+            confirmed: self.confirmed,
+            unknown_confirmed: self.unknown_confirmed,
+            elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
+            accepted_rate: self.accepted as f64 / elapsed.as_secs_f64(),
+            confirmed_rate: self.confirmed_rate,
+            limit: self.limit,
+            acceptance: self.acceptance.summary(),
+            confirmation: self.confirmation.summary(),
+            interrupted: self.interrupted,
+            machines: Vec::new(),
+        }
+    }
 }
 
 /// Why a load, and not the network, was the limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LoadLimit {
     /// Its payments waited for blocks that confirm their coins.
@@ -85,8 +185,28 @@ impl Default for Latencies {
 }
 
 /// Collects latencies with three significant digits.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "Buckets", into = "Buckets")]
 pub struct Latency(Histogram<u64>);
+
+/// How often each latency in microseconds has occurred.
+type Buckets = BTreeMap<u64, u64>;
+
+impl From<Latency> for Buckets {
+    fn from(latency: Latency) -> Self {
+        latency.0.iter_recorded().map(|it| (it.value_iterated_to(), it.count_at_value())).collect()
+    }
+}
+
+impl From<Buckets> for Latency {
+    fn from(buckets: Buckets) -> Self {
+        let mut latency = Self::new();
+        buckets
+            .into_iter()
+            .for_each(|(micros, count)| latency.0.saturating_record_n(micros, count));
+        latency
+    }
+}
 
 /// The maximum recorded latency: an hour. Longer ones are recorded as an hour.
 const MICROS_MAX: u64 = 3_600_000_000;

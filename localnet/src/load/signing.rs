@@ -14,7 +14,6 @@ use tokio::sync::watch;
 
 use super::LoadPlan;
 use super::coins::{CreatedCoins, OwnCoin};
-use crate::wallets::UnlockedWallet;
 
 /// Up to this many payments a second, signing takes too little time to matter.
 pub(super) const RATE_MIN: f64 = 1_000.0;
@@ -38,10 +37,9 @@ pub(super) struct Payers {
 pub(super) struct SignedAhead(IdMap<OutPoint, VecDeque<Signature>>);
 
 impl Payers {
-    pub(super) fn new(chain: ChainId, wallets: Vec<UnlockedWallet>, plan: &LoadPlan) -> Self {
-        let with_output =
-            |it: UnlockedWallet| (Output::plain(plan.amount, it.secret.address()), it.secret);
-        Self { chain, wallets: wallets.into_iter().map(with_output).collect(), fee: plan.fee }
+    pub(super) fn new(chain: ChainId, keys: Vec<SecretKey>, plan: &LoadPlan) -> Self {
+        let with_output = |key: SecretKey| (Output::plain(plan.amount, key.address()), key);
+        Self { chain, wallets: keys.into_iter().map(with_output).collect(), fee: plan.fee }
     }
 
     /// The payment that spends these coins of one wallet, and its outputs. They must suffice.

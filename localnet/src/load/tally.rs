@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::client::{PaymentOutcome, SubmissionResult};
 use super::follow::ChainStep;
-use super::report::{Latency, LoadLimit, LoadReport};
+use super::report::{Counts, Latency, LoadLimit};
 use super::{Acknowledged, LoadPlan, LoadProgress, Target};
 use crate::error::LocalnetError;
 
@@ -143,12 +143,12 @@ impl LoadTally {
         }
     }
 
-    pub(super) fn report(
+    pub(super) fn counts(
         &self,
         plan: &LoadPlan,
         scheduled: Option<u64>,
         Times { interrupted_after, processor }: Times,
-    ) -> LoadReport {
+    ) -> Counts {
         let scheduled_for = interrupted_after
             .map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
         let elapsed = scheduled_for.max(self.accepted_until);
@@ -167,10 +167,7 @@ impl LoadTally {
         } else {
             (self.lacked_coin * LACKING_ONE_IN > scheduled).then_some(LoadLimit::Coins)
         };
-        LoadReport {
-            rate: plan.rate,
-            duration_ms: u64::try_from(plan.duration.as_millis()).unwrap_or(u64::MAX),
-            clients: plan.clients,
+        Counts {
             scheduled,
             accepted,
             unknown: self.unknown.len() as u64,
@@ -181,12 +178,11 @@ impl LoadTally {
                 .iter()
                 .filter(|id| self.in_chain.contains_key(*id))
                 .count() as u64,
-            elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
-            accepted_rate: accepted as f64 / elapsed.as_secs_f64(),
+            elapsed,
             confirmed_rate: f64::from(confirmed_in_time) / scheduled_for.as_secs_f64(),
             limit,
-            acceptance: self.acceptance.summary(),
-            confirmation: confirmation.summary(),
+            acceptance: self.acceptance.clone(),
+            confirmation,
             refused: self.refused.clone(),
             interrupted: interrupted_after.is_some(),
         }
@@ -208,7 +204,6 @@ fn unix_ms() -> u64 {
 mod tests {
     use synod_ledger::Amount;
     use synod_machine::Bytes;
-    use synod_node::api::client::Client;
 
     use super::*;
 
@@ -232,12 +227,20 @@ mod tests {
         }
     }
 
+    fn report_of(
+        tally: &LoadTally,
+        scheduled: Option<u64>,
+        times: Times,
+    ) -> crate::load::LoadReport {
+        tally.counts(&plan(), scheduled, times).report(&plan())
+    }
+
     fn times(interrupted_after: Option<Duration>) -> Times {
         Times { interrupted_after, processor: Duration::ZERO }
     }
 
     fn count(tally: &mut LoadTally, due: Instant, result: SubmissionResult) {
-        let targets = [Target { name: "peer1".into(), client: Client::new("127.0.0.1:1") }];
+        let targets = [Target::at("peer1", "127.0.0.1:1")];
         tally
             .count_outcome(PaymentOutcome { due, lacked_coin: false, result }, &targets, &mut None)
             .expect("nothing is written");
@@ -259,14 +262,14 @@ mod tests {
         });
         assert!(tally.is_settled());
         assert_eq!(tally.progress(), LoadProgress { done: 4, accepted: 1, confirmed: 1 });
-        let report = tally.report(&plan(), Some(4), times(None));
+        let report = report_of(&tally, Some(4), times(None));
         assert_eq!((report.accepted, report.unknown, report.not_sent), (1, 1, 1));
         assert_eq!((report.confirmed, report.unknown_confirmed), (1, 1));
         assert_eq!(report.refused, BTreeMap::from([("tx_pool_full".to_owned(), 1)]));
         assert!((report.acceptance.p50_ms - 30.0).abs() < 0.1);
         assert!((report.confirmation.max_ms - 1000.0).abs() < 1.0);
         assert!((report.accepted_rate - 0.5).abs() < 1e-9);
-        let interrupted = tally.report(&plan(), Some(4), times(Some(Duration::from_millis(500))));
+        let interrupted = report_of(&tally, Some(4), times(Some(Duration::from_millis(500))));
         assert!((interrupted.accepted_rate - 2.0).abs() < 1e-9);
     }
 
@@ -279,7 +282,7 @@ mod tests {
             count(&mut tally, due, SubmissionResult::Accepted { id: id(number), peer: 0, at });
         }
         for interrupted_after in [None, Some(Duration::from_secs(9))] {
-            let report = tally.report(&plan(), Some(4), times(interrupted_after));
+            let report = report_of(&tally, Some(4), times(interrupted_after));
             assert_eq!((report.duration_ms, report.elapsed_ms), (2_000, 8_000));
             assert_eq!(report.accepted_rate, 0.5);
         }
@@ -294,12 +297,12 @@ mod tests {
             let at = due + Duration::from_secs(seconds);
             tally.apply_step(&ChainStep::Connected { ids: vec![id(number)], at });
         }
-        let report = tally.report(&plan(), None, times(None));
+        let report = report_of(&tally, None, times(None));
         assert_eq!((report.scheduled, report.confirmed_rate, report.limit), (3, 1.0, None));
         tally.lacked_coin = 1;
-        assert_eq!(tally.report(&plan(), None, times(None)).limit, Some(LoadLimit::Coins));
+        assert_eq!(report_of(&tally, None, times(None)).limit, Some(LoadLimit::Coins));
         let busy = Times { processor: Duration::from_millis(1_900), ..times(None) };
-        assert_eq!(tally.report(&plan(), None, busy).limit, Some(LoadLimit::Processor));
+        assert_eq!(report_of(&tally, None, busy).limit, Some(LoadLimit::Processor));
     }
 
     #[test]
@@ -314,7 +317,7 @@ mod tests {
         );
         tally.apply_step(&ChainStep::Disconnected { ids: vec![id(1)] });
         assert!(!tally.is_settled());
-        assert_eq!(tally.report(&plan(), Some(1), times(None)).confirmed, 0);
+        assert_eq!(report_of(&tally, Some(1), times(None)).confirmed, 0);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Runs an experiment's cells with real processes on this machine.
+//! Runs an experiment's cells with real processes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,9 +16,10 @@ use synod_experiment::record::{
 use synod_experiment::summary::{Metric, Platform};
 use synod_machine::MessageCount;
 
-use super::{Options, metrics, search, window};
+use super::{MACHINES, Options, metrics, search, window};
 use crate::create::LOG;
 use crate::error::LocalnetError;
+use crate::machines::Placement;
 use crate::scenario::Blueprint;
 
 /// Runs cells with real processes, one at a time.
@@ -30,6 +31,8 @@ pub struct RealPeers {
     pub dir: PathBuf,
     /// The directory where each run's logs are kept, if any.
     pub logs: Option<PathBuf>,
+    /// The machines of each network.
+    pub placement: Placement,
 }
 
 impl Runner for RealPeers {
@@ -104,7 +107,12 @@ impl Runner for RealPeers {
             ..RunRecord::default()
         };
         let cost = RunCost {
-            machine: computer_name(),
+            machine: match &self.placement {
+                Placement::Hosts(hosts) => {
+                    Vec::from_iter(hosts.iter().map(|it| &*it.name)).join(" ")
+                }
+                Placement::Here | Placement::Slurm(_) => computer_name(),
+            },
             wall_seconds: started_at.elapsed().as_secs_f64(),
             cpu_seconds,
         };
@@ -128,7 +136,12 @@ impl RealPeers {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let measured = runtime.map_err(|error| error.to_string())?.block_on(async {
-            let options = Options { program: self.program.clone(), dir: dir.clone() };
+            let options = Options {
+                program: self.program.clone(),
+                dir: dir.clone(),
+                placement: self.placement.clone(),
+                stop,
+            };
             let measuring = async {
                 match &cell.workload {
                     Workload::Attack(_) => {
@@ -145,7 +158,10 @@ impl RealPeers {
             tokio::select! {
                 biased;
                 () = stopped(stop) => Ok(None),
-                measured = measuring => measured.map(Some),
+                measured = measuring => match measured {
+                    Err(LocalnetError::Interrupted) => Ok(None),
+                    measured => measured.map(Some),
+                },
             }
         });
         let logs_copied =
@@ -169,6 +185,8 @@ fn keep_logs(network: &Path, logs: &Path) -> io::Result<()> {
         let log = entry.path().join(LOG);
         if log.is_file() {
             fs::copy(log, logs.join(entry.file_name()).with_extension("log"))?;
+        } else if entry.file_name() == MACHINES {
+            fs::copy(entry.path(), logs.join(MACHINES))?;
         }
     }
     Ok(())

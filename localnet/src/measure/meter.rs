@@ -8,7 +8,6 @@ use synod_machine::MessageCount;
 use super::costs::Counters;
 use super::metrics_page;
 use crate::network::{Network, PeerState};
-use crate::process::ResourceUsage;
 
 /// The messages that count.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +20,8 @@ pub(crate) enum Traffic {
 #[derive(Debug)]
 pub(crate) struct Meter {
     traffic: Traffic,
-    by_process: BTreeMap<u32, Counters>,
+    /// By the peer's index and the process id, which other machines may use as well.
+    by_process: BTreeMap<(usize, u32), Counters>,
     /// The highest memory peak of each peer, in bytes.
     memory_peaks: BTreeMap<usize, u64>,
 }
@@ -49,15 +49,17 @@ impl Meter {
             }
             Some((index, run.pid, counters))
         });
-        for (index, pid, mut counters) in join_all(readings).await.into_iter().flatten() {
-            let Some(usage) = ResourceUsage::of(pid) else { continue };
+        let readings = join_all(readings).await;
+        let usages = network.usage_of(indices);
+        for (index, pid, mut counters) in readings.into_iter().flatten() {
+            let Some(usage) = usages.get(&index) else { continue };
             counters.cpu_seconds = usage.cpu_seconds;
             counters.core_wait_seconds = usage.core_wait_seconds;
             if let Some(peak) = usage.memory_peak_bytes {
                 let highest = self.memory_peaks.entry(index).or_default();
                 *highest = peak.max(*highest);
             }
-            self.by_process.insert(pid, counters);
+            self.by_process.insert((index, pid), counters);
         }
     }
 

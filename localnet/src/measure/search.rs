@@ -34,7 +34,7 @@ use crate::settings::{NODES_MAX, Settings};
 pub(super) async fn measure(
     search: &SearchConfig,
     seed: u64,
-    options: &Options,
+    options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
     let (comparison, settings) = search
         .comparison(seed)
@@ -55,8 +55,9 @@ pub(super) async fn measure(
     let mut settings =
         Settings { nodes: search.peers as usize, hash_rate: 0, ..Settings::default() };
     settings.join(comparison.mode);
-    let network = Network::create(&options.dir, &settings, &options.program)?;
-    network.stop_after(async |network| run_queries(network, &comparison).await).await
+    let Options { dir, program, placement, .. } = options;
+    let network = Network::prepare(dir, program, placement, |_| settings.clone()).await?.network;
+    options.run(network, async |network| run_queries(network, &comparison).await).await
 }
 
 const fn find_mode(overlay: Mode) -> FindMode {

@@ -22,7 +22,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 /// ends.
 pub async fn run(
     blueprint: &Blueprint,
-    options: &Options,
+    options: &Options<'_>,
     on_stage: impl Fn(String),
 ) -> Result<MeasuredSpan, LocalnetError> {
     let plan = blueprint.plan();

@@ -23,7 +23,7 @@ pub(super) async fn measure(
     rate: Option<f64>,
     window: Window,
     energy: &EnergyModel,
-    options: &Options,
+    options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
     let mut plan = blueprint.plan().clone();
     plan.load.rate = rate.unwrap_or(plan.load.rate);

@@ -6,18 +6,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
 
 use super::{Network, POLL};
-use crate::create::{check_route, node_config, save_config};
+use crate::create::{LOOPBACK, check_route, node_config, read_config, save_config};
 use crate::error::LocalnetError;
 use crate::manifest::{MANIFEST, Manifest};
+use crate::ports;
 use crate::settings::{Settings, Transport};
-use crate::{files, ports};
 
 /// The time for killed peers to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
@@ -51,12 +50,12 @@ impl Network {
         let transport = self.manifest.settings.transport;
         let is_free = |&index: &usize| {
             let entry = &self.peers()[index];
-            ports::check_free(entry.port, transport)
-                .and(ports::check_free(entry.api_port, Transport::Tcp))
+            ports::check_free(entry.ip(), entry.port, transport)
+                .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
                 .is_ok()
         };
         let deadline = Instant::now() + PORTS_GRACE;
-        while !indices.iter().all(is_free) && Instant::now() < deadline {
+        while !self.own(indices).iter().all(is_free) && Instant::now() < deadline {
             tokio::time::sleep(POLL).await;
         }
     }
@@ -68,12 +67,12 @@ impl Network {
         let mut reserved: BTreeSet<u16> = manifest.ports().collect();
         let transport = manifest.settings.transport;
         let mut changed = Vec::new();
-        for entry in &mut manifest.peers {
+        for entry in manifest.peers.iter_mut().filter(|entry| entry.place.is_none()) {
             let before = (entry.port, entry.api_port);
             for (port, transport) in
                 [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)]
             {
-                if ports::check_free(*port, transport).is_err() {
+                if ports::check_free(LOOPBACK, *port, transport).is_err() {
                     *port = ports::free(1, &reserved)?[0];
                     reserved.insert(*port);
                 }
@@ -124,7 +123,7 @@ impl Network {
         }
     }
 
-    fn change(&mut self, new: Manifest) -> Result<(), LocalnetError> {
+    pub(crate) fn change(&mut self, new: Manifest) -> Result<(), LocalnetError> {
         if new == self.manifest {
             return Ok(());
         }
@@ -147,11 +146,6 @@ impl Network {
         self.manifest = new;
         Ok(())
     }
-}
-
-/// Reads a configuration without resolving its paths, so that it can be written again.
-fn read_config(path: &Path) -> Result<Config, LocalnetError> {
-    toml::from_str(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
 }
 
 /// Unless the peer listens at `port`, replaces the port of its first address in all addresses.
@@ -231,6 +225,7 @@ fn update(config: &mut Config, old: &Config, new: Config) {
 #[cfg(test)]
 mod tests {
     use std::net::{Ipv4Addr, TcpListener};
+    use std::path::Path;
 
     use synod_node::config::GossipKind;
 

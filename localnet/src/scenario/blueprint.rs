@@ -233,8 +233,12 @@ mod tests {
         let scenario = Scenario::parse(SCENARIO).expect("a valid scenario");
         let read = |_: &str| Ok(",here,there\nhere,1,81\nthere,90,1\n".to_owned());
         let blueprint = Blueprint::new(&scenario, 3, read).expect("real nodes can run it");
-        let prepared =
-            Network::prepare_scenario(&base.path().join("net"), "-".as_ref(), &blueprint);
+        let prepared = Network::prepare_scenario(
+            &base.path().join("net"),
+            "-".as_ref(),
+            &Default::default(),
+            &blueprint,
+        );
         let network = prepared.expect("the directory is new").network;
         let genesis = load_genesis(&network.genesis_path()).expect("a genesis");
         let Engine::Pbft(params) = &genesis.engine else { panic!("{genesis:?}") };

@@ -33,7 +33,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
         emulation.limits = Some(plan.limits.clone());
         emulation.routes = routes(&manifest, index, (&scenario.links, &plan.links), plan.seed);
     }
-    if let Some(links) = manifest.settings.links() {
+    if let Some(links) = manifest.links() {
         let model = links.compile(0, |_| unreachable!("the regions are built in"));
         let model =
             model.map_err(|it| LocalnetError::InvalidRequest { message: it.to_string() })?;

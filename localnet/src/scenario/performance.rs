@@ -96,10 +96,7 @@ impl<'a> Performance<'a> {
         let is_silent = |index: &usize| self.seen().tips.get(*index) == Some(&None);
         let silent: Vec<usize> = self.conductor.started.iter().copied().filter(is_silent).collect();
         match silent.into_iter().find(|index| self.network.has_ended(*index)) {
-            Some(index) => Err(LocalnetError::PeerStopped {
-                peer: self.network.peers()[index].name.clone(),
-                log: self.network.log_tail(index),
-            }),
+            Some(index) => Err(self.network.stopped_error(index)),
             None => Ok(()),
         }
     }

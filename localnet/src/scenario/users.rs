@@ -56,13 +56,13 @@ impl Users {
             );
         }
         let keys = keys.try_into().unwrap_or_else(|_| unreachable!("each user has a key"));
-        let apis = network.peers().iter();
+        let apis = network.indices().into_iter();
         Ok(Self {
             load: plan.load.clone(),
             payer: Mutex::new(Payer::with_keys(keys, plan.seed, &chain, &plan.load)),
             chain,
             rng: Mutex::new(Rng::new(plan.seed, 0, "load")),
-            apis: apis.map(|it| Client::with_timeout(&it.api_address(), ANSWER_TIME_MAX)).collect(),
+            apis: apis.map(|it| network.client_with_timeout(it, ANSWER_TIME_MAX)).collect(),
             seen,
             clock,
         })

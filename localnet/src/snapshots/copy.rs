@@ -14,6 +14,7 @@ use crate::connectivity::CONNECTIONS_MIN;
 use crate::create::{self, GENESIS, IDENTITY_FILE, node_config, save_config};
 use crate::error::LocalnetError;
 use crate::lock::NetworkLock;
+use crate::machines::Placement;
 use crate::manifest::{MANIFEST, Manifest};
 use crate::network::Network;
 use crate::reservations::Reservations;
@@ -67,8 +68,22 @@ impl Network {
         dir: &Path,
     ) -> Result<(), LocalnetError> {
         let state = Draft::create(scratch.to_owned())?;
-        self.copy_state(state.path()).await?;
-        create::create_with(dir, |draft| self.fill_copy(state.path(), draft)).map(drop)
+        let gathered = Draft::create(scratch.with_extension("gathered"))?;
+        let origin =
+            if self.spans_machines() { &self.gather(gathered.path()).await? } else { self };
+        origin.copy_state(state.path()).await?;
+        create::create_with(dir, |draft| origin.fill_copy(state.path(), draft)).map(drop)
+    }
+
+    /// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
+    async fn gather(&self, dir: &Path) -> Result<Self, LocalnetError> {
+        Placement::Here.check(&self.manifest().settings)?;
+        self.while_suspended(&self.indices(), || self.download_peers(dir)).await?;
+        self.copy_common_files(dir)?;
+        let mut manifest = self.manifest().clone();
+        manifest.peers.iter_mut().for_each(|entry| entry.place = None);
+        manifest.save(&dir.join(MANIFEST))?;
+        Self::open(dir, self.program())
     }
 
     /// Copies a peer's key and store into a new data folder.
@@ -82,14 +97,20 @@ impl Network {
         self.while_suspended(&[index], || files.try_for_each(|(from, to)| copy(&from, &to))).await
     }
 
-    /// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
-    fn fill_copy(&self, state: &Path, draft: &Path) -> Result<(), LocalnetError> {
+    /// Copies the files that belong to no single peer, but for the manifest.
+    fn copy_common_files(&self, draft: &Path) -> Result<(), LocalnetError> {
         copy(&self.genesis_path(), &draft.join(GENESIS))?;
         copy(&self.dir().join(wallets::FOLDER), &draft.join(wallets::FOLDER))?;
         remove(Reservations::of(draft).path())?;
         for name in [SCENARIO, INPUTS].into_iter().filter(|name| self.dir().join(name).exists()) {
             copy(&self.dir().join(name), &draft.join(name))?;
         }
+        Ok(())
+    }
+
+    /// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
+    fn fill_copy(&self, state: &Path, draft: &Path) -> Result<(), LocalnetError> {
+        self.copy_common_files(draft)?;
         // The copy may be on another file system.
         let own_state = draft.join(FOLDER);
         copy(state, &own_state)?;

@@ -62,7 +62,7 @@ impl RealNetwork {
         let node = self.network.peers().len();
         self.note(&Note::State { node, state: "stopped" });
         loop {
-            if let Some(attacker) = running_attacker(self.network.dir()) {
+            if let Some(attacker) = running_attacker(&self.network) {
                 lock(&self.indices).insert(attacker.peer_id, node);
                 self.note(&Note::State { node, state: "running" });
                 self.read_observations(node, &Client::new(&attacker.api.to_string()), inbox).await;
@@ -77,12 +77,13 @@ impl RealNetwork {
         let Ok(mut observations) = client.observations().await else { return };
         // The node tells all its connections again.
         self.note(&Note::Watch { node });
+        let ahead_ms = self.network.clock_ahead_ms(node);
         while let Ok(Some(Observed { time_ms, what, .. })) = observations.next().await {
             let is_wanted = !matches!(what.observation(), Some(Observation::Timer { .. }))
                 || self.network.peers().len() <= TIMED_NODES_MAX;
             let what = what.rename(|peer_id| self.index_of(&peer_id)).filter(|_| is_wanted);
             lock(inbox).extend(what.map(|what| Observed {
-                time_ms: self.since_origin(time_ms),
+                time_ms: self.since_origin(time_ms - ahead_ms),
                 node,
                 what,
             }));

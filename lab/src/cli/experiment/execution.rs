@@ -24,6 +24,8 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
 use crate::shell::{Shell, path_text};
+use synod_localnet::files;
+use synod_localnet::machines::{Host, Placement};
 use synod_localnet::measure::RealPeers;
 
 /// How the runs are executed.
@@ -37,6 +39,8 @@ pub(super) struct Execution {
     cluster: Option<SlurmCluster>,
     /// Whether runs are recorded for the report.
     records: bool,
+    /// The file with the machines of real peers.
+    hosts: Option<PathBuf>,
 }
 
 impl Execution {
@@ -49,6 +53,12 @@ impl Execution {
         if let Some(real) = &mut self.real {
             real.logs = Some(folder.path().join(LOGS));
         }
+    }
+
+    /// Copies the file of hosts to the results, so that further runs use the same machines.
+    pub(super) fn save_hosts(&self, folder: &ExperimentFolder) -> Result<(), CommandError> {
+        let Some(file) = &self.hosts else { return Ok(()) };
+        Ok(files::write(&folder.path().join(HOSTS), files::read(file)?.as_bytes())?)
     }
 
     /// The command that continues an experiment with the same options.
@@ -82,14 +92,20 @@ impl Execution {
         if cluster.is_none() && args.tasks.is_some() {
             return Err(CommandError::Usage { message: "`--tasks` needs `--on slurm`".to_owned() });
         }
+        let placement = match &args.hosts {
+            Some(file) if is_real && cluster.is_none() => Placement::Hosts(Host::load_all(file)?),
+            Some(_) => return Err(CommandError::usage("`--hosts` needs `--real`, without Slurm")),
+            None => Placement::Here,
+        };
         let dir = std::env::temp_dir().join(format!("synod-experiment-{}", std::process::id()));
-        let real = is_real.then_some(RealPeers { program, dir, logs: None });
+        let real = is_real.then_some(RealPeers { program, dir, logs: None, placement });
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         Ok(Self {
             real,
             jobs: args.jobs.map_or_else(cores, usize::from),
             cluster,
             records: args.record_pages,
+            hosts: args.hosts.clone(),
         })
     }
 }
@@ -341,3 +357,5 @@ struct PartResults {
 const SUBMISSION_LIMIT: Duration = Duration::from_secs(60);
 /// The subfolder for the logs of real peers, with a folder for each run.
 const LOGS: &str = "logs";
+/// The copy of the file that `--hosts` has named.
+pub(super) const HOSTS: &str = "hosts.txt";

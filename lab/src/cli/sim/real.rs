@@ -7,12 +7,13 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_experiment::escape;
 use synod_experiment::record::{CORE_WAIT_METRIC, CORE_WAIT_SHARE_MAX};
+use synod_localnet::machines::Placement;
 use synod_localnet::measure::{self, MeasuredSpan, Options};
 use synod_localnet::settings::Gossip;
 
 use super::file::ScenarioFile;
 use crate::cli::context::program;
-use crate::cli::signals::{is_interrupted, unless_interrupted, workers};
+use crate::cli::signals::{is_interrupted, stop_flag, unless_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, render, write_remark};
@@ -70,7 +71,12 @@ pub(super) async fn run(
         );
     }
     let folder = std::env::temp_dir().join(format!("synod-real-{}", std::process::id()));
-    let options = Options { program: program()?, dir: folder.clone() };
+    let options = Options {
+        program: program()?,
+        dir: folder.clone(),
+        placement: Placement::Here,
+        stop: stop_flag(),
+    };
     let spinner = shell.spinner("starting real peers");
     let on_stage = |stage| spinner.set_message(stage);
     let measured =

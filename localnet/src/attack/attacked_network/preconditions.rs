@@ -1,4 +1,4 @@
-//! Checks before an attack: that it stays on this machine, and that the network meets its
+//! Checks before an attack: that it stays on the network's machines, and that the network meets its
 //! preconditions.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use synod_node::config::Config;
 
 use super::{AttackedNetwork, POLL};
+use crate::create::ip_of;
 use crate::error::LocalnetError;
 
 /// The time limit for peers to notice that a node has ended.
@@ -15,13 +16,16 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl AttackedNetwork {
-    /// Refuses a network in which a peer listens on or bootstraps from an address that is not
-    /// loopback.
-    pub(super) fn check_loopback(&self) -> Result<(), LocalnetError> {
+    /// Refuses a network in which a peer listens on or bootstraps from an address that is neither
+    /// loopback nor one of its machines.
+    pub(super) fn check_addresses(&self) -> Result<(), LocalnetError> {
+        let machines: BTreeSet<_> = self.network.peers().iter().map(|it| Some(it.ip())).collect();
+        let is_foreign =
+            |address: &&_| !is_loopback(address) && !machines.contains(&ip_of(address));
         for index in 0..self.network.peers().len() {
             let config = Config::load(&self.network.config_path(index))?;
             let addresses = config.listen.iter().chain(&config.bootstrap);
-            if let Some(address) = addresses.into_iter().find(|address| !is_loopback(address)) {
+            if let Some(address) = addresses.into_iter().find(is_foreign) {
                 let peer = self.network.peers()[index].name.clone();
                 return Err(LocalnetError::NotLoopback { peer, address: address.to_string() });
             }
@@ -29,8 +33,8 @@ impl AttackedNetwork {
         Ok(())
     }
 
-    /// Refuses a peer that is connected to a node outside this network or this machine, so that the
-    /// attack cannot spread.
+    /// Refuses a peer that is connected to a node outside this network, so that the attack cannot
+    /// spread.
     pub(super) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
         let peer = self.name(index);
         let started_at = Instant::now();
@@ -40,8 +44,10 @@ impl AttackedNetwork {
                 .peers()
                 .await
                 .map_err(|error| LocalnetError::api(peer, error))?;
-            if let Some(link) =
-                links.iter().find(|link| !link.address.parse().is_ok_and(|at| is_loopback(&at)))
+            // A machine may dial from any of its addresses. There, the ids alone decide.
+            if !self.network.spans_machines()
+                && let Some(link) =
+                    links.iter().find(|link| !link.address.parse().is_ok_and(|at| is_loopback(&at)))
             {
                 return Err(LocalnetError::NotLoopback {
                     peer: peer.to_owned(),
@@ -127,13 +133,7 @@ impl AttackedNetwork {
 }
 
 fn is_loopback(address: &synod_node::net::Multiaddr) -> bool {
-    let text = address.to_string();
-    let mut parts = text.split('/').skip(1);
-    match (parts.next(), parts.next()) {
-        (Some("ip4"), Some(ip)) => ip.parse().is_ok_and(|ip: std::net::Ipv4Addr| ip.is_loopback()),
-        (Some("ip6"), Some(ip)) => ip.parse().is_ok_and(|ip: std::net::Ipv6Addr| ip.is_loopback()),
-        _ => false,
-    }
+    ip_of(address).is_some_and(|ip| ip.is_loopback())
 }
 
 #[cfg(test)]

@@ -1,0 +1,232 @@
+//! Spreads a load over the machines of a network. Each runs some of the clients, which prefer its
+//! own peers.
+//!
+//! A machine times its payments from start to end, so every latency comes from one clock. The
+//! command asks all machines for their news at short intervals, and adds up their counts.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::ops::Range;
+use std::sync::{Arc, mpsc};
+
+use serde::{Deserialize, Serialize};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use super::part::{ClientCoins, ReadyPart};
+use super::report::{Counts, MachineLoad};
+use super::{LoadPlan, LoadProgress, TICK, Target, reach_any};
+use crate::error::LocalnetError;
+use crate::machines::{Channel, Machines, Request, Session, in_parallel};
+use crate::network::Network;
+
+/// Where a target runs in a network that spans machines.
+#[derive(Clone, Debug)]
+pub(super) struct Site {
+    pub(super) machines: Arc<Machines>,
+    pub(super) machine: String,
+    /// The peer's index in the network.
+    pub(super) peer: usize,
+}
+
+/// A machine's part of a load.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LoadPart {
+    plan: LoadPlan,
+    clients: ClientCoins,
+    /// The targets on this machine.
+    peers: Vec<usize>,
+    /// The targets that get its payments while none of those answers.
+    others: Vec<usize>,
+    lists_acknowledged: bool,
+}
+
+/// What the command wants a machine to do now.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum Order {
+    Prepare,
+    Run,
+    Stop,
+}
+
+/// The answer to an order.
+#[derive(Default, Serialize, Deserialize)]
+struct News {
+    /// `None` while it signs payments.
+    progress: Option<LoadProgress>,
+    /// The lines for `--out` since the last news.
+    acknowledged: String,
+    /// Its results, once it has ended.
+    counts: Option<Counts>,
+}
+
+/// A machine that takes part, as the command sees it.
+pub(super) struct Worker {
+    session: Session,
+    peers: Vec<usize>,
+    clients: Range<usize>,
+    report: MachineLoad,
+    news: News,
+}
+
+/// The machines of these targets that answer.
+pub(super) fn workers(targets: &[Target]) -> Vec<Worker> {
+    let mut shares: BTreeMap<&str, Vec<&Site>> = BTreeMap::new();
+    for site in targets.iter().filter_map(|target| target.site.as_ref()) {
+        shares.entry(&site.machine).or_default().push(site);
+    }
+    let workers = in_parallel(shares, |(name, sites)| {
+        let mut session = sites[0].machines.session(name).ok()?;
+        let clock = session.clock().ok()?;
+        let report = MachineLoad { name: name.to_owned(), accepted: 0, clock, error: None };
+        let peers = sites.iter().map(|site| site.peer).collect();
+        Some(Worker { session, peers, clients: 0..0, report, news: News::default() })
+    });
+    workers.into_iter().flatten().collect()
+}
+
+/// Gives each machine clients in proportion to its peers. Those that get none are left out.
+pub(super) fn hand_out(
+    workers: &mut Vec<Worker>,
+    plan: &LoadPlan,
+    all: &ClientCoins,
+    lists_acknowledged: bool,
+) -> Result<(), LocalnetError> {
+    let peers: Vec<usize> = workers.iter().flat_map(|worker| worker.peers.clone()).collect();
+    let bound = |peers_before: usize| (plan.clients * peers_before + peers.len() / 2) / peers.len();
+    let mut peers_before = 0;
+    for worker in &mut *workers {
+        worker.clients = bound(peers_before)..bound(peers_before + worker.peers.len());
+        peers_before += worker.peers.len();
+    }
+    workers.retain(|worker| !worker.clients.is_empty());
+    let sent = in_parallel(workers, |worker| {
+        let part = LoadPart {
+            plan: plan.clone(),
+            clients: all.part(worker.clients.clone()),
+            peers: worker.peers.clone(),
+            others: peers.iter().copied().filter(|it| !worker.peers.contains(it)).collect(),
+            lists_acknowledged,
+        };
+        worker.session.ask::<()>(&Request::Load(Box::new(part)))
+    });
+    sent.into_iter().collect()
+}
+
+/// Starts all machines when the last is ready, and follows them to their end.
+pub(super) async fn follow(
+    mut workers: Vec<Worker>,
+    plan: &LoadPlan,
+    mut out: Option<&mut (dyn Write + Send)>,
+    stop: watch::Receiver<bool>,
+    mut on_progress: impl FnMut(LoadProgress),
+) -> Result<(Counts, Vec<MachineLoad>), LocalnetError> {
+    while workers.iter().any(Worker::is_busy) {
+        tokio::time::sleep(TICK).await;
+        let is_preparing = workers.iter().any(|it| it.is_busy() && it.news.progress.is_none());
+        let order = match (*stop.borrow(), is_preparing) {
+            (true, _) => Order::Stop,
+            (false, true) => Order::Prepare,
+            (false, false) => Order::Run,
+        };
+        let polling = tokio::task::spawn_blocking(move || {
+            in_parallel(workers.iter_mut().filter(|it| it.is_busy()), |it| it.poll(order));
+            workers
+        });
+        workers = polling.await.expect("polling does not panic");
+        let mut total = LoadProgress::default();
+        for Worker { news, .. } in &mut workers {
+            let lines = std::mem::take(&mut news.acknowledged);
+            let written = out.as_mut().map_or(Ok(()), |out| out.write_all(lines.as_bytes()));
+            written.map_err(|error| LocalnetError::io("--out".as_ref(), error))?;
+            let progress = news.progress.unwrap_or_default();
+            total.done += progress.done;
+            total.accepted += progress.accepted;
+            total.confirmed += progress.confirmed;
+        }
+        if !is_preparing {
+            on_progress(total);
+        }
+    }
+    let mut total = Counts::default();
+    let mut reports = Vec::new();
+    for Worker { news, clients, report, .. } in workers {
+        let progress = news.progress.unwrap_or_default();
+        let counts = news.counts.unwrap_or_else(|| Counts::of_lost(plan, clients, progress));
+        reports.push(MachineLoad { accepted: counts.accepted, ..report });
+        total.add(counts);
+    }
+    Ok((total, reports))
+}
+
+impl Worker {
+    fn is_busy(&self) -> bool {
+        self.news.counts.is_none() && self.report.error.is_none()
+    }
+
+    fn poll(&mut self, order: Order) {
+        match self.session.poll(&order) {
+            Ok(news) => self.news = news,
+            Err(error) => self.report.error = Some(error.reason()),
+        }
+    }
+}
+
+/// Runs a part on a supervisor's runtime, and answers the orders that come on `channel`.
+pub(crate) fn serve(
+    part: LoadPart,
+    network: &Network,
+    runtime: &Handle,
+    channel: &mut Channel,
+) -> io::Result<()> {
+    let LoadPart { plan, clients, peers, others, lists_acknowledged } = part;
+    let targets: Vec<_> = peers.iter().chain(&others).map(|it| Target::of(network, *it)).collect();
+    let (stopping, stop) = watch::channel(false);
+    let (starting, mut start) = watch::channel(false);
+    let (telling, progress) = watch::channel(None);
+    let (lines, acknowledged) = mpsc::channel();
+    let mut task = runtime.spawn(async move {
+        let status = reach_any(&targets).await?.status;
+        let ready = ReadyPart::sign(plan, clients, status, &stop).await;
+        telling.send_replace(Some(LoadProgress::default()));
+        start.wait_for(|start| *start).await.map_err(|_| LocalnetError::Interrupted)?;
+        let mut lines = Lines(lines);
+        let out = lists_acknowledged.then_some(&mut lines as &mut (dyn Write + Send));
+        ready.run(targets, peers.len(), out, stop, |now| _ = telling.send_replace(Some(now))).await
+    });
+    let mut answer_orders = || {
+        channel.answer(io::Result::Ok(()))?;
+        loop {
+            let order = channel.receive()?;
+            stopping.send_replace(Order::Stop == order);
+            starting.send_replace(Order::Prepare != order);
+            let has_ended = task.is_finished();
+            let result = has_ended.then(|| runtime.block_on(&mut task)).transpose()?;
+            channel.answer(result.transpose().map(|counts| News {
+                progress: *progress.borrow(),
+                acknowledged: acknowledged.try_iter().collect(),
+                counts,
+            }))?;
+            if has_ended {
+                return Ok(());
+            }
+        }
+    };
+    // The load ends with its command.
+    answer_orders().inspect_err(|_| _ = stopping.send_replace(true))
+}
+
+/// Passes on the lines that are written to it.
+struct Lines(mpsc::Sender<String>);
+
+impl Write for Lines {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        // Nobody reads them after the command has ended.
+        let _ = self.0.send(String::from_utf8_lossy(line).into_owned());
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

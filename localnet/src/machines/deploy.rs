@@ -1,0 +1,307 @@
+//! Starts the machines of a network, and gives each its share of the peers.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use synod_experiment::slurm::SlurmCluster;
+use synod_node::api::TOKEN_FILE;
+
+use super::collect::{self, LOST};
+use super::roster::{self, Machine, Roster};
+use super::ssh::Launcher;
+use super::{
+    Host, Keep, Patience, Placement, Request, Session, Uncollected, archive, in_parallel, lock,
+    own_address_towards, placement, slurm,
+};
+use crate::create::{CONFIG, DATA, GENESIS};
+use crate::error::LocalnetError;
+use crate::files;
+use crate::manifest::{MANIFEST, Place};
+use crate::network::Network;
+use crate::scenario::{INPUTS, SCENARIO};
+
+/// A machine whose supervisor this process holds.
+struct Started {
+    session: Session,
+    host: Option<Host>,
+}
+
+impl Network {
+    /// Brings the peers of a prepared network to where they will run. Returns those that cannot
+    /// start, because a failed machine holds them that is not `abandoned`. After an error, the
+    /// network must be stopped.
+    ///
+    /// The machines end with this value, unless it is [detached](Self::detach).
+    pub fn place(
+        &mut self,
+        placement: &Placement,
+        abandoned: &[String],
+        patience: &Patience<'_>,
+        on_progress: &dyn Fn(String),
+    ) -> Result<Vec<Uncollected>, LocalnetError> {
+        let known = self.by_machine(&self.indices());
+        if let Some(name) = abandoned.iter().find(|name| !known.contains_key(name.as_str())) {
+            let message = format!("`--abandon {name}`: the network has no machine of this name");
+            return Err(LocalnetError::InvalidRequest { message });
+        }
+        if placement.is_here() {
+            return self.place_here(abandoned).map(|()| Vec::new());
+        }
+        let dir = self.dir().to_owned();
+        let _lock = Roster::lock(&dir)?;
+        let mut roster = match Roster::load(&dir)? {
+            Some(roster) if !archive::away(&dir)?.is_empty() => roster,
+            // With a new id, the copy of a directory does not meet its original on a machine.
+            Some(_) | None => Roster::new(&dir, Placement::Here)?,
+        };
+        roster.placement = placement.clone();
+        roster.save(&dir)?;
+        let mut machines = self.launch(placement, &mut roster, patience, on_progress)?;
+        roster.machines.retain(|machine| !abandoned.contains(&machine.name));
+        let placed = enter(&dir, &mut roster, &mut machines).and_then(|()| {
+            on_progress(format!("copying the peers to {} machines", machines.len()));
+            let sockets = machines.iter().flat_map(|it| it.session.channel.socket()).collect();
+            patience.cutting_short(sockets, || self.distribute(&mut machines, abandoned, patience))
+        });
+        self.machines.holds = machines.into_iter().map(|machine| machine.session).collect();
+        lock(&self.machines.survey).expire();
+        placed
+    }
+
+    /// Gives the machines of these peers their present configurations. Over SSH, a machine whose
+    /// supervisor has ended gets a new one first.
+    pub(crate) async fn renew_machines(
+        &self,
+        indices: &[usize],
+        limit: Duration,
+    ) -> Result<(), LocalnetError> {
+        if !self.spans_machines() {
+            return Ok(());
+        }
+        // On another thread, so that a signal is heard meanwhile.
+        let same = Self::open(self.dir(), self.program())?;
+        let indices = indices.to_vec();
+        let renewed = tokio::task::spawn_blocking(move || same.renew(&indices, limit)).await;
+        lock(&self.machines.survey).expire();
+        renewed.expect("renewing does not panic")
+    }
+
+    fn renew(&self, indices: &[usize], limit: Duration) -> Result<(), LocalnetError> {
+        for (name, peers) in self.by_machine(indices) {
+            if let Err(failure) = self.check_machine(peers[0]) {
+                let _lock = Roster::lock(self.dir())?;
+                let Some(mut roster) = Roster::load(self.dir())? else { return Err(failure) };
+                let host = roster.find(name).and_then(|it| it.host.clone()).ok_or(failure)?;
+                let launcher = Launcher::new(self.dir(), &roster, self.program())?;
+                let never = AtomicBool::new(false);
+                let session = launcher.launch(&host, &Patience::new(limit, &never))?;
+                let mut started = [Started { session, host: Some(host) }];
+                enter(self.dir(), &mut roster, &mut started)?;
+                started[0].session.ask::<()>(&Request::Release)?;
+            }
+            self.machines.ask::<()>(name, &self.configuration_of(name)?)?;
+        }
+        Ok(())
+    }
+
+    fn place_here(&mut self, abandoned: &[String]) -> Result<(), LocalnetError> {
+        if !self.spans_machines() && Placement::last(self.dir())?.is_here() {
+            return Ok(());
+        }
+        let _lock = Roster::lock(self.dir())?;
+        collect::abandon(self.dir(), abandoned)?;
+        if let Some(held) = collect::settle(self.dir(), &BTreeMap::new())?.first() {
+            return Err(cannot_start_without(held));
+        }
+        let mut manifest = self.manifest().clone();
+        manifest.peers.iter_mut().for_each(|entry| entry.place = None);
+        self.change(manifest)?;
+        self.replace_used_ports()?;
+        Roster::new(self.dir(), Placement::Here)?.save(self.dir())
+    }
+
+    fn launch(
+        &self,
+        placement: &Placement,
+        roster: &mut Roster,
+        patience: &Patience<'_>,
+        on_progress: &dyn Fn(String),
+    ) -> Result<Vec<Started>, LocalnetError> {
+        match placement {
+            Placement::Here => Ok(Vec::new()),
+            Placement::Hosts(hosts) => {
+                on_progress(format!("starting synod on {} machines", hosts.len()));
+                launch_hosts(&Launcher::new(self.dir(), roster, self.program())?, hosts, patience)
+            }
+            Placement::Slurm(options) => {
+                let cluster = SlurmCluster {
+                    program: self.program().to_owned(),
+                    options: options.clone(),
+                    ..SlurmCluster::default()
+                };
+                let sessions = slurm::launch(self.dir(), roster, &cluster, patience, on_progress)?;
+                Ok(sessions.into_iter().map(|session| Started { session, host: None }).collect())
+            }
+        }
+    }
+
+    /// Divides the peers among the machines, and sends them there.
+    fn distribute(
+        &mut self,
+        machines: &mut [Started],
+        abandoned: &[String],
+        patience: &Patience<'_>,
+    ) -> Result<Vec<Uncollected>, LocalnetError> {
+        check_addresses(machines)?;
+        let dir = self.dir().to_owned();
+        // A machine that had failed may be back, with what it held.
+        let fetch = |it: &mut Started| collect::fetch(&dir, &mut it.session, Keep::All);
+        in_parallel(&mut *machines, fetch).into_iter().collect::<Result<(), _>>()?;
+        collect::abandon(&dir, abandoned)?;
+        let reasons = machines.iter().map(|it| (it.session.machine.clone(), LOST.to_owned()));
+        let uncollected = collect::settle(&dir, &reasons.collect())?;
+        let present = self.without(&self.indices(), &uncollected);
+        if present.is_empty() {
+            return Err(cannot_start_without(&uncollected[0]));
+        }
+        self.forget_faults();
+        self.begin_episode()?;
+        if !dir.join(TOKEN_FILE).exists() {
+            let token = format!("{}\n", roster::random::<32>()?);
+            files::write_secret(&dir.join(TOKEN_FILE), token.as_bytes())?;
+        }
+        self.assign(&present, machines)?;
+        let shares = self.by_machine(&present);
+        let sent = in_parallel(machines, |Started { session, .. }| {
+            let machine = session.machine.clone();
+            for index in shares.get(machine.as_str()).into_iter().flatten() {
+                patience.check_stop()?;
+                let peer = &self.peers()[*index].name;
+                archive::send(&dir.join(peer), &machine, |file| session.upload(peer, file))?;
+            }
+            session.ask::<()>(&self.configuration_of(&machine)?)
+        });
+        sent.into_iter().collect::<Result<(), _>>()?;
+        Ok(uncollected)
+    }
+
+    /// These peers without those that failed machines hold.
+    pub fn without(&self, indices: &[usize], uncollected: &[Uncollected]) -> Vec<usize> {
+        let is_held = |name| uncollected.iter().any(|machine| machine.peers.contains(name));
+        indices.iter().copied().filter(|index| !is_held(&self.peers()[*index].name)).collect()
+    }
+
+    /// Writes the machine, address and ports of these peers into the network's files.
+    fn assign(&mut self, indices: &[usize], machines: &mut [Started]) -> Result<(), LocalnetError> {
+        let mut manifest = self.manifest().clone();
+        let wanted: Vec<_> = machines.iter().map(|it| it.host.as_ref()?.nodes).collect();
+        let division = placement::divide(indices.len(), &wanted);
+        for (number, Started { session, host }) in machines.iter_mut().enumerate() {
+            let own = indices.iter().zip(&division).filter(|(_, machine)| **machine == number);
+            let own: Vec<usize> = own.map(|(index, _)| *index).collect();
+            let entries = own.iter().map(|index| &manifest.peers[*index]);
+            let wanted = entries.flat_map(|entry| [entry.port, entry.api_port]).collect();
+            let reserved = manifest.ports().collect();
+            let ports: Vec<u16> = session.ask(&Request::Ports { wanted, reserved })?;
+            // A scenario has links of its own.
+            let host = host.as_ref().filter(|_| manifest.layout.is_none());
+            for (index, pair) in own.into_iter().zip(ports.chunks_exact(2)) {
+                let entry = &mut manifest.peers[index];
+                entry.port = pair[0];
+                entry.api_port = pair[1];
+                entry.place = Some(Place {
+                    machine: session.machine.clone(),
+                    ip: session.address.ip(),
+                    region: host.and_then(|host| host.region.clone()),
+                });
+            }
+        }
+        self.change(manifest)?;
+        self.reload()
+    }
+
+    /// The files that a machine needs beside its peers' archives. No wallet is among them.
+    fn configuration_of(&self, machine: &str) -> Result<Request, LocalnetError> {
+        let mut names = [MANIFEST, GENESIS, TOKEN_FILE].map(PathBuf::from).to_vec();
+        names.extend(self.manifest().layout.as_ref().map(|_| SCENARIO.into()));
+        let inputs = fs::read_dir(self.dir().join(INPUTS)).into_iter().flatten().flatten();
+        names.extend(inputs.map(|input| Path::new(INPUTS).join(input.file_name())));
+        let token = files::read(&self.dir().join(TOKEN_FILE))?;
+        let mut texts = BTreeMap::new();
+        for index in self.by_machine(&self.indices()).remove(machine).unwrap_or_default() {
+            let folder = Path::new(&self.peers()[index].name);
+            names.push(folder.join(CONFIG));
+            texts.insert(folder.join(DATA).join(TOKEN_FILE), token.clone());
+        }
+        for name in names {
+            texts.insert(name.clone(), files::read(&self.dir().join(name))?);
+        }
+        Ok(Request::Configure(texts))
+    }
+}
+
+/// Starts all hosts at once. If one fails, the others are ended.
+fn launch_hosts(
+    launcher: &Launcher<'_>,
+    hosts: &[Host],
+    patience: &Patience<'_>,
+) -> Result<Vec<Started>, LocalnetError> {
+    let launch = |host: Host| {
+        launcher.launch(&host, patience).map(|session| Started { session, host: Some(host) })
+    };
+    let (local, remote): (Vec<Host>, Vec<Host>) = hosts.iter().cloned().partition(Host::is_local);
+    let mut results = in_parallel(remote, launch);
+    // This machine listens where the others can reach it.
+    let other = results.iter().flatten().next().map(|other| other.session.address.ip());
+    let own =
+        other.and_then(|it| own_address_towards(it).ok()).or(Some(Ipv4Addr::LOCALHOST.into()));
+    if results.iter().all(Result::is_ok) {
+        let local = local.into_iter().map(|host| Host { address: host.address.or(own), ..host });
+        results.extend(in_parallel(local, launch));
+    }
+    if let Some(failed) = results.iter().position(Result::is_err) {
+        let error = results.swap_remove(failed);
+        in_parallel(results.into_iter().flatten(), |started| started.session.end());
+        return error.map(|_| Vec::new());
+    }
+    let mut started: Vec<Started> = results.into_iter().flatten().collect();
+    started.sort_by_key(|it| hosts.iter().position(|host| host.name == it.session.machine));
+    Ok(started)
+}
+
+/// Notes started machines in the roster, where other commands find them.
+fn enter(dir: &Path, roster: &mut Roster, machines: &mut [Started]) -> Result<(), LocalnetError> {
+    let clocks = in_parallel(&mut *machines, |machine| machine.session.clock());
+    for (Started { session, host }, clock) in machines.iter().zip(clocks) {
+        let name = session.machine.clone();
+        roster.enter(Machine { name, supervisor: session.address, host: host.clone() }, clock?);
+    }
+    roster.save(dir)
+}
+
+fn check_addresses(machines: &[Started]) -> Result<(), LocalnetError> {
+    let is_on_loopback = |machine: &&Started| machine.session.address.ip().is_loopback();
+    match machines.iter().find(is_on_loopback) {
+        Some(hidden) if !machines.iter().all(|it| is_on_loopback(&it)) => {
+            let reason =
+                "it listens on loopback, where the others cannot reach it; add `address=IP`";
+            Err(LocalnetError::machine(&hidden.session.machine, reason))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn cannot_start_without(held: &Uncollected) -> LocalnetError {
+    let Uncollected { machine, peers, reason } = held;
+    LocalnetError::machine(
+        machine,
+        format!(
+            "it held {}, and {reason}; start the network with it, or with `--abandon {machine}`",
+            peers.join(", ")
+        ),
+    )
+}

@@ -1,0 +1,214 @@
+//! Reads a file of hosts. Each line has a destination as `ssh` takes it, and in any order a number
+//! of nodes, a region, `name=NAME`, `address=IP` and `folder=PATH`, all of which are optional.
+
+use std::net::IpAddr;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use synod_node::config::ConfigError;
+use synod_scenario::input;
+use synod_sim::model::Regions;
+
+use crate::error::LocalnetError;
+use crate::files;
+use crate::settings::NODES_MAX;
+
+/// A line of the file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Host {
+    /// The machine's name in tables and faults.
+    pub name: String,
+    /// What `ssh` connects to.
+    pub destination: String,
+    /// The number of its nodes. Hosts without one share the rest.
+    pub nodes: Option<usize>,
+    /// The region whose latencies its links get.
+    pub region: Option<String>,
+    /// The address at which its nodes listen. By default, the one at which `ssh` has reached it.
+    pub address: Option<IpAddr>,
+    /// The folder on its own disk in which the program and the nodes' files lie.
+    pub folder: Option<String>,
+}
+
+impl Host {
+    /// Reads the hosts in a file.
+    pub fn load_all(path: &Path) -> Result<Vec<Self>, LocalnetError> {
+        let bytes = input::read(path, FILE_BYTES_MAX)
+            .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+        parse(&files::decode(path, &bytes)?)
+            .map_err(|reason| LocalnetError::Toml { path: path.to_owned(), reason })
+    }
+
+    /// Whether it is the machine that runs the command, which needs no SSH.
+    pub(super) fn is_local(&self) -> bool {
+        self.destination.eq_ignore_ascii_case("localhost")
+    }
+
+    fn parse(destination: &str, words: &[&str]) -> Result<Self, String> {
+        if !is_word(destination, "@:/%+[]") {
+            return Err(format!(
+                "{destination:?} is not a destination; expected HOST, USER@HOST or \
+                 ssh://USER@HOST:PORT"
+            ));
+        }
+        let mut host = Self { destination: destination.to_owned(), ..Self::default() };
+        let mut name = None;
+        for word in words {
+            let is_repeated = match word.split_once('=') {
+                Some(("address", text)) => host.address.replace(parse_address(text)?).is_some(),
+                Some(("folder", text)) if text.starts_with('/') => {
+                    host.folder.replace(text.to_owned()).is_some()
+                }
+                Some(("name", text)) => name.replace(text.to_owned()).is_some(),
+                Some(_) => {
+                    return Err(format!(
+                        "{word:?}: expected name=NAME, address=IP or folder=/PATH"
+                    ));
+                }
+                None if word.starts_with(char::is_alphabetic) => {
+                    host.region.replace(parse_region(word)?).is_some()
+                }
+                None => host.nodes.replace(parse_nodes(word)?).is_some(),
+            };
+            if is_repeated {
+                return Err(format!("{word:?} sets what the line has already set"));
+            }
+        }
+        host.name = name.unwrap_or(name_in(destination)?);
+        let is_peer = host.name.strip_prefix("peer").is_some_and(|it| it.parse::<u32>().is_ok());
+        if !is_name(&host.name) || is_peer || ["all", "rest"].contains(&&*host.name) {
+            return Err(format!("a machine cannot be called {:?}; add name=NAME", host.name));
+        }
+        Ok(host)
+    }
+}
+
+/// Whether a text can be a machine's name, which is also a part of the names of files.
+pub(super) fn is_name(text: &str) -> bool {
+    is_word(text, ":") && text.len() <= NAME_BYTES_MAX
+}
+
+fn parse(text: &str) -> Result<Vec<Host>, String> {
+    let mut hosts: Vec<Host> = Vec::new();
+    for (line, number) in text.replace("\r\n", "\n").split(['\n', '\r']).zip(1..) {
+        let content = line.split('#').next().unwrap_or_default();
+        // Commas and semicolons come from spreadsheets, and the rest from editors.
+        let is_gap = |it: char| it.is_whitespace() || ",;\u{1a}\u{200b}\u{feff}".contains(it);
+        let words = content.split(is_gap).map(|word| word.trim_matches('"'));
+        let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+        let Some((destination, words)) = words.split_first() else { continue };
+        let host = Host::parse(destination, words).and_then(|host| check_beside(host, &hosts));
+        hosts.push(host.map_err(|reason| format!("line {number}: {reason}"))?);
+    }
+    if hosts.is_empty() {
+        return Err("it names no host; write one in each line, such as `rack1 10`".to_owned());
+    }
+    Ok(hosts)
+}
+
+fn check_beside(host: Host, earlier: &[Host]) -> Result<Host, String> {
+    if earlier.len() >= NODES_MAX {
+        return Err(format!("a network has at most {NODES_MAX} machines"));
+    }
+    if earlier.iter().any(|other| other.name == host.name) {
+        return Err(format!("{} is named twice; remove the line, or add name=NAME", host.name));
+    }
+    if earlier.iter().any(|other| other.region.is_some() != host.region.is_some()) {
+        return Err("either all hosts have a region, or none".to_owned());
+    }
+    Ok(host)
+}
+
+/// Whether a text has only letters, digits, `._-` and the `extra` signs, and is no option.
+fn is_word(text: &str, extra: &str) -> bool {
+    let is_allowed =
+        |it: char| it.is_ascii_alphanumeric() || "._-".contains(it) || extra.contains(it);
+    let begins_well = |part: &str| !part.starts_with(['-', '.']);
+    !text.is_empty() && text.chars().all(is_allowed) && text.split(['@', '/']).all(begins_well)
+}
+
+/// The host in a destination, without user and port.
+fn name_in(destination: &str) -> Result<String, String> {
+    let rest = destination.strip_prefix("ssh://");
+    let host = rest.unwrap_or(destination).rsplit('@').next().unwrap_or_default();
+    let host = match host.trim_end_matches('/').rsplit_once(':') {
+        Some((host, port)) if rest.is_some() && port.parse::<u16>().is_ok() => host,
+        Some((host, _)) if !host.contains(':') => {
+            return Err(format!("{destination:?}: a port is written as ssh://HOST:PORT"));
+        }
+        Some(_) | None => host,
+    };
+    Ok(host.trim_matches(['[', ']', '/']).to_owned())
+}
+
+fn parse_address(text: &str) -> Result<IpAddr, String> {
+    let address = text.parse().ok().filter(|address: &IpAddr| !address.is_unspecified());
+    address.ok_or_else(|| format!("{text:?} is not the IP address of a machine"))
+}
+
+fn parse_nodes(word: &str) -> Result<usize, String> {
+    let nodes = word.parse().ok().filter(|nodes| (1..=NODES_MAX).contains(nodes));
+    nodes.ok_or_else(|| format!("{word:?} is not a number of nodes from 1 to {NODES_MAX}"))
+}
+
+fn parse_region(word: &str) -> Result<String, String> {
+    let regions = Regions::builtin("aws").expect("the regions are built in").regions;
+    let names: Vec<String> = regions.into_iter().map(|region| region.name).collect();
+    let found = names.iter().find(|name| name.eq_ignore_ascii_case(word)).cloned();
+    found.ok_or_else(|| format!("{word:?} is not a region; expected one of: {}", names.join(", ")))
+}
+
+/// Two kilobytes for each of 500 hosts.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+/// It leaves room in the name of a file, which has 255 bytes.
+const NAME_BYTES_MAX: usize = 200;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_machine_is_named_after_the_host_of_its_destination() {
+        let text = "rack1\nada@rack2\nssh://ada@rack3:2222\nssh://[::1]:22\nrack1 name=other";
+        let names: Vec<_> = parse(text).expect(text).into_iter().map(|host| host.name).collect();
+        assert_eq!(names, ["rack1", "rack2", "rack3", "::1", "other"]);
+    }
+
+    #[test]
+    fn comments_and_the_habits_of_editors_and_spreadsheets_change_nothing() {
+        let clean = parse("rack1 10 us-east-1\nrack2 eu-west-1\n").expect("a clean file");
+        assert_eq!((clean[0].nodes, clean[0].region.as_deref()), (Some(10), Some("us-east-1")));
+        for text in [
+            "# ours\r\n\r\n rack1\t10  us-east-1 # fast\r\nrack2\u{a0}EU-WEST-1\r\n\u{1a}",
+            "rack1 us-east-1 10\rrack2 eu-west-1",
+            "\"rack1\";10;us-east-1\n;;\nrack2,,eu-west-1",
+        ] {
+            assert_eq!(parse(text).as_ref(), Ok(&clean), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_mistake_is_named_with_its_line() {
+        let many: String = (0..=NODES_MAX).map(|number| format!("rack{number}\n")).collect();
+        for (text, expected) in [
+            ("# none", "it names no host"),
+            ("\n-oProxyCommand", "line 2: \"-oProxyCommand\" is not a destination"),
+            ("ada@-F", "line 1: \"ada@-F\" is not a destination"),
+            ("$(id)", "line 1: \"$(id)\" is not a destination"),
+            ("rack1;id", "line 1: \"id\" is not a region"),
+            ("rack1:22", "line 1: \"rack1:22\": a port is written as ssh://HOST:PORT"),
+            ("rack1 0", "line 1: \"0\" is not a number of nodes from 1 to 500"),
+            ("rack1 2 3", "line 1: \"3\" sets what the line has already set"),
+            ("rack1 address=0.0.0.0", "line 1: \"0.0.0.0\" is not the IP address"),
+            ("rack1 name=../up", "line 1: a machine cannot be called \"../up\""),
+            ("peer2", "line 1: a machine cannot be called \"peer2\""),
+            ("rack1\r\nada@rack1", "line 2: rack1 is named twice"),
+            ("rack1 us-east-1\nrack2", "line 2: either all hosts have a region"),
+            (&many, "line 501: a network has at most 500 machines"),
+        ] {
+            let error = parse(text).expect_err(text);
+            assert!(error.starts_with(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! `machines/roster.json` in a network's directory: where its supervisors are, and their key.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use synod_experiment::slurm::SlurmJob;
+use synod_machine::Bytes;
+
+use super::channel::Key;
+use super::{ClockOffset, Host, Placement};
+use crate::error::LocalnetError;
+use crate::files;
+
+/// The machines of a network.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Roster {
+    /// Tells the network's folders on a machine from those of other networks.
+    pub(super) id: Bytes<8>,
+    pub(super) key: Key,
+    /// The network's directory, by which a copy of it is recognised.
+    dir: String,
+    /// Where the network was last asked to run.
+    pub(super) placement: Placement,
+    /// The job that runs the supervisors, until it is cancelled.
+    pub(super) job: Option<SlurmJob>,
+    /// The machines that run, and those that have failed and still hold peers.
+    pub(super) machines: Vec<Machine>,
+    /// The clock of each machine when it was last started.
+    pub(super) clocks: BTreeMap<String, ClockOffset>,
+}
+
+/// A machine on which a supervisor was started.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Machine {
+    pub(super) name: String,
+    pub(super) supervisor: SocketAddr,
+    /// How another supervisor is started there. `None` in a job of Slurm.
+    pub(super) host: Option<Host>,
+}
+
+impl Roster {
+    /// A roster without machines, with a new id and key.
+    pub(super) fn new(dir: &Path, placement: Placement) -> Result<Self, LocalnetError> {
+        Ok(Self {
+            id: random()?,
+            key: random()?,
+            dir: dir.display().to_string(),
+            placement,
+            job: None,
+            machines: Vec::new(),
+            clocks: BTreeMap::new(),
+        })
+    }
+
+    /// The roster of the network in `dir`, if it was started on other machines.
+    pub(super) fn load(dir: &Path) -> Result<Option<Self>, LocalnetError> {
+        let path = folder(dir).join(ROSTER);
+        if !path.exists() {
+            return Ok(None);
+        }
+        let parsed = serde_json::from_str(&files::read(&path)?);
+        parsed.map(Some).map_err(|error| LocalnetError::Toml { path, reason: error.to_string() })
+    }
+
+    pub(super) fn save(&self, dir: &Path) -> Result<(), LocalnetError> {
+        let text = serde_json::to_string_pretty(self).expect("a roster can be written as JSON");
+        files::write_secret(&folder(dir).join(ROSTER), text.as_bytes())
+    }
+
+    /// Waits for other commands that start or collect the machines, and keeps them away until the
+    /// file is closed.
+    pub(super) fn lock(dir: &Path) -> Result<File, LocalnetError> {
+        files::create_dir(&folder(dir))?;
+        let path = folder(dir).join(".lock");
+        let locked = File::create(&path).and_then(|file| file.lock().map(|()| file));
+        locked.map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    /// Fails if `dir` is a copy of the directory to which the machines must return their peers.
+    pub(super) fn check_original(&self, dir: &Path) -> Result<(), LocalnetError> {
+        let original = Path::new(&self.dir);
+        let inode = |dir: &Path| dir.metadata().ok().map(|it| (it.dev(), it.ino()));
+        let exists = Self::load(original).ok().flatten().is_some_and(|it| it.id == self.id);
+        if !exists || inode(original) == inode(dir) {
+            return Ok(());
+        }
+        let message = format!(
+            "this directory was copied from {} while its peers were on other machines; stop that \
+             network, and copy it again",
+            self.dir
+        );
+        Err(LocalnetError::InvalidRequest { message })
+    }
+
+    pub(super) fn find(&self, name: &str) -> Option<&Machine> {
+        self.machines.iter().find(|machine| machine.name == name)
+    }
+
+    /// Adds a machine, or replaces the one of its name.
+    pub(super) fn enter(&mut self, machine: Machine, clock: ClockOffset) {
+        self.machines.retain(|other| other.name != machine.name);
+        self.clocks.insert(machine.name.clone(), clock);
+        self.machines.push(machine);
+    }
+}
+
+/// The folder with the roster and with what `ssh` and Slurm have reported.
+pub(super) fn folder(dir: &Path) -> PathBuf {
+    dir.join("machines")
+}
+
+pub(super) fn random<const N: usize>() -> Result<Bytes<N>, LocalnetError> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map_err(|_| LocalnetError::NoRandomness)?;
+    Ok(Bytes(bytes))
+}
+
+const ROSTER: &str = "roster.json";

@@ -1,0 +1,312 @@
+//! A machine's share of a network: its folder on the machine's own disk, and the answers to
+//! requests about it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io;
+use std::net::IpAddr;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use nix::sys::signal::Signal;
+use tokio::runtime::Handle;
+
+use super::supervisor::Assignment;
+use super::{Channel, Keep, Request, archive, clock, hosts, lock, placement};
+use crate::create::{DATA, IDENTITY_FILE};
+use crate::error::LocalnetError;
+use crate::lifecycle::StoppedPeers;
+use crate::lock::NetworkLock;
+use crate::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::settings::{NODES_MAX, Transport, peer_name};
+use crate::{files, load, ports};
+
+pub(super) struct Share {
+    machine: String,
+    dir: PathBuf,
+    ip: IpAddr,
+    program: PathBuf,
+    runtime: Handle,
+    /// The network that starts peers, from its first configuration until it is stopped.
+    running: tokio::sync::Mutex<Option<Network>>,
+    /// The same network for questions, which must not wait while hundreds of peers start.
+    observed: Mutex<Option<Arc<Network>>>,
+    /// Keeps a second supervisor away.
+    _lock: NetworkLock,
+}
+
+impl Share {
+    pub(super) async fn open(
+        assignment: &Assignment,
+        ip: IpAddr,
+        program: &Path,
+    ) -> Result<Self, LocalnetError> {
+        let Assignment { machine, network, .. } = assignment;
+        if !hosts::is_name(machine) {
+            return Err(LocalnetError::machine(machine, "a folder cannot have this name"));
+        }
+        let dir = local_folder()?.join(format!("{network}-{machine}"));
+        let failed = |error| LocalnetError::io(&dir, error);
+        // The last supervisor may be about to end, and to remove the folder.
+        let deadline = Instant::now() + STOP_GRACE;
+        let mut lock = loop {
+            files::create_dir(&dir)?;
+            match NetworkLock::acquire(&dir).map_err(failed)? {
+                Some(lock) => break lock,
+                None if Instant::now() < deadline => tokio::time::sleep(POLL).await,
+                None => {
+                    return Err(LocalnetError::machine(machine, "its last supervisor still runs"));
+                }
+            }
+        };
+        lock.note_start(true).map_err(failed)?;
+        let share = Self {
+            machine: machine.clone(),
+            dir,
+            ip,
+            program: program.to_owned(),
+            runtime: Handle::current(),
+            running: tokio::sync::Mutex::default(),
+            observed: Mutex::default(),
+            _lock: lock,
+        };
+        // Paused peers outlive a supervisor that was killed.
+        share.stop().await?;
+        Ok(share)
+    }
+
+    /// Answers a request. It blocks, so it needs a thread outside the runtime.
+    pub(super) fn answer(&self, request: Request, channel: &mut Channel) -> io::Result<()> {
+        match request {
+            Request::Configure(files) => channel.answer(self.configure(&files)),
+            Request::Discard(peers) => channel.answer(self.discard(&peers)),
+            Request::Execute(action) => {
+                channel.answer(self.change(&[], async |network| network.apply(&action).await))
+            }
+            Request::FollowLog { peer, lines_max } => {
+                match self.with(&[peer]).and_then(|it| it.follow_log(peer, lines_max)) {
+                    Ok(mut log) => loop {
+                        channel.answer(log.new_lines())?;
+                        channel.receive::<()>()?;
+                    },
+                    Err(error) => channel.answer(Err::<(), _>(error)),
+                }
+            }
+            Request::Held => channel.answer(io::Result::Ok(self.held())),
+            Request::Hold | Request::Release => channel.answer(io::Result::Ok(())),
+            Request::Load(part) => match self.with(&[]) {
+                Ok(network) => load::serve(*part, &network, &self.runtime, channel),
+                Err(error) => channel.answer(Err::<(), _>(error)),
+            },
+            Request::Log { peer, lines_max } => {
+                channel.answer(self.with(&[peer]).and_then(|it| it.log_lines(peer, lines_max)))
+            }
+            Request::LogTail(peer) => {
+                channel.answer(self.change(&[peer], async |network| Ok(network.log_tail(peer))))
+            }
+            Request::Ports { wanted, reserved } => channel.answer(self.ports(wanted, reserved)),
+            Request::Receive(peer) => {
+                let received = self.receive(&peer, channel);
+                channel.answer(received)
+            }
+            Request::Send(peer, keep) => self.send(&peer, keep, channel),
+            Request::Signal(peers, number) => {
+                let signal = Signal::try_from(number)?;
+                channel.answer(self.with(&[]).and_then(|it| it.signal(&peers, signal)))
+            }
+            Request::Start(peers) => channel.answer(self.change(&peers, async |network| {
+                network.wait_for_ports(&peers).await;
+                network.start_each(&peers, true).await
+            })),
+            Request::States => channel.answer(io::Result::Ok(self.states())),
+            Request::Stop => channel.answer(self.runtime.block_on(self.stop())),
+            Request::StoreBytes(peer) => {
+                channel.answer(self.with(&[peer]).map(|it| it.store_bytes(peer)))
+            }
+            Request::Time => channel.answer(io::Result::Ok(clock::now_ms())),
+            Request::Traces(peers) => {
+                channel.answer(self.with(&[]).and_then(|it| it.traces(&it.own(&peers))))
+            }
+            Request::Usage(peers) => channel.answer(self.with(&[]).map(|it| it.usage_of(&peers))),
+        }
+    }
+
+    /// Collects the exit status of peers that have ended.
+    pub(super) fn reap(&self) {
+        if let Ok(Some(network)) = self.running.try_lock().as_deref_mut() {
+            network.reap();
+        }
+    }
+
+    /// Stops the peers. If the machine sees the network's directory `home`, it returns their files,
+    /// because the next job may run on other machines.
+    pub(super) async fn close(&self, home: Option<&Path>) -> Result<(), LocalnetError> {
+        self.stop().await?;
+        // A command that comes now waits, and finds the files in the network's directory.
+        std::mem::forget(self.running.lock().await);
+        let returned = Vec::from_iter(self.held().iter().map(|peer| self.give_back(peer, home)));
+        if returned.into_iter().collect::<Result<Vec<bool>, _>>()?.contains(&false) {
+            return Ok(());
+        }
+        // A command may still be downloading. It must not take an empty folder for a peer's files.
+        let removed = self.dir.with_file_name(format!(".removed-{}", std::process::id()));
+        let renamed = fs::rename(&self.dir, &removed);
+        renamed
+            .and_then(|()| archive::remove(&removed))
+            .map_err(|it| LocalnetError::io(&removed, it))
+    }
+
+    /// Writes a peer's archive to the network's directory. Returns whether that awaited it.
+    fn give_back(&self, peer: &str, home: Option<&Path>) -> Result<bool, LocalnetError> {
+        let folder = home.map(|home| home.join(peer));
+        let Some(folder) = folder.filter(|it| archive::is_held_by(it, &self.machine)) else {
+            return Ok(false);
+        };
+        let pack = |file: &mut fs::File| {
+            let packed = archive::pack(&self.dir.join(peer), Keep::All, file);
+            packed.map_err(|error| LocalnetError::io(&folder, error))
+        };
+        archive::take_back(&folder, &self.machine, pack).map(|()| true)
+    }
+
+    async fn stop(&self) -> Result<StoppedPeers, LocalnetError> {
+        let mut running = self.running.lock().await;
+        let stopped = match running.take() {
+            Some(mut network) => network.stop_all().await?,
+            None => StoppedPeers::default(),
+        };
+        crate::lifecycle::stop_processes(crate::process::find_peers(&self.dir)).await?;
+        Ok(stopped)
+    }
+
+    /// The names of the peers whose keys are here.
+    fn held(&self) -> Vec<String> {
+        (0..NODES_MAX).map(peer_name).filter(|peer| self.holds(peer)).collect()
+    }
+
+    fn holds(&self, peer: &str) -> bool {
+        is_peer(peer) && self.dir.join(peer).join(DATA).join(IDENTITY_FILE).exists()
+    }
+
+    fn states(&self) -> BTreeMap<usize, PeerState> {
+        let Ok(network) = self.with(&[]) else { return BTreeMap::new() };
+        network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect()
+    }
+
+    /// The network, if these peers are here.
+    fn with(&self, peers: &[usize]) -> Result<Arc<Network>, LocalnetError> {
+        let network = lock(&self.observed).clone().ok_or_else(not_running)?;
+        match peers.iter().find(|peer| network.own(&[**peer]).is_empty()) {
+            Some(peer) => Err(lost(&peer_name(*peer))),
+            None => Ok(network),
+        }
+    }
+
+    fn change<T>(
+        &self,
+        peers: &[usize],
+        work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
+    ) -> Result<T, LocalnetError> {
+        self.with(peers)?;
+        self.runtime.block_on(work(self.running.blocking_lock().as_mut().ok_or_else(not_running)?))
+    }
+
+    fn configure(&self, files: &BTreeMap<PathBuf, String>) -> Result<(), LocalnetError> {
+        let mut running = self.running.blocking_lock();
+        for (name, text) in files {
+            let is_inside = name.components().all(|part| matches!(part, Component::Normal(_)));
+            if !is_inside || name.file_name().is_none() {
+                return Err(LocalnetError::Check { what: format!("{name:?} is not in the share") });
+            }
+            let path = self.dir.join(name);
+            if fs::read(&path).ok().as_deref() != Some(text.as_bytes()) {
+                path.parent().map_or(Ok(()), files::create_dir)?;
+                files::write_secret(&path, text.as_bytes())?;
+            }
+        }
+        let open = || Network::open_share(&self.dir, &self.program, &self.machine);
+        *lock(&self.observed) = Some(Arc::new(open()?));
+        match &mut *running {
+            Some(network) => network.reload(),
+            None => open().map(|network| *running = Some(network)),
+        }
+    }
+
+    fn ports(&self, mut wanted: Vec<u16>, reserved: Vec<u16>) -> Result<Vec<u16>, LocalnetError> {
+        placement::check_memory(wanted.len() / 2)?;
+        let mut reserved = BTreeSet::from_iter(reserved);
+        let mut taken = BTreeSet::new();
+        for port in &mut wanted {
+            while !taken.insert(*port)
+                || ports::check_free(self.ip, *port, Transport::Both).is_err()
+            {
+                *port = ports::free(1, &reserved)?[0];
+                reserved.insert(*port);
+            }
+        }
+        Ok(wanted)
+    }
+
+    fn receive(&self, peer: &str, channel: &mut Channel) -> Result<(), LocalnetError> {
+        if !is_peer(peer) {
+            return Err(lost(peer));
+        }
+        let path = self.dir.join(format!("{peer}.tar"));
+        let mut receive = || {
+            channel.receive_into(&mut fs::File::create(&path)?, u64::MAX)?;
+            archive::unpack(&path, &self.dir.join(peer))?;
+            fs::remove_file(&path)?;
+            fs::File::open(&self.dir)?.sync_all()
+        };
+        receive().map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    /// Sends an archive, and then whether it is whole.
+    fn send(&self, peer: &str, keep: Keep, channel: &mut Channel) -> io::Result<()> {
+        let folder = self.dir.join(peer);
+        let mut packed = Ok(());
+        channel.send_with(|out| {
+            if self.holds(peer) {
+                packed = archive::pack(&folder, keep, out);
+            }
+            Ok(())
+        })?;
+        let packed = packed.map_err(|error| LocalnetError::io(&folder, error));
+        channel.answer(if self.holds(peer) { packed } else { Err(lost(peer)) })
+    }
+
+    fn discard(&self, peers: &[String]) -> io::Result<()> {
+        let mut held = peers.iter().filter(|peer| self.holds(peer));
+        held.try_for_each(|peer| archive::remove(&self.dir.join(peer)))
+    }
+}
+
+/// The user's folder on this machine, as `launch.sh` has it. A home is often shared between
+/// machines, and `/tmp` is emptied when one restarts.
+pub(crate) fn local_folder() -> Result<PathBuf, LocalnetError> {
+    let user = nix::unistd::getuid().as_raw();
+    let parent = std::env::var_os("SYNOD_MACHINE_DIR").filter(|parent| !parent.is_empty());
+    let base = PathBuf::from(parent.unwrap_or("/var/tmp".into())).join(format!("synod-{user}"));
+    let create = || {
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&base)?;
+        if fs::symlink_metadata(&base)?.uid() != user {
+            return Err(io::Error::other("it belongs to another user"));
+        }
+        base.canonicalize()
+    };
+    create().map_err(|error| LocalnetError::io(&base, error))
+}
+
+fn is_peer(name: &str) -> bool {
+    name.strip_prefix("peer").is_some_and(|number| number.parse::<u16>().is_ok())
+}
+
+fn lost(peer: &str) -> LocalnetError {
+    LocalnetError::Check { what: format!("it does not have the files of {peer}") }
+}
+
+fn not_running() -> LocalnetError {
+    LocalnetError::Check { what: "its peers are not running".to_owned() }
+}

@@ -1,0 +1,185 @@
+//! Networks that span machines. Here a machine is a folder and an address of loopback, which a
+//! stand-in for `ssh` gives it. `scripts/machines-test` has real SSH and Slurm.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::{Running, json, program, wait};
+
+const SSH: &str = r#"#!/bin/sh
+while [ "$1" != -- ]; do shift; done
+[ -d "$2" ] || { echo "ssh: connect to host $2: No route to host" >&2; exit 255; }
+printf 'Welcome to %s\nNo mail.' "$2"
+SSH_CONNECTION="127.0.0.1 1 127.0.0.1${2#rack} 22" SYNOD_MACHINE_DIR="$PWD/$2" sh -c "$3"
+"#;
+
+/// A folder with the machines rack1 and rack2.
+struct Racks(TempDir);
+
+impl Racks {
+    fn new(hosts: &str) -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = |name| folder.path().join(name);
+        fs::write(path("hosts.txt"), hosts).expect("a writable folder");
+        fs::write(path("ssh"), SSH).expect("a writable folder");
+        fs::set_permissions(path("ssh"), fs::Permissions::from_mode(0o700)).expect("our file");
+        for rack in ["rack1", "rack2"] {
+            fs::create_dir(path(rack)).expect("a writable folder");
+        }
+        Self(folder)
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let path = format!("{}:{}", self.0.path().display(), env!("PATH"));
+        let mut command = Command::new(program());
+        command.args(line.split(' ')).arg("--json").current_dir(self.0.path());
+        command.env("PATH", path).env("SYNOD_DIR", "net");
+        command
+    }
+
+    fn run(&self, line: &str) -> Value {
+        json(&[line], &self.command(line).output().expect("the program starts"))
+    }
+
+    fn assert_fails(&self, line: &str, exit: i32, message: &str) {
+        let output = self.command(line).output().expect("the program starts");
+        let text = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.code() == Some(exit) && text.contains(message), "{line}: {output:?}");
+    }
+
+    /// A field of each peer's status.
+    fn peers(&self, pointer: &str) -> Vec<Value> {
+        let status = self.run("status");
+        let peers = status["peers"].as_array().expect("a list").iter();
+        peers.map(|peer| peer.pointer(pointer).cloned().unwrap_or_default()).collect()
+    }
+
+    /// The processes that run a machine's copy of the program.
+    fn processes(&self, rack: &str) -> Vec<Pid> {
+        let folder = self.0.path().canonicalize().expect("the folder exists").join(rack);
+        let all = fs::read_dir("/proc").expect("a list of processes").flatten();
+        let own = all.filter(|process| {
+            fs::read_link(process.path().join("exe")).is_ok_and(|it| it.starts_with(&folder))
+        });
+        own.filter_map(|it| it.file_name().to_str()?.parse().ok().map(Pid::from_raw)).collect()
+    }
+
+    fn kill(&self, rack: &str) {
+        self.processes(rack).into_iter().for_each(|pid| _ = kill(pid, Signal::SIGKILL));
+    }
+
+    async fn wait_empty(&self, rack: &str) {
+        wait("all processes to end", async || self.processes(rack).is_empty()).await;
+    }
+
+    fn rename(&self, from: &str, to: &str) {
+        fs::rename(self.0.path().join(from), self.0.path().join(to)).expect("a writable folder");
+    }
+}
+
+impl Drop for Racks {
+    fn drop(&mut self) {
+        // Should this fail, the supervisors are killed.
+        let _ = self.command("down").output();
+        self.kill("");
+    }
+}
+
+const PAY: &str = "tx send --from alice --to bob --amount 1 --wait 1";
+
+#[tokio::test]
+async fn a_network_on_two_machines_takes_load_and_faults_and_goes_on_at_home() {
+    let racks = Racks::new("rack1 3 us-east-1\nrack2 1 us-west-1\n");
+    racks.run("up --hosts hosts.txt --consensus pbft --detach");
+    assert_eq!(racks.peers("/machine"), ["rack1", "rack2", "rack1", "rack1"]);
+    assert!(!racks.0.path().join("net/peer1/data").exists(), "the store is on the machine");
+
+    let load = racks.run("load --rate 40 --duration 1s --settle 90s --out sent.jsonl");
+    let counts = ["/scheduled", "/confirmation/count", "/machines/0/accepted"];
+    assert_eq!(counts.map(|count| load.pointer(count).cloned().unwrap_or_default()), [40, 40, 30]);
+    let sent = fs::read_to_string(racks.0.path().join("sent.jsonl")).expect("the file exists");
+    assert_eq!(sent.matches("peer2").count(), 10);
+
+    assert_eq!(racks.run("fault partition rack2|rest")["sides"][0], json!(["peer2"]));
+    let cut = &racks.run("fault show")["peers"][1]["faults"]["cut"];
+    assert_eq!(cut.as_array().map(Vec::len), Some(3));
+    racks.run("fault pause rack2");
+    assert_eq!(racks.peers("/state"), ["ready", "paused", "ready", "ready"]);
+    let episode = racks.run("scenario export").to_string();
+    assert!(episode.contains("partition") && episode.contains("us-west-1"), "{episode}");
+
+    let copied = Command::new("cp").args(["-a", "net", "copy"]).current_dir(&racks.0).status();
+    assert!(copied.expect("cp starts").success());
+    racks.assert_fails("down --dir copy", 2, "this directory was copied");
+
+    let tip = racks.peers("/status/tip")[0].as_str().expect("an id").to_owned();
+    assert_eq!(racks.run("down")["stopped"], json!(["peer1", "peer2", "peer3", "peer4"]));
+    racks.wait_empty("").await;
+    assert!(racks.run("logs peer2 -n 9999").to_string().contains("API on http://127.0.0.12:"));
+    assert_eq!(racks.run("up --on here --detach").get("machines"), None);
+    racks.run(&format!("block show {tip}"));
+}
+
+#[tokio::test]
+async fn the_peers_of_a_failed_machine_stay_down_until_it_is_back_or_abandoned() {
+    let racks = Racks::new("rack1 3\nrack2 1\n");
+    racks.run("up --hosts hosts.txt --nodes 4 --consensus pbft --detach");
+    racks.kill("rack2");
+    racks.wait_empty("rack2").await;
+    assert_eq!(racks.peers("/state"), ["ready", "unreachable", "ready", "ready"]);
+    racks.run(PAY);
+    racks.run("fault restart rack2");
+    wait("peer2 to catch up", async || racks.peers("/status/height") == [1, 1, 1, 1]).await;
+
+    racks.kill("rack2");
+    racks.wait_empty("rack2").await;
+    racks.rename("rack2", "broken");
+    assert_eq!(racks.run("down")["uncollected"][0]["peers"], json!(["peer2"]));
+    racks.assert_fails("up --detach", 4, "machine rack2: ssh: connect to host rack2: No route");
+    racks.wait_empty("").await;
+    racks.assert_fails("up --on here --detach", 4, "--abandon rack2");
+    racks.run("up --abandon rack2 --detach");
+    wait("peer2 to catch up", async || racks.peers("/status/height") == [1, 1, 1, 1]).await;
+}
+
+#[tokio::test]
+async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up() {
+    let racks = Racks::new("rack1 2\n");
+    racks.assert_fails("up --hosts hosts.txt --seed 7", 2, "stays on loopback");
+    racks.assert_fails("up --hosts hosts.txt --nodes 3", 2, "the hosts take 2 nodes");
+    let start = |line| {
+        let started = racks.command(line).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+        Running(started.expect("the program starts"))
+    };
+    let succeeds = |line: &str| racks.command(line).output().is_ok_and(|it| it.status.success());
+    let up = start("up --hosts hosts.txt --block-time 500ms");
+    wait("a block", async || succeeds("block show 1")).await;
+
+    let invitation = racks.run("invite").to_string();
+    let write = |text| fs::write(racks.0.path().join("invitation"), text).expect("our folder");
+    write(invitation.replace("alice", "mallory"));
+    racks.assert_fails("join invitation", 3, "its genesis was changed");
+    write(invitation);
+    let _guest = start("join invitation --out guest");
+    wait("the guest to have a block", async || {
+        let run = synod_localnet::create::run_file(&racks.0.path().join("guest/data"));
+        run.is_some_and(|run| succeeds(&format!("block show 1 --peer {}", run.api)))
+    })
+    .await;
+
+    drop(up);
+    racks.wait_empty("").await;
+    // A store that the directory does not seem to await stays on its machine.
+    racks.rename("net/peer1", "hidden");
+    racks.run("down");
+    racks.rename("hidden", "net/peer1");
+    racks.run("up --detach");
+    assert_eq!(racks.run("down").get("uncollected"), None);
+    assert!(racks.0.path().join("net/peer1/data/store.redb").exists());
+}
