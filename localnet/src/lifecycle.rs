@@ -50,20 +50,22 @@ pub struct StoppedPeers {
     pub stopped: Vec<String>,
     /// Those that did not exit in time and were killed.
     pub killed: Vec<String>,
+    /// The machines that have returned the stores and logs of their peers.
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub collected: Vec<String>,
     /// What failed machines still hold.
     #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
     pub uncollected: Vec<Uncollected>,
 }
 
 impl StoppedPeers {
-    /// Adds those of another machine. The names stay in the order of their numbers.
+    /// Adds the stopped and killed peers of another machine, in the order of their numbers.
     pub(crate) fn add(&mut self, other: Self) {
         for (names, more) in [(&mut self.stopped, other.stopped), (&mut self.killed, other.killed)]
         {
             names.extend(more);
             names.sort_by_key(|name| (name.len(), name.clone()));
         }
-        self.uncollected.extend(other.uncollected);
     }
 }
 
@@ -247,8 +249,11 @@ impl Network {
         let names = |indices: &[usize]| {
             indices.iter().map(|index| self.peers()[*index].name.clone()).collect()
         };
-        let uncollected = Vec::new();
-        stopped.add(StoppedPeers { stopped: names(&running), killed: names(&killed), uncollected });
+        stopped.add(StoppedPeers {
+            stopped: names(&running),
+            killed: names(&killed),
+            ..Default::default()
+        });
         Ok(stopped)
     }
 

@@ -97,6 +97,7 @@ impl Network {
         let machines = self.machine_statuses();
         let peers = self.indices().into_iter().map(|index| self.peer_status(index, &machines));
         let peers = join_all(peers).await;
+        let answering = Vec::from_iter((0..peers.len()).filter(|it| peers[*it].status.is_some()));
         let tip = common_tip(&peers);
         NetworkStatus {
             chain_id: self.manifest().chain_id.clone(),
@@ -104,16 +105,17 @@ impl Network {
             agree: tip.is_some(),
             tip,
             height_max: reported(&peers).map(|status| status.height).max(),
-            joined: self.joined(&peers).await,
+            joined: self.joined(&answering).await,
             machines,
             peers,
         }
     }
 
-    async fn joined(&self, peers: &[PeerStatus]) -> Vec<JoinedNode> {
-        let answering = (0..peers.len()).filter(|index| peers[*index].status.is_some());
-        let lists = answering.take(ASKED_MAX).map(async |index| self.client(index).peers().await);
-        let own: BTreeSet<&str> = peers.iter().map(|peer| peer.peer_id.as_str()).collect();
+    /// The nodes that have joined on their own, as the first of these peers see them.
+    pub async fn joined(&self, asked: &[usize]) -> Vec<JoinedNode> {
+        let lists =
+            asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).peers().await);
+        let own: BTreeSet<&str> = self.peers().iter().map(|peer| peer.peer_id.as_str()).collect();
         let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
         for other in join_all(lists).await.into_iter().flatten().flatten() {
             let ConnectedPeer { peer_id, address, agent, height, .. } = other;

@@ -172,6 +172,11 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
         run.is_some_and(|run| succeeds(&format!("block show 1 --peer {}", run.api)))
     })
     .await;
+    let parted = racks.command("fault partition peer1").output().expect("the program starts");
+    assert!(
+        String::from_utf8_lossy(&parted.stderr).contains("can connect the sides"),
+        "{parted:?}"
+    );
 
     drop(up);
     racks.wait_empty("").await;
@@ -180,6 +185,6 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
     racks.run("down");
     racks.rename("hidden", "net/peer1");
     racks.run("up --detach");
-    assert_eq!(racks.run("down").get("uncollected"), None);
+    assert_eq!(racks.run("down").get("collected"), Some(&json!(["rack1"])));
     assert!(racks.0.path().join("net/peer1/data/store.redb").exists());
 }

@@ -14,6 +14,7 @@ use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
 
 use super::context::Context;
+use super::machines::warn_of_silent;
 use crate::error::CommandError;
 use crate::shell::{render, write_remark};
 use crate::units::{self, format_duration};
@@ -220,6 +221,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         Need::Answer => indices = network.ready(&indices),
     }
     network.execute(&action).await?;
+    warn_of_silent(&network);
     let has_gossipsub = network.manifest().settings.gossip == Gossip::Gossipsub;
     if has_gossipsub && matches!(action, Action::Omit { .. } | Action::Turn { .. }) {
         write_remark(
@@ -347,6 +349,10 @@ async fn partition(
     }
     let sides: Vec<PeerSelection> = members.values().map(|side| selection(side)).collect();
     network.execute(&Action::Partition { at: Span::ZERO, sides }).await?;
+    warn_of_silent(network);
+    if !network.joined(&network.ready(&network.indices())).await.is_empty() {
+        write_remark("warning", "a node that has joined is not cut off, and can connect the sides");
+    }
     let names = network.names();
     let sides: Vec<Vec<&str>> =
         members.values().map(|side| side.iter().map(|index| names[*index]).collect()).collect();

@@ -14,7 +14,7 @@ use synod_sim::model::ModelError;
 use tokio::sync::watch;
 
 use super::context::{Context, PeerArg};
-use super::machines::clock_text;
+use super::machines::{clock_text, warn_of_silent};
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -137,6 +137,7 @@ fn targets(context: &Context, peer: &PeerArg) -> Result<Vec<Target>, CommandErro
         return Ok(vec![Target::at(address, address)]);
     }
     let network = context.network()?;
+    warn_of_silent(&network);
     let Some(name) = &peer.peer else { return Ok(Target::all(&network)) };
     let index = network.find(name)?;
     network.check_not_paused(index)?;

@@ -8,6 +8,7 @@ use synod_experiment::escape;
 use synod_localnet::machines::{
     ClockOffset, Host, MachineStatus, Placement, Uncollected, supervisor,
 };
+use synod_localnet::network::Network;
 
 use super::context::{Context, program};
 use super::signals::wait_for_signal;
@@ -94,13 +95,21 @@ pub(super) fn clock_text(clock: ClockOffset) -> String {
     format!("its clock differs by {:+.2} ± {:.2} ms", clock.ahead_ms, clock.error_ms)
 }
 
+/// Names the machines that a command leaves out.
+pub(super) fn warn_of_silent(network: &Network) {
+    for machine in network.silent_machines() {
+        let text = format!("machine {machine} does not answer, and is left out");
+        write_remark("warning", &escape::line(&text));
+    }
+}
+
 /// Names what failed machines hold.
 pub(super) fn warn_of(uncollected: &[Uncollected]) {
     for Uncollected { machine, peers, reason, .. } in uncollected {
         let text = format!(
             "machine {machine} has not returned the stores and logs of {} ({reason}); they may \
-             still run there. `down` or `up` collects them once it is back; if it is lost for good, \
-             use `synod up --abandon {machine}`",
+             still run there. `down` or `up` collects them once it is back. Until then, leave it \
+             out of the hosts; if it is lost for good, use `synod up --abandon {machine}`",
             peers.join(", ")
         );
         write_remark("warning", &escape::line(&text));

@@ -317,9 +317,12 @@ async fn stop_after(parent: u32) {
 
 /// `synod down`.
 pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
-    let result = Network::stop_in(&context.dir, &program()?).await?;
+    let bar = context.shell.spinner("stopping");
+    let result = Network::stop_in(&context.dir, &program()?).await;
+    bar.finish_and_clear();
+    let result = result?;
     machines::warn_of(&result.uncollected);
-    context.shell.result(&result, || match result.stopped.len() {
+    let mut text = match result.stopped.len() {
         0 if !result.uncollected.is_empty() => "no peer could be stopped".to_owned(),
         0 => "no peer was running".to_owned(),
         count if result.killed.is_empty() => format!("stopped {count} peers"),
@@ -327,7 +330,11 @@ pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
             "stopped {count} peers; these did not react and were killed: {}",
             result.killed.join(", ")
         ),
-    });
+    };
+    if !result.collected.is_empty() {
+        text += &format!("; collected the stores and logs from {}", result.collected.join(", "));
+    }
+    context.shell.result(&result, || text);
     Ok(())
 }
 

@@ -81,6 +81,7 @@ pub(crate) fn collect(
     all.uncollected = settle(dir, &reasons)?;
     let holds_peers = |name: &str| all.uncollected.iter().any(|it| it.machine == name);
     roster.machines.retain(|machine| machine.host.is_some() && holds_peers(&machine.name));
+    all.collected = away.into_keys().filter(|machine| !holds_peers(machine)).collect();
     roster.save(dir).map(|()| all)
 }
 

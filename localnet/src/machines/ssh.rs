@@ -120,7 +120,7 @@ fn spawn(host: &Host, errors: File) -> io::Result<Child> {
         command.args(["-c", &script()]);
     } else {
         // Many hosts at once cannot share a terminal to ask for passwords.
-        command.args(["-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=15", "--"]);
+        command.args(["-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "--"]);
         command.arg(&host.destination).arg(format!("sh -c '{}'", script()));
     }
     command.env_remove(crate::wallets::PASSPHRASE_VARIABLE);
@@ -154,7 +154,11 @@ fn last_words(child: &mut Child, log: &Path) -> Option<String> {
     }
     let words = logs::last_words(log)?;
     let is_ssh = matches!(child.try_wait(), Ok(Some(status)) if status.code() == Some(SSH_FAILED));
-    Some(if is_ssh { format!("{words} (`ssh` must log in without a question)") } else { words })
+    Some(if is_ssh {
+        format!("{words} (check that `ssh` reaches it, without any prompt)")
+    } else {
+        words
+    })
 }
 
 /// Enough to tell the builds of one user apart.

@@ -84,6 +84,11 @@ impl Network {
         }
     }
 
+    /// The names of the machines that do not answer.
+    pub fn silent_machines(&self) -> Vec<&str> {
+        self.by_machine(&self.indices()).into_keys().filter(|it| !self.answers(it)).collect()
+    }
+
     /// The states of all machines. There are none unless the network spans machines.
     pub fn machine_statuses(&self) -> Vec<MachineStatus> {
         in_parallel(self.by_machine(&self.indices()), |(name, indices)| {
