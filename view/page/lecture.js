@@ -53,7 +53,9 @@ export function lecture(page, story) {
   const last = () => steps.length + Number(page.command !== undefined && !model.hasEnded);
   /** @param {number} step */
   const go = (step) => {
-    const isNext = step === page.choice.step + 1 && !isCalm.matches;
+    // Nothing travels in a picture of vertices, and it has too many edges to be drawn in every frame.
+    const hasMotion = !isCalm.matches && model.graph.vertices.times.length === 0;
+    const isNext = step === page.choice.step + 1 && hasMotion;
     move = { from: clock.time, began: isNext ? performance.now() : -Infinity };
     page.choose({ step: Math.max(1, Math.min(last(), step)) });
   };

@@ -25,6 +25,15 @@ async function watch(what, url, prepare = async () => {}) {
   await page.close();
 }
 
+/** Takes two steps of a lecture in each second, and begins again at its end. */
+const stepOn = (page) =>
+  page.evaluate(() => {
+    setInterval(() => {
+      const key = /Step (\d+) of \1,/.test(document.getElementById("step").textContent) ? "Home" : "ArrowRight";
+      document.body.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
+    }, 500);
+  });
+
 /** The percent of a core that each of these groups of processes takes during `SECONDS`. */
 async function load(groups) {
   // User and system time, in hundredths of a second.
@@ -61,16 +70,17 @@ try {
     "--set",
     "chain.engine.kind=bullshark",
     "--set",
-    "stop.time=10s",
+    "stop.blocks=60",
     "--record",
     "speed.jsonl",
   );
   const dag = await bench.serve("view", "speed.jsonl");
-  await watch("a DAG of 7 validators", dag.url);
-  await watch("its lecture, at two steps a second", `${dag.url}#step=1`, (page) =>
-    page.evaluate(() => void setInterval(() => document.getElementById("next").click(), 500)),
-  );
+  await watch("a DAG of 12 validators", dag.url);
+  await watch("its lecture", `${dag.url}#step=1`, stepOn);
   await dag.stop();
+  const lesson = await bench.serve("tour", "view-change");
+  await watch("the lesson on a view change", lesson.url, stepOn);
+  await lesson.stop();
   const network = await bench.serve("up", "--with-parent", "--nodes", "25", "--hash-rate", "2000");
   await until("the chain has blocks", async () => (await bench.synod("status")).height_max >= 3);
   const paying = bench.synod("load", "--rate", "20", "--duration", `${SECONDS * (2 * PAIRS + 1) + 8 * PAIRS + 15}s`);
