@@ -170,7 +170,9 @@ impl Network {
     }
 
     fn last_signal(&self, index: usize) -> Option<(u64, Action)> {
-        let (at, peers, data) = (Span::ZERO, selection(&[index]), self.data_path(index));
+        let at = Span::ZERO;
+        let peers = selection(&[index]);
+        let data = self.data_path(index);
         let action = match self.state(index) {
             PeerState::Paused { .. } => Action::Pause { at, peers },
             // A peer that has stopped in order leaves no run file.

@@ -1,4 +1,4 @@
-//! Local networks of real `synod` peers: create them, supervise their processes, submit payments,
+//! Networks of real `synod` peers: create them, supervise their processes, submit payments,
 //! attack them, inject faults and measure them.
 //!
 //! The files of a network are in one directory ([`create`]). [`Network`](network::Network) opens

@@ -2,7 +2,7 @@
 //!
 //! SSH or Slurm starts a [supervisor] on each machine. It has a folder like the network's own, with
 //! its share of the peers, and runs them with the same [`Network`] as on one machine. A `Network`
-//! whose peers are elsewhere passes on to the supervisors whatever needs a process or a file. It
+//! whose peers are elsewhere forwards operations on processes and files to the supervisors. It
 //! reaches the peers' APIs directly.
 //!
 //! `docs/decisions/0033-machines.md` has the reasons.

@@ -68,7 +68,7 @@ pub(super) struct MachineArgs {
 }
 
 pub(super) async fn supervise(args: MachineArgs) -> Result<(), CommandError> {
-    // If nobody reads the greeting, the supervisor ends by itself.
+    // If the greeting is lost, no command connects, and the supervisor times out.
     let print = |greeting: &str| _ = write_line(greeting);
     Ok(supervisor::run(&program()?, args.job.as_deref(), print, wait_for_signal()).await?)
 }

@@ -221,7 +221,7 @@ struct Lines(mpsc::Sender<String>);
 
 impl Write for Lines {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        // Nobody reads them after the command has ended.
+        // The receiver is gone only if the command has disconnected.
         let _ = self.0.send(String::from_utf8_lossy(line).into_owned());
         Ok(line.len())
     }

@@ -102,7 +102,7 @@ impl Channel {
 
     /// Says that nothing follows, and waits until the other end has closed the connection.
     pub(super) fn close(mut self) {
-        // Whatever the result is, the connection is over.
+        // An error also means that the connection has ended.
         let _ = self.stream.shutdown(Shutdown::Write).and_then(|()| self.stream.read(&mut [0]));
     }
 

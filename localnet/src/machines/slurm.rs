@@ -61,8 +61,9 @@ pub(super) fn launch(
                 Err(error) => error.to_string(),
             };
         }
-        let whom = if missing.is_empty() { "the machines".to_owned() } else { missing.join(", ") };
-        let what = format!("waiting for {whom} of Slurm's job {} ({state})", job.id);
+        let awaited =
+            if missing.is_empty() { "the machines".to_owned() } else { missing.join(", ") };
+        let what = format!("waiting for {awaited} of Slurm's job {} ({state})", job.id);
         on_progress(what.clone());
         patience.check(|| what)?;
         sleep(4 * POLL);
