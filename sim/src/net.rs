@@ -239,7 +239,8 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// The peers that a peer has a link to, connected or not.
     pub fn neighbours(&self, peer: PeerId) -> impl Iterator<Item = PeerId> + '_ {
-        self.peer_states[peer.0 as usize].links.iter().map(|link| PeerId(link.to))
+        let links = self.peer_states[peer.0 as usize].links.iter();
+        links.filter(|link| !link.is_removed).map(|link| PeerId(link.to))
     }
 
     /// Totals over all peers since the start of the run.

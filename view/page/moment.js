@@ -56,6 +56,10 @@ export class Moment {
       const [, delay, loss] = fault?.links.find(([node]) => node === to) ?? [to, fault?.delay_ms, fault?.loss];
       return Boolean(delay || loss);
     };
+    /** @param {number} from @param {number} to */
+    const isCut = (from, to) =>
+      sides[from] !== sides[to] || faults[from]?.cut.includes(to) || faults[to]?.cut.includes(from);
+    const isGone = (/** @type {number} */ node) => states[node] === "stopped" || states[node] === "absent";
     /** @type {Map<number, Link>} */
     const links = new Map();
     const roots = [...states.keys()];
@@ -65,12 +69,18 @@ export class Moment {
     };
     for (const from of this.present) {
       for (const [to, connected] of model.nodes[from].peers) {
-        const isCut = sides[from] !== sides[to] || faults[from]?.cut.includes(to) || faults[to]?.cut.includes(from);
-        const isGone = [from, to].some((node) => states[node] === "stopped" || states[node] === "absent");
-        if (isGone || connected.count(time) === 0 || !(isCut || connected.at(time))) continue;
-        const state = isCut ? "cut" : isSlow(from, to) || isSlow(to, from) ? "slow" : "open";
+        const isWhole = !isCut(from, to);
+        if (isGone(from) || isGone(to) || connected.count(time) === 0 || (isWhole && !connected.at(time))) continue;
+        const state = !isWhole ? "cut" : isSlow(from, to) || isSlow(to, from) ? "slow" : "open";
         links.set(Math.min(from, to) * states.length + Math.max(from, to), { from, to, state });
-        if (!isCut) roots[root(from)] = root(to);
+        if (isWhole) roots[root(from)] = root(to);
+      }
+    }
+    // A simulated attack links each side to its first node. The nodes learn of that a moment after the cut.
+    if (this.attack && model.header.is_simulated && sides.some(Boolean)) {
+      for (const node of this.present) {
+        const hub = sides.indexOf(sides[node]);
+        if (!isGone(node) && !isGone(hub) && !isCut(node, hub)) roots[root(node)] = root(hub);
       }
     }
     const sizes = states.map(() => 0);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Bench, press, sees } from "./harness.js";
+import { Bench, press, saved, sees } from "./harness.js";
 
 const LIVE = `
 name = "live"
@@ -66,7 +66,8 @@ test("after a click, the space bar pauses and does not press the button again, a
 
 test("a long search shows its progress", async () => {
   await press(live, "Search");
-  await live.selectOption("#speed", "0.005");
+  const isSlowdown = (answer) => answer.request().postData()?.includes('"speed":0.005');
+  await Promise.all([live.waitForResponse(isSlowdown), live.selectOption("#speed", "0.005")]);
   await press(live, "Search by each overlay");
   await sees(live, "#search-progress", /is searching by flood, index, for .* so far; 0 of 2 done/);
   await live.selectOption("#speed", "50");
@@ -85,10 +86,16 @@ test("a race shows who got which payment, and cites no line that is not drawn", 
 test("an attacker with most of the nodes is in secret, and nobody else is cut off", async () => {
   await live.selectOption("#speed", "5");
   await attack("majority", "70", "12");
-  await sees(live, "#nodes button", /p9\s+attacker\s+in secret/);
-  assert.doesNotMatch(await live.textContent("#nodes"), /cut off/);
-  assert.doesNotMatch(await live.textContent("#facts"), /cut off/);
   await sees(live, "#curve", "The line is Rosenfeld's");
+  await sees(live, "#nodes button", /p9\s+attacker\s+in secret/);
+  const records = (await saved(live, "#save-recording")).trim().split("\n").map(JSON.parse);
+  const cut = records.findLast((record) => record.groups?.[0]?.length === 7);
+  // Right after the cut, the honest nodes have not heard of their new links yet.
+  const page = await bench.open(`${live.url().split("#")[0]}#time=${cut.time_ms + 10}`);
+  await sees(page, "#nodes button", /p9\s+attacker\s+in secret/);
+  assert.doesNotMatch(await page.textContent("#nodes"), /cut off/);
+  assert.doesNotMatch(await page.textContent("#facts"), /cut off/);
+  await page.close();
   await live.close();
 });
 

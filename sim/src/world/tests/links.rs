@@ -170,6 +170,7 @@ fn a_removed_link_carries_no_messages_until_it_is_added_again() {
     command(&mut world, 0, &[Request::Send(1, message(1))]);
     advance(&mut world, 10 * MILLI);
     world.net_mut().disconnect(PeerId(0), PeerId(1));
+    assert_eq!(world.net().neighbours(PeerId(0)).count(), 0);
     command(&mut world, 0, &[Request::Send(1, message(2))]);
     advance(&mut world, 190 * MILLI);
     assert_eq!(reports(&world, 1), [(60, Report::Down(0))]);
