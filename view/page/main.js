@@ -107,6 +107,17 @@ function start(header) {
     search: [search(page)],
   };
 
+  // A button that is replaced while it is pressed would lose its click.
+  let isPressed = false;
+  addEventListener("pointerdown", ({ target }) => {
+    isPressed = target instanceof Element && target.closest("button") !== null;
+  });
+  for (const release of ["pointerup", "pointercancel", "contextmenu"]) {
+    addEventListener(release, () => {
+      isPressed = false;
+    });
+  }
+
   /** @param {number} now */
   const frame = (now) => {
     requestAnimationFrame(frame);
@@ -114,7 +125,7 @@ function start(header) {
     lastFrame = now;
     const isLecture = page.choice.step > 0;
     const isMoving = isLecture && slides.advance(now) && model.nodes.length <= MOVING_NODES_MAX;
-    if (isMoving || (now >= dueAt && (isStale || clock.time !== page.moment.time))) {
+    if (isMoving || (now >= dueAt && !isPressed && (isStale || clock.time !== page.moment.time))) {
       const began = performance.now();
       isStale = false;
       page.moment = new Moment(model, clock.time, page.moment);

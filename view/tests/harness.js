@@ -52,7 +52,7 @@ export class Bench {
     assert.fail(`synod ${args.join(" ")} has served no page`);
   }
 
-  /** Opens a recording, and waits until all of it is there. */
+  /** Opens a recording at its end, and waits for its story. */
   async openAtEnd(url, options) {
     const page = await this.open(`${url}#time=1e12`, options);
     await page.locator("#story button").first().waitFor();

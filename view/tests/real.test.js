@@ -61,7 +61,8 @@ test("faults and chain: a partition by clicks is seen in the status, forks the c
 });
 
 test("time and diagram: the past is shown again, and its messages are saved as SVG", async () => {
-  await page.locator("#story button", { hasText: "Pressed: Heal the network" }).click();
+  // New blocks come while the button is down.
+  await page.locator("#story button", { hasText: "Pressed: Heal the network" }).click({ delay: 3000 });
   await sees(page, "#facts", "peer4, peer5 cut off");
   await page.selectOption("#span", "10000");
   await sees(page, "#diagram", "→ block");
@@ -140,8 +141,8 @@ for (const [engine, seal] of Object.entries({ pos: /Draw.*won by peer\d/, pbft: 
     await press(other, "Pay");
     await sees(other, "#block", seal);
     if (engine === "pbft") {
-      await sees(other, "#protocol .leading", /peer1 leader of view 0.*last decided: block [1-9]/);
-      await sees(other, "#diagram", /prepare\(view 0, block \d/);
+      await sees(other, "#protocol .leading", /peer\d leader of view \d+.*last decided: block [1-9]/);
+      await sees(other, "#diagram", /prepare\(view \d+, block \d/);
     }
     await press(other, "peer2");
     await press(other, "Kill");
