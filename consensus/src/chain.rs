@@ -13,6 +13,7 @@ use synod_machine::Time;
 
 use crate::adversary::Behaviour;
 use crate::engine::{About, EngineError, OtherRule};
+use crate::other::Selections;
 use crate::pbft::{self, ValidatorId, Validators};
 use crate::{PbftRule, PosRule, PowRule, Rule};
 
@@ -29,6 +30,7 @@ pub struct Chain {
     trusted_block: Option<BlockId>,
     has_finality: bool,
     is_simulated: bool,
+    selections: Arc<Selections>,
 }
 
 /// How payments reach those who make blocks. All peers of a network must use the same.
@@ -156,6 +158,7 @@ impl Chain {
                 .is_some(),
             trusted_block: None,
             is_simulated: true,
+            selections: Arc::default(),
             genesis,
             block,
             rule,
@@ -241,6 +244,11 @@ impl Chain {
     /// Whether the chain runs in the simulator, whose processors need to know a replica's costs.
     pub(crate) const fn is_simulated(&self) -> bool {
         self.is_simulated
+    }
+
+    /// What the validators of a simulation share. A real node has only one.
+    pub(crate) fn selections(&self) -> Option<&Selections> {
+        self.is_simulated.then_some(&self.selections)
     }
 
     /// How peers pass blocks on.

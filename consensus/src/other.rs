@@ -12,6 +12,7 @@ mod host;
 mod message;
 mod oracle;
 mod registry;
+mod selections;
 #[cfg(test)]
 mod tests;
 mod validator;
@@ -36,6 +37,7 @@ use self::host::Host;
 pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{EngineError, EngineType, added, register};
+pub(crate) use self::selections::Selections;
 pub(crate) use self::validator::Validator;
 use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
 use crate::rule::{FUTURE_MIN, check_successor};

@@ -43,7 +43,8 @@ struct Shared {
 struct Parts {
     header: SharedHeader,
     coinbase: Coinbase,
-    payments: Vec<Tx>,
+    /// Blocks that differ only in their certificates share them.
+    payments: Arc<Vec<Tx>>,
     evidence: Vec<Evidence>,
 }
 
@@ -60,6 +61,7 @@ impl Block {
         payments: Vec<Tx>,
         evidence: Vec<Evidence>,
     ) -> Self {
+        let payments = Arc::new(payments);
         Self::from_parts(Parts { header: header.into(), coinbase, payments, evidence })
     }
 
@@ -228,15 +230,14 @@ impl Block {
     /// The cached result of connecting the block is kept, because it does not depend on the
     /// certificate.
     pub fn with_certificate(&self, certificate: Certificate) -> Self {
-        let Parts { header, coinbase, payments, evidence } = &self.0.parts;
+        let header = self.shared_header();
         let id = header.id();
         let seal = match &header.seal {
             Seal::Other { data, .. } => Seal::Other { data: data.clone(), certificate },
             _ => Seal::Agreed { certificate },
         };
         let header = Header { seal, ..Header::clone(header) };
-        let block =
-            Self::with_evidence(header, coinbase.clone(), payments.clone(), evidence.clone());
+        let block = Self::from_parts(Parts { header: header.into(), ..self.0.parts.clone() });
         assert!(block.id() == id, "a certificate must not change the block's id");
         for (cache, previous) in
             [(&block.0.checked, &self.0.checked), (&block.0.trusted, &self.0.trusted)]
@@ -246,6 +247,11 @@ impl Block {
                 // block's cache.
                 let _ = cache.set(result);
             }
+        }
+        if let Some(len) = self.0.len.get() {
+            let seal_len = |block: &Self| wire::encoded_len(&block.header().seal);
+            let len = NonZeroUsize::new(len.get() - seal_len(self) + seal_len(&block));
+            let _ = block.0.len.set(len.expect("an encoding is never empty"));
         }
         if let Some(root) = self.0.root.get() {
             let _ = block.0.root.set(Box::new(*root));

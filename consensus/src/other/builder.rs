@@ -1,6 +1,7 @@
 //! Blocks that every validator derives alike from an agreed list of payments. Nothing here depends
 //! on a replica's mempool or clock.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -12,6 +13,7 @@ use synod_ledger::{
 };
 use synod_machine::{Time, wire};
 
+use super::selections::Selected;
 use super::{EngineEvent, validator};
 use crate::block_template::{BlockTemplate, coinbase};
 use crate::engine::{Context, Request, ValidatorId};
@@ -27,9 +29,7 @@ pub struct Executed {
 #[derive(Debug)]
 pub struct Selection {
     parent: Option<Executed>,
-    payments: Vec<Tx>,
-    fees: Amount,
-    examined: usize,
+    selected: Arc<Selected>,
 }
 
 /// What validators must agree on for a block, besides its payments and its seal.
@@ -49,14 +49,14 @@ impl Executed {
 
 impl Selection {
     /// Whether no payment of the list is valid.
-    pub const fn is_empty(&self) -> bool {
-        self.payments.is_empty()
+    pub fn is_empty(&self) -> bool {
+        self.selected.payments.is_empty()
     }
 
     /// How many payments at the beginning of the list are selected or dropped. The others did not
     /// fit.
-    pub const fn examined(&self) -> usize {
-        self.examined
+    pub fn examined(&self) -> usize {
+        self.selected.examined
     }
 }
 
@@ -74,17 +74,63 @@ impl Context<'_> {
     /// coins are read from disk: ask again at the next
     /// [`StepDone`](crate::engine::ChainEvent::StepDone).
     pub fn select(&mut self, parent: Option<&Executed>, payments: &[Tx]) -> Option<Selection> {
-        let rules = self.chain().rules();
         let state = self.state_after(parent);
+        // With coins on disk, each validator must read its own.
+        let shared = self.chain().selections().filter(|_| state.snapshot().is_none());
+        let selected = shared.and_then(|it| it.get(state.tip(), payments)).or_else(|| {
+            let selected = Arc::new(self.select_valid(&state, payments)?);
+            if let Some(shared) = shared {
+                shared.insert(state.tip(), payments, selected.clone());
+            }
+            Some(selected)
+        })?;
+        Some(Selection { parent: parent.cloned(), selected })
+    }
+
+    /// Makes and executes the block of a selection from the same event. The host learns that it is
+    /// decided. Once it has a certificate, [add](Self::add_block) it.
+    pub fn execute(
+        &mut self,
+        selection: Selection,
+        stamp: Stamp,
+        seal: &impl Serialize,
+    ) -> Executed {
+        let Selection { parent, selected } = selection;
+        let rules = self.chain().rules();
+        let state = self.state_after(parent.as_ref());
+        let parent =
+            parent.as_ref().map_or(self.tip().shared_header(), |it| it.block.shared_header());
+        let maker = self.chain().genesis().engine.validators().get(usize::from(stamp.maker.0));
+        let to = maker.map(|maker| maker.key.address());
+        let coinbase = coinbase(rules, parent.height.next(), selected.fees, to, stamp.extra);
+        let time = stamp.time.max(self.earliest_time_after(parent));
+        let seal = Seal::Other { data: wire::encode(seal), certificate: Certificate::none() };
+        let is_same = |known: &&Block| {
+            let header = known.header();
+            header.time == time && header.seal == seal && *known.coinbase() == coinbase
+        };
+        let known = selected.block.get().filter(is_same).cloned();
+        let block = known.unwrap_or_else(|| {
+            let payments = selected.payments.clone();
+            BlockTemplate::new(parent, time, coinbase, payments, Vec::new(), seal).into_block()
+        });
+        selected.block.get_or_init(|| Box::new(block.clone()));
+        let connected = block.connect(&state, rules, Signatures::Check);
+        self.costs.add_payments(&block, self.pool.mempool());
+        let event = EngineEvent::Decided(block.id());
+        self.validator_mut().outputs.push(validator::Output::Emit(event));
+        Executed { block, connected: connected.expect("only valid payments are selected") }
+    }
+
+    fn select_valid(&mut self, state: &State, payments: &[Tx]) -> Option<Selected> {
+        let rules = self.chain().rules();
         let height = state.height().next();
         self.pool.mempool().mark_verified(payments);
-        self.pool.mempool().check_signatures_ahead(&state, rules, payments);
-        let mut coins = Overlay { state: &state, changed: IdMap::default() };
+        self.pool.mempool().check_signatures_ahead(state, rules, payments);
+        let mut coins = Overlay { state, changed: IdMap::default() };
         let mut missing = BTreeSet::new();
         let mut room = rules.payload_bytes_max();
-        let parent = parent.cloned();
-        let mut selection =
-            Selection { parent, payments: Vec::new(), fees: Amount::ZERO, examined: 0 };
+        let mut selected = Selected::default();
         for tx in payments {
             missing.extend(tx.inputs.iter().map(|it| it.coin).filter(|it| !coins.is_loaded(it)));
             // Once a coin is missing, all payments pass, only to find the other missing ones.
@@ -96,43 +142,16 @@ impl Context<'_> {
                 let Some(left) = room.checked_sub(tx.len()) else { break };
                 room = left;
                 coins.apply(tx);
-                selection.fees = selection.fees.checked_add(fee).expect("the supply is limited");
-                selection.payments.push(tx.clone());
+                selected.fees = selected.fees.checked_add(fee).expect("the supply is limited");
+                selected.payments.push(tx.clone());
             }
-            selection.examined += 1;
+            selected.examined += 1;
         }
         if missing.is_empty() {
-            return Some(selection);
+            return Some(selected);
         }
         self.requests.push(Request::LoadCoins(missing));
         None
-    }
-
-    /// Makes and executes the block of a selection from the same event. The host learns that it is
-    /// decided. Once it has a certificate, [add](Self::add_block) it.
-    pub fn execute(
-        &mut self,
-        selection: Selection,
-        stamp: Stamp,
-        seal: &impl Serialize,
-    ) -> Executed {
-        let Selection { parent, payments, fees, .. } = selection;
-        let rules = self.chain().rules();
-        let state = self.state_after(parent.as_ref());
-        let parent =
-            parent.as_ref().map_or(self.tip().shared_header(), |it| it.block.shared_header());
-        let maker = self.chain().genesis().engine.validators().get(usize::from(stamp.maker.0));
-        let to = maker.map(|maker| maker.key.address());
-        let coinbase = coinbase(rules, parent.height.next(), fees, to, stamp.extra);
-        let time = stamp.time.max(self.earliest_time_after(parent));
-        let seal = Seal::Other { data: wire::encode(seal), certificate: Certificate::none() };
-        let block =
-            BlockTemplate::new(parent, time, coinbase, payments, Vec::new(), seal).into_block();
-        let connected = block.connect(&state, rules, Signatures::Check);
-        self.costs.add_payments(&block, self.pool.mempool());
-        let event = EngineEvent::Decided(block.id());
-        self.validator_mut().outputs.push(validator::Output::Emit(event));
-        Executed { block, connected: connected.expect("only valid payments are selected") }
     }
 
     fn state_after(&self, parent: Option<&Executed>) -> State {

@@ -31,6 +31,8 @@ enum Call {
     Ask,
     Answer(u64),
     IsValid { seal_bytes: usize },
+    Derive { maker: u8, second: u64, seal: u8 },
+    Derived(BlockId),
 }
 
 impl Parameters for CounterParams {
@@ -75,6 +77,13 @@ impl Engine for Counter {
             ChainEvent::Message(_, Call::IsValid { seal_bytes }) => {
                 let is_valid = cx.validate(&cx.propose(&vec![0_u8; seal_bytes])) == Some(true);
                 cx.broadcast(Call::Answer(is_valid.into()));
+            }
+            ChainEvent::Message(_, Call::Derive { maker, second, seal }) => {
+                let selection = cx.select(None, &[]).expect("no coins are needed");
+                let time = cx.tip().header().time + Duration::from_secs(second);
+                let executed =
+                    cx.execute(selection, Stamp::new(ValidatorId(maker), time, 0), &seal);
+                cx.broadcast(Call::Derived(executed.block().id()));
             }
             ChainEvent::Start => cx.set_timer((), cx.now + Duration::from_secs(1)),
             ChainEvent::Timer(()) => {
@@ -193,6 +202,21 @@ fn only_well_formed_messages_of_validators_reach_the_engine() {
         let effects = peer.receive(P1, message);
         assert!(effects.len() == 1 && effects[0].ends_with(&reason.to_string()), "{effects:?}");
     }
+}
+
+#[test]
+fn a_shared_selection_gives_another_block_for_another_maker_time_or_seal() {
+    let mut peer = validator(Behaviour::Honest, BTreeMap::new());
+    let mut derive = |maker, second, seal| {
+        let call = wire::encode(&Call::Derive { maker, second, seal });
+        peer.receive(P1, from_the_wire("counter", &call));
+        answers(&mut peer)
+    };
+    let first = derive(0, 1, 0);
+    assert_ne!(derive(1, 1, 0), first);
+    assert_ne!(derive(0, 2, 0), first);
+    assert_ne!(derive(0, 1, 1), first);
+    assert_eq!(derive(0, 1, 0), first);
 }
 
 #[test]

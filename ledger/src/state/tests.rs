@@ -371,6 +371,7 @@ fn adding_a_certificate_to_a_proposal_keeps_its_cached_result() {
     let certified = proposal.with_certificate(Certificate::new(1, vec![(0, Signature::NONE)]));
     assert_eq!(certified.id(), proposal.id());
     assert_ne!(certified, proposal);
+    assert_eq!(certified.len(), synod_machine::wire::encode(&certified).len());
     assert!(Arc::ptr_eq(&certified.connected().expect("the result is cached"), &outcome));
 }
 

@@ -8,10 +8,10 @@ mod published;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use synod_consensus::engine::{EngineType, Time, register};
+use synod_consensus::engine::{EngineType, PeerId, Time, register};
 use synod_ordering::Ordered;
 use synod_scenario::measure::{MeasureParams, measure};
-use synod_scenario::{RunPlan, Scenario, Watch};
+use synod_scenario::{RunPlan, Scenario, Trial, Watch};
 
 fn engine(name: &str) -> &'static EngineType {
     register::<Ordered<synod_bullshark::Bullshark>>();
@@ -49,4 +49,14 @@ fn window(from: u64, until: u64) -> MeasureParams {
 fn figures(plan: RunPlan, from: u64, until: u64) -> BTreeMap<&'static str, f64> {
     let measured = measure(plan, &window(from, until), |_| Watch::GoOn).expect("no broken peer");
     measured.expect("nothing stops the run").0.figures
+}
+
+#[test]
+fn simulated_validators_share_the_coins_of_the_blocks_that_each_derives() {
+    let fields = "links.delay = '50 ms'\nload.rate = 40.0\nload.until = '3 s'";
+    let mut world = Trial::world(plan("mysticeti", 4, 10, fields));
+    world.run(Time::from_secs(10), u64::MAX);
+    let state = |peer| world.net().protocol(PeerId(peer)).expect("it is up").replica().state();
+    assert!(state(0).height().0 > 1);
+    assert!((1..4).all(|peer| state(peer).shares_coins(state(0))));
 }
