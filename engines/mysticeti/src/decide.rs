@@ -3,7 +3,8 @@
 //! A block has at most one parent of each author. It thus *votes* for a block of the round before
 //! exactly if that is its parent. It is a *certificate* if a quorum of its parents vote.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 
 use synod_ordering::{Ref, ValidatorId, Vertex};
 
@@ -30,7 +31,7 @@ enum Decision {
 /// Decides from the newest slot backwards, and commits from the oldest to the first undecided one.
 pub(crate) fn commit_leaders(cx: &mut Cx<'_, '_>) {
     let last = cx.last_committed();
-    let rounds = last.round.max(1)..cx.highest_round();
+    let rounds = last.round.max(1)..=last_full_round(cx).saturating_sub(WAVE - 1);
     let slots =
         rounds.flat_map(|round| leaders(round, cx).map(move |leader| Slot { round, leader }));
     let last = Slot { round: last.round, leader: last.author };
@@ -67,13 +68,18 @@ pub(crate) fn count_authors(
     blocks.filter(|block| last.replace(block.author) != Some(block.author)).count()
 }
 
+/// The highest round that may have the blocks of a quorum. A slot whose wave ends later can neither
+/// be committed nor be an anchor yet.
+fn last_full_round(cx: &Cx<'_, '_>) -> u64 {
+    let highest = cx.highest_round();
+    if cx.vertices_of(highest).count() >= cx.quorum() { highest } else { highest.saturating_sub(1) }
+}
+
 fn decide_directly(slot: Slot, cx: &Cx<'_, '_>) -> Option<Decision> {
     let is_blame = |block: &Vertex| block.parent_at(slot.round, slot.leader).is_none();
     if count_authors(slot.round + 1, is_blame, cx) >= cx.quorum() {
         return Some(Decision::Skip);
     }
-    // This only saves the search for certificates.
-    cx.vertices_of(slot.round + 2).nth(cx.quorum() - 1)?;
     let is_committed =
         |block: &Ref| count_authors(slot.round + 2, certifies(*block, cx), cx) >= cx.quorum();
     blocks_of(slot, cx).find(is_committed).map(Decision::Commit)
@@ -100,8 +106,11 @@ fn blocks_of(slot: Slot, cx: &Cx<'_, '_>) -> impl Iterator<Item = Ref> {
 /// Tells whether a block is a certificate for the leader's.
 fn certifies(leader: Ref, cx: &Cx<'_, '_>) -> impl Fn(&Vertex) -> bool + use<> {
     let is_vote = |block: &&Vertex| block.parent_at(leader.round, leader.author) == Some(leader);
-    let votes: BTreeSet<Ref> =
+    let votes: Vec<Ref> =
         cx.vertices_of(leader.round + 1).filter(is_vote).map(Vertex::reference).collect();
     let quorum = cx.quorum();
-    move |block| block.parents.iter().filter(|parent| votes.contains(parent)).count() >= quorum
+    move |block| {
+        let is_parent = |vote: &&Ref| block.parent_at(vote.round, vote.author) == Some(**vote);
+        votes.iter().filter(is_parent).nth(quorum - 1).is_some()
+    }
 }

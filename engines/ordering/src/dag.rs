@@ -5,11 +5,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::frontier::Frontier;
-use crate::{Ref, Vertex};
+use crate::{Ref, ValidatorId, Vertex};
 
 #[derive(Debug)]
 pub(crate) struct Dag<D> {
-    vertices: BTreeMap<Ref, Stored<D>>,
+    /// The vertices of each round that has any, in the order of their references.
+    rounds: BTreeMap<u64, Vec<Stored<D>>>,
     /// The vertices that have batches and are beyond `decided`.
     carriers: BTreeSet<Ref>,
     /// The frontier of the tip. No validator needs what it covers, because it can fetch the blocks.
@@ -20,6 +21,8 @@ pub(crate) struct Dag<D> {
 
 #[derive(Debug)]
 pub(crate) struct Stored<D> {
+    /// That of the vertex. A search need not follow a pointer for it.
+    author: ValidatorId,
     pub(crate) vertex: Vertex<D>,
     pub(crate) record: u64,
 }
@@ -27,7 +30,7 @@ pub(crate) struct Stored<D> {
 impl<D> Dag<D> {
     pub(crate) fn new() -> Self {
         Self {
-            vertices: BTreeMap::new(),
+            rounds: BTreeMap::new(),
             carriers: BTreeSet::new(),
             certified: Frontier::default(),
             decided: Frontier::default(),
@@ -39,25 +42,32 @@ impl<D> Dag<D> {
     }
 
     pub(crate) fn get(&self, reference: &Ref) -> Option<&Vertex<D>> {
-        self.vertices.get(reference).map(|stored| &stored.vertex)
+        self.at(reference.round, reference.author).find(|it| it.reference() == *reference)
     }
 
     /// Whether a vertex is neither here nor so old that it is not needed.
     pub(crate) fn lacks(&self, reference: &Ref) -> bool {
-        !self.certified.covers(reference) && !self.vertices.contains_key(reference)
+        !self.certified.covers(reference) && self.get(reference).is_none()
     }
 
-    /// The vertices from `first` on, and before `end`.
-    pub(crate) fn between(
-        &self,
-        first: Ref,
-        end: Ref,
-    ) -> impl DoubleEndedIterator<Item = &Vertex<D>> {
-        self.vertices.range(first..end).map(|(_, stored)| &stored.vertex)
+    pub(crate) fn of_round(&self, round: u64) -> impl Iterator<Item = &Vertex<D>> {
+        self.round(round).iter().map(|stored| &stored.vertex)
+    }
+
+    /// The vertices of a round and author.
+    pub(crate) fn at(&self, round: u64, author: ValidatorId) -> impl Iterator<Item = &Vertex<D>> {
+        let round = self.round(round);
+        let rest = &round[round.partition_point(|stored| stored.author < author)..];
+        rest.iter().take_while(move |stored| stored.author == author).map(|stored| &stored.vertex)
+    }
+
+    /// The vertices of all earlier rounds, the oldest first.
+    pub(crate) fn before(&self, round: u64) -> impl DoubleEndedIterator<Item = &Vertex<D>> {
+        self.rounds.range(..round).flat_map(|(_, round)| round).map(|stored| &stored.vertex)
     }
 
     pub(crate) fn highest_round(&self) -> u64 {
-        self.vertices.last_key_value().map_or(0, |(last, _)| last.round)
+        self.rounds.last_key_value().map_or(0, |(last, _)| *last)
     }
 
     pub(crate) fn has_unordered_batches(&self) -> bool {
@@ -69,10 +79,14 @@ impl<D> Dag<D> {
         let is_open = |reference: &&Ref| !self.decided.covers(reference);
         let mut open: BTreeSet<&Ref> = last.iter().filter(is_open).collect();
         let mut history = Vec::new();
+        // The vertices of a round have mostly the same parents, and the set is slow to notice that.
+        let mut last_of_author = [None; 1 << u8::BITS];
         // Parents are of earlier rounds, so no vertex comes twice.
         while let Some(reference) = open.pop_last() {
             let Some(vertex) = self.get(reference) else { continue };
-            open.extend(vertex.parents.iter().filter(is_open));
+            open.extend(vertex.parents.iter().filter(is_open).filter(|parent| {
+                last_of_author[usize::from(parent.author.0)].replace(*parent) != Some(*parent)
+            }));
             history.push(vertex);
         }
         history.reverse();
@@ -84,7 +98,12 @@ impl<D> Dag<D> {
         if !vertex.batches.is_empty() && !self.decided.covers(&reference) {
             self.carriers.insert(reference);
         }
-        self.vertices.insert(reference, Stored { vertex, record });
+        let round = self.rounds.entry(reference.round).or_default();
+        let stored = Stored { author: reference.author, vertex, record };
+        match round.binary_search_by_key(&reference, |stored| stored.vertex.reference()) {
+            Ok(index) => round[index] = stored,
+            Err(index) => round.insert(index, stored),
+        }
     }
 
     pub(crate) fn decide(&mut self, frontier: Frontier) {
@@ -94,9 +113,16 @@ impl<D> Dag<D> {
 
     /// Removes the vertices that a new tip covers.
     pub(crate) fn certify(&mut self, frontier: Frontier) -> Vec<Stored<D>> {
-        let covered = self.vertices.keys().filter(|vertex| frontier.covers(vertex));
-        let covered: Vec<Ref> = covered.copied().collect();
+        let mut covered = Vec::new();
+        self.rounds.retain(|_, round| {
+            covered.extend(round.extract_if(.., |it| frontier.covers(&it.vertex.reference())));
+            !round.is_empty()
+        });
         self.certified = frontier;
-        covered.iter().filter_map(|vertex| self.vertices.remove(vertex)).collect()
+        covered
+    }
+
+    fn round(&self, round: u64) -> &[Stored<D>] {
+        self.rounds.get(&round).map_or(&[], Vec::as_slice)
     }
 }

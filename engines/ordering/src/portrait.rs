@@ -45,13 +45,12 @@ impl<'a, P: Ordering> Portrait<'a, P> {
 
     /// The available vertices, the oldest first.
     pub fn vertices(&self) -> impl Iterator<Item = &'a Vertex<P::Data>> + use<'a, P> {
-        self.core.dag.between(Ref::GENESIS, Ref::first_of(u64::MAX))
+        self.core.dag.before(u64::MAX)
     }
 
     /// The available vertices of the next round that point to a vertex.
     pub fn children(&self, parent: Ref) -> impl Iterator<Item = &'a Vertex<P::Data>> + use<'a, P> {
-        let round = parent.round + 1;
-        let next = self.core.dag.between(Ref::first_of(round), Ref::first_of(round + 1));
+        let next = self.core.dag.of_round(parent.round + 1);
         next.filter(move |child| child.parent_at(parent.round, parent.author) == Some(parent))
     }
 

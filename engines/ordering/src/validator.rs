@@ -4,7 +4,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 
-use synod_consensus::engine::{Context, Rng, Stamp, ValidatorId, quorum};
+use synod_consensus::engine::{Context, Rng, Stamp, Time, ValidatorId, quorum};
 
 use crate::adapter::Core;
 use crate::batches::{BatchId, Origin};
@@ -29,6 +29,8 @@ pub struct Validator<'a, 'b, P: Ordering> {
     pub(crate) host: &'a mut Context<'b>,
     /// Made when it is first needed in a call.
     pub(crate) connected: OnceCell<BTreeSet<ValidatorId>>,
+    /// The same for the latest time of a timely vertex.
+    pub(crate) time_max: OnceCell<Time>,
 }
 
 /// The validators, messages, records and rounds.
@@ -162,7 +164,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// The available vertices of a round, in the order of their authors.
     pub fn vertices_of(&self, round: u64) -> impl Iterator<Item = &Vertex<P::Data>> {
-        self.core.dag.between(Ref::first_of(round), Ref::first_of(round.saturating_add(1)))
+        self.core.dag.of_round(round)
     }
 
     /// The available vertices of a round and author. Only an equivocator has several.
@@ -171,8 +173,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         round: u64,
         author: ValidatorId,
     ) -> impl Iterator<Item = &Vertex<P::Data>> {
-        let slot = Ref::all_of(round, author);
-        self.core.dag.between(slot.start, slot.end)
+        self.core.dag.at(round, author)
     }
 
     /// The highest round of an available vertex.
@@ -193,7 +194,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         is_eligible: impl Fn(&Vertex<P::Data>) -> bool,
     ) -> Vec<Ref> {
         let mut authors = BTreeSet::new();
-        let earlier = self.core.dag.between(Ref::GENESIS, Ref::first_of(round)).rev();
+        let earlier = self.core.dag.before(round).rev();
         let open = earlier.filter(|it| !self.is_ordered(it.reference()) && is_eligible(it));
         open.filter(|it| authors.insert(it.author)).map(Vertex::reference).collect()
     }
@@ -201,7 +202,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// Whether a vertex is not from the future. Vote for no other, because a committed vertex gives
     /// its blocks their time.
     pub fn is_timely(&self, vertex: &Vertex<P::Data>) -> bool {
-        vertex.time <= self.host.proposal_time_max()
+        vertex.time <= *self.time_max.get_or_init(|| self.host.proposal_time_max())
     }
 
     /// The last committed vertex. It leaps ahead when this validator gets blocks that it has
