@@ -179,6 +179,12 @@ impl Observed {
         &self.found[best]
     }
 
+    /// The peers whose latest report is this tip.
+    pub(crate) fn peers_at(&self, tip: BlockId) -> impl Iterator<Item = PeerId> {
+        let is_at = move |index: u32| self.found[index as usize].id == tip;
+        (0..self.peers).map(PeerId).filter(move |it| self.tips[it.0 as usize].is_some_and(is_at))
+    }
+
     /// The chain of the most common tip, beginning with the genesis.
     pub fn main_chain(&self) -> Vec<&Found> {
         let mut chain: Vec<&Found> = std::iter::successors(Some(self.common_tip()), |block| {

@@ -237,9 +237,7 @@ pub(crate) fn stakes(world: &World<Trial>) -> Vec<StakeFigures> {
     let trial = world.experiment();
     let observed = trial.observed();
     let stakes = trial.chain().state().stakes();
-    let tip = observed.common_tip().id;
-    let host_at_tip =
-        net.peers().find_map(|peer| net.full_peer(peer).filter(|host| host.replica().tip() == tip));
+    let host_at_tip = peer_at_common_tip(world).and_then(|peer| net.full_peer(peer));
     let total = trial.chain().state().stake_total();
     let main = observed.main_chain();
     let of_peer = |peer: PeerId| {
@@ -309,14 +307,21 @@ pub(crate) fn confirmed(world: &World<Trial>) -> BTreeSet<TxId> {
         .collect()
 }
 
+/// A peer that has the most common tip. A report of a tip waits for the processor and the disk, so
+/// all such peers may be a step further by now. Then it is one of these.
+pub(crate) fn peer_at_common_tip(world: &World<Trial>) -> Option<PeerId> {
+    let observed = world.experiment().observed();
+    let tip = observed.common_tip().id;
+    let has_left =
+        |peer: &PeerId| world.net().full_peer(*peer).is_none_or(|it| it.replica().tip() != tip);
+    observed.peers_at(tip).min_by_key(has_left)
+}
+
 /// The blocks of the chain of the most common tip with their heights, read from a peer that has it.
 pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (usize, Block)> + '_ {
     let net = world.net();
     let trial = world.experiment();
-    let tip = trial.observed().common_tip().id;
-    let peer_at_tip = net
-        .peers()
-        .find(|peer| net.full_peer(*peer).is_some_and(|host| host.replica().tip() == tip));
+    let peer_at_tip = peer_at_common_tip(world);
     let records = peer_at_tip.into_iter().flat_map(|peer| net.disk(peer).records());
     let stored: HashMap<BlockId, &Block> = records
         .filter_map(|(_, record)| match record {

@@ -39,6 +39,7 @@ use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, is_idle, never_rests};
 use crate::chain_experiment::FullPeers;
 use crate::config::Action;
+use crate::outcome::peer_at_common_tip;
 use crate::payer::signer;
 use crate::{Broken, FaultAction, Plan, RunPlan, Trial, advance};
 
@@ -257,9 +258,10 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
 /// The number of peers whose stakes are slashed in the chain of the most common tip.
 fn slashed_stakes(world: &World<Trial>) -> u64 {
     let net = world.net();
-    let tip = world.experiment().observed().common_tip().id;
-    let mut replicas = net.peers().filter_map(|peer| net.full_peer(peer)).map(Peer::replica);
-    let Some(replica) = replicas.find(|replica| replica.tip() == tip) else { return 0 };
+    let at_tip = peer_at_common_tip(world);
+    let Some(replica) = at_tip.and_then(|it| net.full_peer(it)).map(Peer::replica) else {
+        return 0;
+    };
     net.peers()
         .filter(|peer| replica.state().last_slashed_at(&signer(*peer).address()).is_some())
         .count() as u64

@@ -7,7 +7,7 @@ use synod_consensus::Event::Other;
 use synod_consensus::engine::{EngineEvent, PeerId, Time};
 use synod_machine::Effect;
 use synod_peer::Event::Replica;
-use synod_scenario::measure::{measure, waits};
+use synod_scenario::measure::{measure, measure_so_far, waits};
 use synod_scenario::{Trial, Watch};
 use synod_sim::NetEvent;
 
@@ -115,4 +115,15 @@ fn a_commit_is_explained_by_the_messages_of_its_protocol() {
     let total: f64 = median.waits.iter().map(|wait| wait.seconds).sum();
     assert!((total - measured.figures["client_latency_p50"]).abs() < 1e-3, "{median:?}");
     assert!((measured.figures["certificate_delay"] - 0.05).abs() < 1e-3);
+}
+
+#[test]
+fn a_run_that_ends_while_all_validators_execute_a_block_keeps_its_commits() {
+    let fields = format!("{BUSY}\nprocessor = {{ cores = 1, execute = '10 ms' }}");
+    let mut world = Trial::world(plan("simplex", 4, 5, &fields));
+    for end_ms in (4_000..5_000).step_by(10) {
+        world.run(Time::from_millis(end_ms), u64::MAX);
+        let payments = measure_so_far(&world).payments;
+        assert!(payments[0].took.is_some(), "after {end_ms} ms");
+    }
 }
