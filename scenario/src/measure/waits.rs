@@ -18,6 +18,9 @@ use crate::run::{EVENTS_PER_REPORT, Watch, advance};
 
 /// The payments that are explained, by the share of those that were faster.
 const RANKS: [(&str, f64); 2] = [("median", 0.5), ("slow", 0.99)];
+/// Of the payments whose latency differs from a rank's by at most this share, the first to be
+/// committed is explained, because the run is repeated up to there.
+const LATENCY_TOLERANCE: f64 = 0.005;
 
 /// What one payment has waited for, from its submission until its client's peer has committed it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -67,9 +70,13 @@ pub fn explain(
         Some(Journey { peer, block, submitted, committed: decided.or(block.arrival(peer))? })
     };
     let mut journeys = Vec::from_iter(payment_heights(world).into_iter().filter_map(journey));
-    journeys.sort_by_key(|journey| journey.committed.since(journey.submitted));
+    let latency = |journey: &Journey<'_>| journey.committed.since(journey.submitted);
+    journeys.sort_by_key(latency);
     let explain = |(rank, share): (&str, f64)| {
-        let journey = journeys.get((journeys.len() as f64 * share) as usize)?;
+        let wanted = latency(journeys.get((journeys.len() as f64 * share) as usize)?);
+        let tolerance = wanted.mul_f64(LATENCY_TOLERANCE);
+        let close = journeys.iter().filter(|it| latency(it).abs_diff(wanted) <= tolerance);
+        let journey = close.min_by_key(|journey| journey.committed)?;
         let traced = repeat_with_trace(trial, journey, watch)?;
         Some(Explanation { rank: rank.to_owned(), waits: waits(&traced, journey)? })
     };
