@@ -39,7 +39,7 @@ pub fn refusals(scenario: &Scenario, plan: &RunPlan) -> Vec<(String, &'static st
         *overlays != OverlaysConfig { kinds, round, ..OverlaysConfig::default() }
     };
     let fields = [
-        (scenario.peers as usize > PEERS_MAX, "peers", "one machine runs at most 500 nodes"),
+        (scenario.peers as usize > PEERS_MAX, "peers", "a network has at most 500 nodes"),
         (!chain.enabled, "chain.enabled", "every node has a chain"),
         (
             !(0.1..=86_400.0).contains(&chain.block_time.secs()),

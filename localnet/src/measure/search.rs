@@ -40,7 +40,7 @@ pub(super) async fn measure(
         .comparison(seed)
         .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
     let fields = [
-        (search.peers as usize > NODES_MAX, "search.peers", "one machine runs at most 500 nodes"),
+        (search.peers as usize > NODES_MAX, "search.peers", "a network has at most 500 nodes"),
         (
             settings != ComparisonSettings::default(),
             "search",
