@@ -6,7 +6,7 @@ use serde_json::Value;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{Faults, Makers};
 use synod_scenario::Scenario;
-use synod_scenario::config::{Arrivals, GossipConfig, Relay};
+use synod_scenario::config::{Arrivals, GossipConfig, PeerSelection, Relay};
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 
 use super::conditions;
@@ -183,7 +183,7 @@ fn of_chain(
         ));
     }
     topics.push((Topic::Load, load(scenario, experiment) + route(scenario)));
-    topics.push((Topic::Faults, faults(scenario)));
+    topics.push((Topic::Faults, faults(scenario).unwrap_or_else(|| "none".to_owned())));
     topics.push((
         Topic::Measured,
         format!("{}, after a warm-up of {}", time(window.duration), time(window.warm_up)),
@@ -384,7 +384,8 @@ fn load(scenario: &Scenario, experiment: &Experiment) -> String {
     format!("{amount}, sent to random peers {arrivals}")
 }
 
-fn faults(scenario: &Scenario) -> String {
+/// The scenario's faults in words, if it has any.
+pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     let action = |action| {
         let table = toml::Table::try_from(action).unwrap_or_default();
         let field = |name: &str| table.get(name).map(crate::config::label);
@@ -398,9 +399,12 @@ fn faults(scenario: &Scenario) -> String {
         )
     };
     let mut parts: Vec<String> = scenario.actions.iter().map(action).collect();
+    if scenario.absent != PeerSelection::of([]) {
+        parts.insert(0, "peers that are down from the start".to_owned());
+    }
     parts.extend(scenario.churn.as_ref().map(|churn| churn_text(&churn.sessions, &churn.gaps)));
     parts.extend((!scenario.adversaries.is_empty()).then(|| "dishonest validators".to_owned()));
-    if parts.is_empty() { "none".to_owned() } else { parts.join("; ") }
+    (!parts.is_empty()).then(|| parts.join("; "))
 }
 
 fn of_search(search: &SearchConfig, platform: Platform) -> Topics {

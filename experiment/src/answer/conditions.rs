@@ -135,8 +135,7 @@ fn chain_facts(scenario: &Scenario) -> Vec<String> {
             format!("a mean link delay of {}", amount(delay.mean_secs(), "s"))
         }
     });
-    let is_faultless =
-        scenario.actions.is_empty() && scenario.churn.is_none() && scenario.adversaries.is_empty();
+    let is_faultless = super::assumptions::faults(scenario).is_none();
     let facts = [
         delay,
         links.regions.as_ref().map(|name| format!("the links of the regions `{name}`")),

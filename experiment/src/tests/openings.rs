@@ -137,6 +137,15 @@ fn a_case_named_none_does_not_read_as_no_winner() {
 }
 
 #[test]
+fn absent_peers_count_as_faults() {
+    let runs = tempfile::tempdir().expect("a temporary directory can be created");
+    let text = SMALL.replace("[4, 8]", "[4]").replace("[scenario]", "[scenario]\nabsent = [1]");
+    let (folder, ..) = run(runs.path(), &text, &SimulationRunner);
+    let report = fs::read_to_string(folder.path().join("summary.md")).expect("it is written");
+    assert!(report.contains("down from the start") && !report.contains("no faults"), "{report}");
+}
+
+#[test]
 fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
     let text = format!("headline = ['latency_p50']\n{SMALL}").replace("[4, 8]", "[4]");
