@@ -7,7 +7,7 @@ use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
 
 /// The plots that carry the result. Each has a line for each rival, and holds the other axes at the
-/// reference.
+/// reference. Only latency by load is also plotted for their other values, at the end.
 pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let figure = |(metric, along): &(String, String)| {
         let metric = summary.metric(metric)?;
@@ -16,10 +16,9 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
             None => against(summary, metric, summary.metric(along)?),
         }
     };
-    knee_plot(summary, compared_axis(summary))
-        .into_iter()
-        .chain(summary.answer.plots.iter().filter_map(figure))
-        .collect()
+    let mut curves = knee_plots(summary).into_iter();
+    let chosen = summary.answer.plots.iter().filter_map(figure);
+    curves.next().into_iter().chain(chosen).chain(curves).collect()
 }
 
 /// The file name and the plot of each metric along each numeric axis, with a line for each
@@ -65,7 +64,7 @@ fn at_reference(summary: &Summary, metric: &Metric, along: usize) -> Plot {
     fixed.retain(|axis| Some(*axis) != lines);
     let cells = cells_at_reference(summary, &fixed);
     let mut plot = by_axis(summary, metric, along, &cells, &Vec::from_iter(lines));
-    plot.title += &with_place(summary, &fixed);
+    plot.title += &with_place(summary, &summary.answer.reference, &fixed);
     plot
 }
 
@@ -88,14 +87,14 @@ fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<
         series.points = series.points.iter().filter_map(moved).collect();
         series.line = series.points.iter().map(|point| (point.x, point.y)).collect();
     }
-    let place = with_place(summary, &fixed);
+    let place = with_place(summary, &summary.answer.reference, &fixed);
     let title = format!("{} against {}{place}", capitalised(&title(vertical)), title(horizontal));
     Some(Plot { title, x: other.y, is_log_x: false, categories: Vec::new(), ..plot })
 }
 
-/// The end of a title that names the axes which are held at the reference.
-fn with_place(summary: &Summary, fixed: &[usize]) -> String {
-    let place = words::place(&summary.axes, &summary.answer.reference, fixed);
+/// The end of a title that names the axes which are held at these values.
+fn with_place(summary: &Summary, values: &[String], fixed: &[usize]) -> String {
+    let place = words::place(&summary.axes, values, fixed);
     if place.is_empty() { place } else { format!(", with {place}") }
 }
 
@@ -162,11 +161,28 @@ fn by_axis(
     }
 }
 
+/// A [`knee_plot`] for each group of rivals, that of the reference first.
+fn knee_plots(summary: &Summary) -> Vec<Plot> {
+    if summary.metric(KNEE_METRIC.name).is_none() {
+        return Vec::new();
+    }
+    let compared = compared_axis(summary);
+    let mut fixed = summary.varied_axes();
+    fixed.retain(|axis| Some(*axis) != compared);
+    let mut groups = vec![(with_place(summary, &summary.answer.reference, &fixed), Vec::new())];
+    for cell in &summary.cells {
+        let place = with_place(summary, &cell.values, &fixed);
+        match groups.iter_mut().find(|(known, _)| *known == place) {
+            Some((_, rivals)) => rivals.push(cell),
+            None => groups.push((place, vec![cell])),
+        }
+    }
+    groups.iter().filter_map(|(place, rivals)| knee_plot(summary, rivals, place)).collect()
+}
+
 /// Latency against carried payments, from the rates that the search for the knee has tried.
-fn knee_plot(summary: &Summary, compared: Option<usize>) -> Option<Plot> {
-    let fixed: Vec<usize> =
-        summary.varied_axes().into_iter().filter(|axis| Some(*axis) != compared).collect();
-    let cells = cells_at_reference(summary, &fixed);
+fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<Plot> {
+    let compared = compared_axis(summary);
     let line = |cell: &&CellSummary| {
         let line = latency_by_carried_rate(cell);
         // Most rates have too few runs for an interval.
@@ -177,7 +193,6 @@ fn knee_plot(summary: &Summary, compared: Option<usize>) -> Option<Plot> {
     let knee = |(index, cell): (usize, &&CellSummary)| {
         Some((index, cell.figures.get(KNEE_METRIC.name)?.mean))
     };
-    let place = with_place(summary, &fixed);
     series.iter().any(|series| !series.points.is_empty()).then(|| Plot {
         title: format!("Latency by load{place}; a vertical line is a knee"),
         x: with_unit("carried load", PAYMENTS_PER_SECOND),

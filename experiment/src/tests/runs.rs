@@ -442,3 +442,19 @@ fn the_knee_is_the_capacity_and_cells_are_measured_at_a_share_of_it() {
         "the seed must determine the knee"
     );
 }
+
+#[test]
+fn each_group_of_rivals_gets_its_curves_of_latency_by_load() {
+    let runs = tempfile::tempdir().expect("a temporary directory can be created");
+    let text = TIGHT.replace("150 s", "20 s").replace("knee = {}", "knee = { precision = 1.0 }")
+        + "[[axes]]\nname = 'peers'\nfields = ['peers']\nvalues = [4, 5]\n";
+    let (_, _, summary) = run(runs.path(), &text, &SimulationRunner);
+    let mut plots = crate::summary_plots::figures(&summary);
+    plots.retain(|plot| plot.title.starts_with("Latency by load"));
+    plots.sort_by(|one, other| one.title.cmp(&other.title));
+    assert_eq!(plots.len(), 2);
+    for (plot, peers) in plots.iter().zip(["4 peers", "5 peers"]) {
+        assert!(plot.title.contains(peers), "{}", plot.title);
+        assert_eq!(Vec::from_iter(plot.series.iter().map(|line| &line.name)), ["pow", "pbft"]);
+    }
+}
