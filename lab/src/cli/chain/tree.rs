@@ -97,7 +97,7 @@ fn weight(node: &TreeNode) -> Weight {
 
 fn line(block: &TreeBlock) -> String {
     let status = match block.node.status {
-        NodeStatus::Body => "  (not connected)",
+        NodeStatus::Body => "  (not validated)",
         NodeStatus::Header => "  (header only)",
         NodeStatus::Invalid => "  (invalid)",
         NodeStatus::Valid => "",
