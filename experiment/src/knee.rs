@@ -61,18 +61,38 @@ pub fn find_knee(
     Ok(Some(low))
 }
 
-/// The rate of confirmations from the first to the last within the window. Before the first, the
-/// window's payments are still on their way, and after the last they wait for a block. `confirmed`
-/// has their number each time that it grew, with the seconds since the window began, and `span` is
-/// the window's length.
-pub fn carried_per_second(confirmed: &[(f64, u64)], span: f64) -> f64 {
-    match confirmed {
-        [] => 0.0,
-        [(first_at, first), .., (last_at, last)] if last_at - first_at > span / 2.0 => {
-            (last - first) as f64 / (last_at - first_at)
-        }
-        [.., (_, last)] => *last as f64 / span,
+/// The rate of confirmations in a window of `span` seconds, with `offered` payments per second.
+/// `confirmed` has their number each time that it grew, with the seconds since the window began.
+///
+/// The rate is taken between two commits. Before the first commit, the window's payments are still
+/// on their way, and after the last they wait for a block. With crashed leaders, commits also come
+/// in bursts, and the window may end before a burst has cleared the backlog. So each end is the
+/// nearby commit that leaves the smallest backlog.
+pub fn carried_per_second(confirmed: &[(f64, u64)], offered: f64, span: f64) -> f64 {
+    let (Some(&(first_at, _)), Some(&(last_at, total))) = (confirmed.first(), confirmed.last())
+    else {
+        return 0.0;
+    };
+    if last_at - first_at <= span / 2.0 {
+        return total as f64 / span;
     }
+    // A pause and the burst after it. The middle third always counts.
+    let reach = (2.0 * recurring_pause(confirmed)).min((last_at - first_at) / 3.0);
+    let backlog = |&(at, count): &(f64, u64)| offered * at - count as f64;
+    let best_near = |end: f64| {
+        let nearby = confirmed.iter().copied().filter(|(at, _)| (at - end).abs() <= reach);
+        nearby.min_by(|a, b| backlog(a).total_cmp(&backlog(b))).expect("each end is a commit")
+    };
+    let (from, before) = best_near(first_at);
+    let (until, after) = best_near(last_at);
+    (after - before) as f64 / (until - from)
+}
+
+/// The second longest time between two commits. The longest may be a single outage.
+fn recurring_pause(confirmed: &[(f64, u64)]) -> f64 {
+    let mut pauses: Vec<f64> = confirmed.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
+    pauses.sort_unstable_by(f64::total_cmp);
+    pauses.into_iter().nth_back(1).unwrap_or(0.0)
 }
 
 fn not_found(reason: &str, first: f64) -> String {
@@ -127,13 +147,37 @@ mod tests {
     #[test]
     fn throughput_is_what_was_confirmed_within_the_window() {
         // Each block takes 200 payments, however many were offered.
-        assert_eq!(carried_per_second(&[(2.5, 200), (4.5, 400), (8.5, 800)], 10.0), 100.0);
+        assert_eq!(carried_per_second(&[(2.5, 200), (4.5, 400), (8.5, 800)], 300.0, 10.0), 100.0);
         assert_eq!(
-            carried_per_second(&[(1.0, 200), (2.0, 400)], 10.0),
+            carried_per_second(&[(1.0, 200), (2.0, 400)], 200.0, 10.0),
             40.0,
             "the chain has stopped"
         );
-        assert_eq!(carried_per_second(&[], 10.0), 0.0);
+        assert_eq!(carried_per_second(&[], 200.0, 10.0), 0.0);
+    }
+
+    #[test]
+    fn bursts_give_the_same_rate_wherever_the_window_ends() {
+        // As HotStuff with three crashed leaders: after each pause, the first commit has only
+        // payments from before it.
+        let burst = |turn: u64| {
+            [(1, 10), (2, 1_100), (3, 1_200)]
+                .map(|(at, count)| ((12 * turn + at) as f64, 1_200 * turn + count))
+        };
+        for span in (36..60).map(f64::from) {
+            let commits: Vec<_> = (0..5).flat_map(burst).filter(|(at, _)| *at <= span).collect();
+            for offered in [100.0, 150.0] {
+                assert_eq!(carried_per_second(&commits, offered, span), 100.0, "after {span} s");
+            }
+        }
+    }
+
+    #[test]
+    fn a_single_outage_lowers_the_rate_by_its_share_of_the_window() {
+        let seconds = (0..=40).chain(61..=100).map(f64::from);
+        let commits: Vec<_> = seconds.zip((100..).step_by(100)).collect();
+        let carried = carried_per_second(&commits, 200.0, 100.0);
+        assert!((carried - 80.0).abs() < 1.0, "{carried}");
     }
 
     #[test]

@@ -266,7 +266,7 @@ fn carried_rate(payments: &[MeasuredPayment], params: &MeasureParams) -> f64 {
         count += block.len() as u64;
         (block[0], count)
     });
-    carried_per_second(&blocks.collect::<Vec<_>>(), span)
+    carried_per_second(&blocks.collect::<Vec<_>>(), payments.len() as f64 / span, span)
 }
 
 /// The description of one of the simulator's metrics.

@@ -156,7 +156,8 @@ fn set_payment_figures(
     // The payments of a block are one step.
     let steps =
         carried.chunk_by(|one, other| one.0 == other.0).filter_map(|step| step.last().copied());
-    figures.insert("payments_per_second", carried_per_second(&steps.collect::<Vec<_>>(), span));
+    let rate = carried_per_second(&steps.collect::<Vec<_>>(), accepted / span, span);
+    figures.insert("payments_per_second", rate);
     let recovery = recovery_start(plan).and_then(|start| {
         let later = all.iter().filter(|commit| commit.payment.accepted_at >= start);
         Some(seconds(later.filter_map(|commit| commit.at_half).min()?, start))
