@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use serde::Serialize;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Status, ViolationInfo};
@@ -27,6 +27,9 @@ pub struct NetworkStatus {
     /// The greatest height of any peer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height_max: Option<Height>,
+    /// Whether a fault cuts links, as a partition does.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub cut: bool,
     /// All peers, running or not.
     pub peers: Vec<PeerStatus>,
     /// The nodes that have joined on their own, such as those of `synod node`.
@@ -53,7 +56,8 @@ pub struct JoinedNode {
     pub peers: usize,
 }
 
-/// The number of peers that are asked for their connections. Nodes join through the first ones.
+/// The number of peers that are asked for their connections and faults. Nodes join through the
+/// first ones, and a partition cuts links of every peer.
 const ASKED_MAX: usize = 32;
 
 /// The state of a peer.
@@ -98,6 +102,7 @@ impl Network {
         let peers = self.indices().into_iter().map(|index| self.peer_status(index, &machines));
         let peers = join_all(peers).await;
         let answering = Vec::from_iter((0..peers.len()).filter(|it| peers[*it].status.is_some()));
+        let (cut, joined) = join(self.is_cut(&answering), self.joined(&answering)).await;
         let tip = common_tip(&peers);
         NetworkStatus {
             chain_id: self.manifest().chain_id.clone(),
@@ -105,10 +110,20 @@ impl Network {
             agree: tip.is_some(),
             tip,
             height_max: reported(&peers).map(|status| status.height).max(),
-            joined: self.joined(&answering).await,
+            cut,
+            joined,
             machines,
             peers,
         }
+    }
+
+    /// Whether a fault cuts a link of one of the first of these peers.
+    async fn is_cut(&self, asked: &[usize]) -> bool {
+        let faults =
+            asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).faults().await);
+        join_all(faults).await.into_iter().flatten().any(|faults| {
+            [faults.cut, faults.lost_to, faults.lost_from].iter().any(|ids| !ids.is_empty())
+        })
     }
 
     /// The nodes that have joined on their own, as the first of these peers see them.

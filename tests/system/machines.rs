@@ -106,7 +106,9 @@ async fn a_network_on_two_machines_takes_load_and_faults_and_goes_on_at_home() {
     let sent = fs::read_to_string(racks.0.path().join("sent.jsonl")).expect("the file exists");
     assert_eq!(sent.matches("peer2").count(), 10);
 
+    assert_eq!(racks.run("status").get("cut"), None);
     assert_eq!(racks.run("fault partition rack2|rest")["sides"][0], json!(["peer2"]));
+    assert_eq!(racks.run("status")["cut"], true);
     let cut = &racks.run("fault show")["peers"][1]["faults"]["cut"];
     assert_eq!(cut.as_array().map(Vec::len), Some(3));
     racks.run("fault pause rack2");

@@ -79,6 +79,7 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         (_, None) => "no peer answers".to_owned(),
     };
     let lines: Vec<String> = std::iter::once(agreement)
+        .chain(network.cut.then(|| CUT.to_owned()))
         .chain(consensus_line(network))
         .chain(waiting::reasons(network))
         .chain(network.machines.iter().map(machines::status_line))
@@ -107,6 +108,7 @@ fn consensus_line(network: &NetworkStatus) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 
+const CUT: &str = "links are cut: `synod fault show` lists them, `synod fault heal` repairs them";
 const HEADER: [&str; 10] =
     ["PEER", "STATE", "ADDRESS", "API", "#HEIGHT", "TIP", "#PEERS", "#MEMPOOL", "#HASHES/S", "#UP"];
 /// The columns that a narrow terminal does not get, the least important first.
@@ -194,6 +196,7 @@ mod tests {
             chain_id: "00".to_owned(),
             consensus: Consensus::Pow,
             agree: false,
+            cut: false,
             tip: None,
             height_max: None,
             peers: vec![peer],
