@@ -17,6 +17,7 @@ use synod_experiment::escape;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::units::counted;
 
 /// When to use colours.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -131,7 +132,7 @@ impl Shell {
         let mut bar = None;
         move |count| {
             let bar = bar.get_or_insert_with(|| shell.spinner("waiting for confirmations"));
-            bar.set_message(format!("{count} confirmations"));
+            bar.set_message(counted(count, "confirmation"));
         }
     }
 

@@ -113,6 +113,11 @@ pub(crate) fn toml_value(text: &str) -> toml::Value {
     text.parse().unwrap_or_else(|_| text.into())
 }
 
+/// Formats a number with a noun whose plural ends in s: `1 block`, `2 blocks`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -161,6 +166,11 @@ mod tests {
         for text in ["0", "9e-10", "100001", "inf"] {
             assert!(rate(text).is_err(), "{text:?}");
         }
+    }
+
+    #[test]
+    fn only_one_thing_is_in_the_singular() {
+        assert_eq!([0, 1, 2].map(|count| counted(count, "peer")), ["0 peers", "1 peer", "2 peers"]);
     }
 
     #[test]

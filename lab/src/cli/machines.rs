@@ -14,6 +14,7 @@ use super::context::{Context, program};
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::shell::{write_line, write_remark};
+use crate::units::counted;
 
 /// The options of `synod up` that say where the peers run.
 #[derive(Debug, Args)]
@@ -79,12 +80,8 @@ pub(super) fn status_line(machine: &MachineStatus) -> String {
     let line = match (&machine.error, machine.clock) {
         (Some(error), _) => format!("machine {name} has FAILED with {}: {error}", peers.join(", ")),
         (None, Some(clock)) => {
-            let noun = if peers.len() == 1 { "peer" } else { "peers" };
-            format!(
-                "machine {name} runs {} {noun} at {address}; {}",
-                peers.len(),
-                clock_text(clock)
-            )
+            let peers = counted(peers.len() as u64, "peer");
+            format!("machine {name} runs {peers} at {address}; {}", clock_text(clock))
         }
         (None, None) => format!("machine {name} is {state}"),
     };

@@ -12,7 +12,7 @@ use super::context::{Context, PeerArg};
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::shell::{Shell, short};
-use crate::units;
+use crate::units::{self, counted};
 use synod_localnet::merchant::{Merchant, MerchantEvent, is_peer_away};
 
 /// `synod merchant`.
@@ -88,9 +88,9 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     let count = args.confirmation_count()?;
     let mut merchant = Merchant::open(peer.client.clone(), &peer.name, address, count).await?;
     let opening_message = format!(
-        "Watching payments to {address} at {}; delivering after {count} confirmations. Ctrl-C \
-         stops.",
-        peer.name
+        "Watching payments to {address} at {}; delivering after {}. Ctrl-C stops.",
+        peer.name,
+        counted(count, "confirmation")
     );
     let signal = wait_for_signal();
     context.shell.print_text(&opening_message);
@@ -160,10 +160,12 @@ async fn trade(shell: Shell, peer: &str, merchant: &mut Merchant) -> Result<(), 
 fn text(event: &MerchantEvent) -> String {
     match event {
         MerchantEvent::Delivered { id, amount, confirmations } => {
-            format!("delivered  {}  {amount} coins at {confirmations} confirmations", short(id))
+            let confirmations = counted(*confirmations, "confirmation");
+            format!("delivered  {}  {amount} coins at {confirmations}", short(id))
         }
         MerchantEvent::Seen { id, amount, confirmations } => {
-            format!("seen       {}  {amount} coins, {confirmations} confirmations", short(id))
+            let confirmations = counted(*confirmations, "confirmation");
+            format!("seen       {}  {amount} coins, {confirmations}", short(id))
         }
         MerchantEvent::Shaken { id } => {
             format!(

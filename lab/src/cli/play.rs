@@ -18,7 +18,7 @@ use super::signals::{unless_interrupted, wait_for_signal};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{render, short};
-use crate::units;
+use crate::units::{self, counted};
 
 /// `synod mine`.
 #[derive(Debug, Args)]
@@ -239,7 +239,7 @@ fn block_lines(blocks: &[MinedBlock]) -> String {
 
 fn reorg_text(result: &Reorganised) -> String {
     let count = result.replaced.len();
-    let mut text = format!("replaced {count} {}:\n", if count == 1 { "block" } else { "blocks" });
+    let mut text = format!("replaced {}:\n", counted(count as u64, "block"));
     text += &block_lines(&result.blocks);
     if let Some(id) = result.double_spend {
         text += &format!("\nthe payment was replaced by {id}");

@@ -15,6 +15,7 @@ use super::signals::wait_for_signal;
 use super::tx::SubmitArgs;
 use crate::error::CommandError;
 use crate::shell::render;
+use crate::units::counted;
 
 /// `synod stake`.
 #[derive(Debug, Subcommand)]
@@ -147,7 +148,8 @@ fn receipt_text(action: StakeAction, receipt: &StakeReceipt) -> String {
         receipt.amount, receipt.wallet, receipt.fee, receipt.status, receipt.peer
     );
     if let Some(height) = receipt.height {
-        let _ = write!(text, " in block {height}, {} confirmations", receipt.confirmations);
+        let confirmations = counted(receipt.confirmations, "confirmation");
+        let _ = write!(text, " in block {height}, {confirmations}");
     }
     let _ = write!(text, "\n{}", receipt.id);
     text

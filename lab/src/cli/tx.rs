@@ -17,7 +17,7 @@ use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{render, short};
-use crate::units;
+use crate::units::{self, counted};
 
 /// `synod tx`.
 #[derive(Debug, Subcommand)]
@@ -183,7 +183,8 @@ fn receipt_text(receipt: &PaymentReceipt) -> String {
                 write!(text, ", in block {height}, confirmed by {}", receipt.validators.join(", "));
         }
         Some(height) => {
-            let _ = write!(text, " in block {height}, {} confirmations", receipt.confirmations);
+            let confirmations = counted(receipt.confirmations, "confirmation");
+            let _ = write!(text, " in block {height}, {confirmations}");
         }
         None => {}
     }
@@ -202,8 +203,8 @@ fn info_text(info: &TransactionInfo, is_proven: bool) -> String {
     if let (Some(block), Some(height)) = (info.block, info.height) {
         let _ = writeln!(
             text,
-            "block          {block} at height {height}, {} confirmations",
-            info.confirmations
+            "block          {block} at height {height}, {}",
+            counted(info.confirmations, "confirmation")
         );
     }
     for abandoned in &info.taken_back {

@@ -38,7 +38,7 @@ use super::{choices, layout, sim, status, violation};
 use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::shell::{Shell, path_text, short, write_remark};
-use crate::units;
+use crate::units::{self, counted};
 
 /// `synod up`.
 #[derive(Debug, Args)]
@@ -475,11 +475,10 @@ pub(super) fn dir_option(context: &Context) -> String {
 fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
     let settings = &network.manifest().settings;
     let dir = dir_option(context);
-    let count = network.peers().len();
     let mut text = format!(
-        "{} of {count} {} is running. Directory: {}, chain: {}, {}.\n",
+        "{} of {} is running. Directory: {}, chain: {}, {}.\n",
         if started.created { "The new network" } else { "The network" },
-        if count == 1 { "peer" } else { "peers" },
+        counted(network.peers().len() as u64, "peer"),
         escape::line(&network.dir().to_string_lossy()),
         network.manifest().chain_id,
         describe_consensus(settings),
