@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use synod_localnet::settings::Consensus;
 
-use self::walk::State::{Blocks, Computed, Exists, Listening, Nodes, Printed, Restarted};
+use self::walk::State::{Blocks, Busy, Computed, Exists, Listening, Nodes, Printed, Restarted};
 use self::walk::{Case, Partial, walk};
 use crate::support::{Net, program};
 
@@ -75,7 +75,7 @@ const BENCHMARKS: [Case; 4] = [
     Case::new("bench all", &[Computed]).prints(REPORT),
     Case::new("bench grind --duration 1h", &[Computed]).prints(REPORT),
     Case::new("bench simulate", &[Computed]).prints(REPORT),
-    Case::new("bench sync", &[Computed]).prints(REPORT),
+    Case::new("bench sync", &[Busy]).prints(REPORT),
 ];
 
 const STARTS: [Case; 3] = [

@@ -40,7 +40,10 @@ pub(super) struct Partial {
 pub(super) enum State {
     /// The first peer's chain has grown by so many blocks since the last state.
     Blocks(u64),
-    /// It has used [`COMPUTED_TICKS`] of processor time.
+    /// It has used [`COMPUTED_TICKS`] of processor time. For a command without workers.
+    Busy,
+    /// Its workers have used [`COMPUTED_TICKS`] of processor time. The main thread does not count:
+    /// it first checks the input, however long that takes, and a signal then leaves no report.
     Computed,
     /// This file or folder has some content.
     Exists(&'static str),
@@ -130,7 +133,8 @@ async fn check(case: &Case, user: User, net: Option<&Net>) {
             assert!(ended.is_none(), "{name} ended by itself: {}", output());
             match state {
                 State::Blocks(count) => height().await >= Some(height_before + count),
-                State::Computed => ticks(pid) >= COMPUTED_TICKS,
+                State::Busy => ticks(pid) >= COMPUTED_TICKS,
+                State::Computed => worker_ticks(pid) >= COMPUTED_TICKS,
                 State::Exists(path) => has_content(&folder.join(path)),
                 State::Listening => is_listening(pid),
                 State::Nodes(count) => count_nodes() >= nodes_before + count,
@@ -238,10 +242,20 @@ fn count_processes(folder: &Path) -> usize {
     lines.filter(|line| line.contains(folder)).count()
 }
 
-/// The processor time of a process, in ticks of 10 ms. See proc(5): `utime` and `stime` are the
-/// twelfth and thirteenth fields after the program's name, which is in parentheses.
+/// The processor time of a process, in ticks of 10 ms.
 fn ticks(pid: u32) -> u64 {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process is listed");
+    read_ticks(&format!("/proc/{pid}/stat"))
+}
+
+/// The processor time of all threads of a process but the main one.
+fn worker_ticks(pid: u32) -> u64 {
+    ticks(pid).saturating_sub(read_ticks(&format!("/proc/{pid}/task/{pid}/stat")))
+}
+
+/// See proc(5): `utime` and `stime` are the twelfth and thirteenth fields after the program's name,
+/// which is in parentheses.
+fn read_ticks(stat_file: &str) -> u64 {
+    let stat = fs::read_to_string(stat_file).expect("the process is listed");
     let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
     fields.skip(11).take(2).map(|field| field.parse::<u64>().expect("a number")).sum()
 }
@@ -254,7 +268,7 @@ fn is_listening(pid: u32) -> bool {
     [Signal::SIGINT, Signal::SIGTERM].iter().all(|signal| mask >> (*signal as u64 - 1) & 1 == 1)
 }
 
-/// Enough processor time for a command to get past its start and to have first results.
+/// Enough processor time for a command to have first results.
 const COMPUTED_TICKS: u64 = 30;
 /// The processor time that a command may use after the signal: two seconds to stop, and three for
 /// its report. Unlike wall time, it does not grow on a busy machine.
