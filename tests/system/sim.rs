@@ -2,13 +2,12 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-use crate::support::program;
+use crate::support::{program, wait};
 
 fn scenarios() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -184,8 +183,8 @@ fn has_computed(pid: u32) -> bool {
     caught >> (Signal::SIGINT as u64 - 1) & 1 == 1 && ticks >= 50
 }
 
-#[test]
-fn an_interrupted_run_prints_its_outcome_so_far() {
+#[tokio::test]
+async fn an_interrupted_run_prints_its_outcome_so_far() {
     let (folder, file) = failing_scenario();
     let text = std::fs::read_to_string(&file).expect("the scenario was just written");
     let endless = folder.path().join("endless.toml");
@@ -194,9 +193,7 @@ fn an_interrupted_run_prints_its_outcome_so_far() {
     let mut command = Command::new(program());
     command.args(["sim", "run", path(&endless), "--json"]).stdout(Stdio::piped());
     let child = command.spawn().expect("the program can be started");
-    while !has_computed(child.id()) {
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait("the run to have computed", async || has_computed(child.id())).await;
     let pid = Pid::from_raw(child.id() as i32);
     kill(pid, Signal::SIGINT).expect("the child can be signalled");
     let output = child.wait_with_output().expect("the child can be waited for");

@@ -12,8 +12,8 @@ async fn without_discovery_nodes_learn_only_of_their_own_peers() {
     third.dial(&second).await;
     both_up(&mut first, &mut second).await;
     third.wait_up(second.peer()).await;
-    // Twice the delay before a lookup would start.
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    // These nodes start later, so the three above have had the time for a lookup.
+    discover_across_a_node().await;
     first.finish_commands().await;
     third.finish_commands().await;
     let connected_peers =
@@ -24,6 +24,17 @@ async fn without_discovery_nodes_learn_only_of_their_own_peers() {
         let is_third = matches!(event, NetEvent::Discovered { peer, .. } if peer == third.peer());
         assert!(!is_third, "the first node must not learn of the third");
     }
+}
+
+/// Starts a line of three nodes with discovery, and waits until the first has learnt of the third.
+async fn discover_across_a_node() {
+    let mut first = Node::new(&[]).await;
+    let second = Node::new(&[&first]).await;
+    let third = Node::new(&[&second]).await;
+    let is_third = |event| {
+        matches!(event, NetEvent::Discovered { peer, .. } if peer == third.peer()).then_some(())
+    };
+    first.wait("the third node to be discovered", is_third).await;
 }
 
 #[tokio::test]
