@@ -12,10 +12,10 @@ async fn without_discovery_nodes_learn_only_of_their_own_peers() {
     third.dial(&second).await;
     both_up(&mut first, &mut second).await;
     third.wait_up(second.peer()).await;
-    // These nodes start later, so the three above have had the time for a lookup.
-    discover_across_a_node().await;
-    first.finish_commands().await;
-    third.finish_commands().await;
+    // A lookup starts on a tick of its node's timer, so it can take longer than another one does.
+    for _ in 0..2 {
+        discover_across_a_node().await;
+    }
     let connected_peers =
         |node: &Node| node.network.peers().into_iter().map(|info| info.peer).collect::<Vec<_>>();
     assert_eq!(connected_peers(&first), [second.peer()]);
