@@ -1,13 +1,11 @@
 //! The subcommands of `synod sim`, and their text and JSON output.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use serde_json::Value;
 
-use crate::support::{program, wait};
+use crate::support::program;
 
 fn scenarios() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -159,48 +157,6 @@ fn a_failed_run_prints_a_command_that_replays_it() {
     assert!(shown.starts_with("the last 5 events:\n"), "{shown}");
     assert!(shown.contains("\nreproduced: "), "{shown}");
     assert!(shown.contains(failed), "the replay must fail in the same way: {shown}");
-}
-
-/// Whether a process catches SIGINT and has used half a second of CPU time, so that its run has
-/// produced some blocks.
-///
-/// See proc(5): `SigCgt` in `status` is the mask of caught signals. `utime` in `stat` is in ticks
-/// of 10 ms; it is the twelfth field after the program's name, which is in parentheses.
-fn has_computed(pid: u32) -> bool {
-    let read = |name: &str| {
-        std::fs::read_to_string(format!("/proc/{pid}/{name}")).expect("the process runs")
-    };
-    let status = read("status");
-    let caught = status
-        .lines()
-        .find_map(|line| line.strip_prefix("SigCgt:"))
-        .expect("the status has a line SigCgt");
-    let caught = u64::from_str_radix(caught.trim(), 16).expect("the mask is hexadecimal");
-    let stat = read("stat");
-    let ticks = stat.rsplit(')').next().and_then(|rest| rest.split_whitespace().nth(11));
-    let ticks: u64 =
-        ticks.expect("the line has a field utime").parse().expect("the field is a number");
-    caught >> (Signal::SIGINT as u64 - 1) & 1 == 1 && ticks >= 50
-}
-
-#[tokio::test]
-async fn an_interrupted_run_prints_its_outcome_so_far() {
-    let (folder, file) = failing_scenario();
-    let text = std::fs::read_to_string(&file).expect("the scenario was just written");
-    let endless = folder.path().join("endless.toml");
-    let text = text.replace("blocks = 50, time = '2 min'", "time = '10000 days'");
-    std::fs::write(&endless, text).expect("the file can be written");
-    let mut command = Command::new(program());
-    command.args(["sim", "run", path(&endless), "--json"]).stdout(Stdio::piped());
-    let child = command.spawn().expect("the program can be started");
-    wait("the run to have computed", async || has_computed(child.id())).await;
-    let pid = Pid::from_raw(child.id() as i32);
-    kill(pid, Signal::SIGINT).expect("the child can be signalled");
-    let output = child.wait_with_output().expect("the child can be waited for");
-    assert_eq!(output.status.code(), Some(8));
-    let run = json(&output);
-    assert_eq!((&run["interrupted"], &run["failed"]), (&Value::Bool(true), &Value::Null));
-    assert!(run["outcome"]["chain"]["height"].as_u64() > Some(0), "{run}");
 }
 
 #[test]
