@@ -12,7 +12,7 @@ async fn without_discovery_nodes_learn_only_of_their_own_peers() {
     third.dial(&second).await;
     both_up(&mut first, &mut second).await;
     third.wait_up(second.peer()).await;
-    // A lookup starts on a tick of its node's timer, so it can take longer than another one does.
+    // Give these nodes twice the time that other nodes need to discover each other.
     for _ in 0..2 {
         discover_across_a_node().await;
     }
