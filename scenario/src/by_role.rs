@@ -46,7 +46,8 @@ impl Roles {
     }
 
     /// Replaces the roles in a drawn action by peers. It must see all actions, in order. `online`
-    /// has the full peers that are up, and is only read if the action names a role.
+    /// has the full peers that are up or start with the run, and is only read if the action names a
+    /// role.
     pub fn resolve(&mut self, action: &mut Action, plan: &Plan, online: &[(PeerId, Standing)]) {
         if Self::are_in(action) {
             let is_repair = matches!(

@@ -6,6 +6,7 @@ mod engine_log;
 mod fault_actions;
 mod parts;
 mod payments;
+mod starts;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -27,6 +28,7 @@ use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
 use self::engine_log::EngineLog;
+use self::starts::Starts;
 use crate::by_role::Roles;
 use crate::mining_process::Race;
 use crate::observe::Observed;
@@ -117,6 +119,7 @@ pub struct Trial {
     churn: Vec<(PeerId, ChurnSchedule)>,
     /// Peers that a fault action stopped. Churn does not start them.
     kept_down: BTreeSet<PeerId>,
+    starts: Starts,
     /// The current behaviour of peers that were dishonest at some time.
     dishonest: BTreeMap<PeerId, Behaviour>,
     /// The peers whose mining and minting is suspended.
@@ -175,6 +178,7 @@ impl Trial {
             engine_log: EngineLog::new(&plan.chain),
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
+            starts: Starts::new(plan.graph.peer_count()),
             dishonest: BTreeMap::new(),
             resting: BTreeSet::new(),
             roles: Roles::default(),
@@ -300,7 +304,7 @@ impl Trial {
                 Some(overlays) => Time::ZERO + overlays.start_delay(peer),
                 None => Time(start_ns),
             };
-            net.start(start, peer);
+            self.starts.schedule_first(net, start, peer);
         }
         self.schedule_search(net);
         for number in self.plan.action_numbers() {
@@ -361,11 +365,10 @@ impl Trial {
         // Healing the network ends churn but does not cancel its scheduled events.
         let Some(&(peer, _)) = self.churn.get(index) else { return };
         match change {
-            ChurnEvent::Down => {
-                net.crash(peer, UnsyncedWrites::Kept);
-                self.observed.stopped(peer);
+            ChurnEvent::Down => self.stop_peer(net, peer, UnsyncedWrites::Kept),
+            ChurnEvent::Up if !self.kept_down.contains(&peer) => {
+                self.starts.schedule(net, net.now(), peer);
             }
-            ChurnEvent::Up if !self.kept_down.contains(&peer) => net.start(net.now(), peer),
             ChurnEvent::Up => {}
         }
         self.schedule_churn(net, index);
@@ -545,6 +548,9 @@ impl Experiment for Trial {
     }
 
     fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+        if self.undo_cancelled_start(net, peer) {
+            return;
+        }
         if self.plan.is_full(peer) {
             self.observed.started(peer);
         }
@@ -552,6 +558,7 @@ impl Experiment for Trial {
             net.command(net.now(), peer, Command::Replica(ReplicaCommand::SuspendMinting(true)));
         }
         self.overlays.iter_mut().for_each(|overlays| overlays.on_start(net, peer));
+        self.execute_waiting(net, peer);
     }
 
     /// Rumours and trees answer a duplicate.

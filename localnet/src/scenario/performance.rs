@@ -6,8 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use synod_machine::{PeerId, Rng, Time};
+use synod_scenario::RunPlan;
+use synod_scenario::config::Action;
 use synod_scenario::real::START_SPREAD;
-use synod_scenario::{Plan, RunPlan};
+use synod_sim::model::Span;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::sightings::{self, Sightings, lock};
@@ -38,10 +40,16 @@ pub(crate) struct Performance<'a> {
     load: AbortHandle,
 }
 
-/// The indices of the peers that start at the beginning, in a random order.
-pub fn first_peers(plan: &Plan) -> Vec<usize> {
+/// The indices of the peers that start at the beginning, in a random order. Nodes make blocks
+/// while the others start, so one that an action stops at time 0 is not among them.
+pub fn first_peers(plan: &RunPlan) -> Vec<usize> {
     let offline = plan.churn.iter().filter(|(_, it)| !it.starts_online()).map(|(peer, _)| peer);
-    let late: BTreeSet<&PeerId> = offline.chain(&plan.absent).collect();
+    let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect();
+    for action in plan.actions().iter().take_while(|action| action.at() == Span::ZERO) {
+        if matches!(action, Action::Crash { .. } | Action::Wipe { .. }) {
+            late.extend(action.peers());
+        }
+    }
     let peers = (0..plan.graph.peer_count()).filter(|peer| !late.contains(&PeerId(*peer)));
     let mut order: Vec<usize> = peers.map(|peer| peer as usize).collect();
     let mut rng = Rng::new(plan.seed, 0, "starts");
@@ -141,5 +149,31 @@ impl Network {
         let pid = fs::read_to_string(self.dir().join(CONDUCTOR_PID)).ok()?.trim().parse().ok()?;
         let config = self.dir().join(SCENARIO);
         process::activity(pid, &config).map(|_| PeerProcess { pid, config })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_scenario::Scenario;
+
+    use super::*;
+
+    #[test]
+    fn a_peer_that_is_stopped_at_time_zero_does_not_start() {
+        let scenario = Scenario::parse(
+            "name = 'zero'
+            peers = 4
+            topology.kind = 'complete'
+            links.delay = '1 ms'
+            absent = [0]
+            actions = [
+                { at = '5 s', do = 'crash', peers = [3] },
+                { at = '0 s', do = 'crash', peers = [1] },
+                { at = '0 s', do = 'wipe', peers = [2] },
+            ]
+            stop.time = '1 min'",
+        );
+        let plan = scenario.and_then(|it| it.run_plan_in(1, ".".as_ref()));
+        assert_eq!(first_peers(&plan.expect("a valid scenario")), [3]);
     }
 }

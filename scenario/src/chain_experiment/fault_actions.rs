@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use synod_consensus::engine::Makers;
 use synod_consensus::{Command as ReplicaCommand, GossipId, GossipItem};
-use synod_ledger::Tx;
-use synod_machine::PeerId;
+use synod_ledger::{State, Tx};
+use synod_machine::{Host, PeerId};
 use synod_peer::{Behaviour, Command, Message, Peer, Record};
 use synod_sim::model::{Rate, Span};
 use synod_sim::{Direction, LinkShape, NetOf, Shapes, UnsyncedWrites};
@@ -33,7 +33,7 @@ impl Trial {
     /// Executes an action now, whatever its time. Its peers must be listed, as by [`Action::draw`],
     /// and have no roles among them.
     pub fn execute(&mut self, net: &mut NetOf<Self>, action: &Action) {
-        let peers = action.peers();
+        let peers = self.starts.postpone(net, action);
         let each = peers.iter().copied();
         let mut shape =
             |change: &dyn Fn(&mut Shapes)| peers.iter().for_each(|peer| net.shape(*peer, change));
@@ -91,15 +91,7 @@ impl Trial {
     pub(super) fn on_action_due(&mut self, net: &mut NetOf<Self>, number: usize) {
         let mut action = self.plan.action(number);
         let has_roles = Roles::are_in(&action);
-        let standing = |peer| {
-            let replica = net.full_peer(peer)?.replica();
-            let stake = match self.plan.chain.about().makers() {
-                Makers::Stakers => replica.state().stake_of(&signer(peer).address()),
-                _ => Default::default(),
-            };
-            let leader = replica.engine_state().leader.map(|leader| PeerId(leader.0.into()));
-            Some((peer, Standing { stake, leader }))
-        };
+        let standing = |peer| Some((peer, self.standing(net, peer)?));
         let online: Vec<_> = net.peers().take_while(|_| has_roles).filter_map(standing).collect();
         self.roles.resolve(&mut action, &self.plan, &online);
         // The oracles and reports then read who was meant.
@@ -107,6 +99,28 @@ impl Trial {
             Arc::make_mut(&mut self.plan).replace_action(number, action.clone());
         }
         self.execute(net, &action);
+    }
+
+    /// What decides the rank of a full peer that is up, or that is about to start with the run.
+    fn standing(&self, net: &NetOf<Self>, peer: PeerId) -> Option<Standing> {
+        let stake_in = |state: &State| match self.plan.chain.about().makers() {
+            Makers::Stakers => state.stake_of(&signer(peer).address()),
+            _ => Default::default(),
+        };
+        let leader_of = |peer: &Peer| Some(PeerId(peer.replica().engine_state().leader?.0.into()));
+        if let Some(up) = net.full_peer(peer) {
+            return Some(Standing { stake: stake_in(up.replica().state()), leader: leader_of(up) });
+        }
+        if !self.starts.is_first_ahead(peer) || !self.plan.is_full(peer) {
+            return None;
+        }
+        let mut standing = Standing { stake: stake_in(self.plan.chain.state()), leader: None };
+        // Only a running engine names its first leader, so a copy of the validator is started.
+        if (peer.0 as usize) < self.plan.chain.genesis().engine.validators().len() {
+            let copy = Peer::assemble(self.parts(net, peer), Vec::new().into_iter());
+            standing.leader = leader_of(Host::start(copy, net.clock(peer), drop).protocol());
+        }
+        Some(standing)
     }
 
     /// Creates two payments of one coin that is confirmed on a peer's chain, and submits neither.
@@ -119,8 +133,7 @@ impl Trial {
 
     fn crash(&mut self, net: &mut NetOf<Self>, peers: &[PeerId], tail: UnsyncedWrites) {
         for peer in peers {
-            net.crash(*peer, tail);
-            self.observed.stopped(*peer);
+            self.stop_peer(net, *peer, tail);
             self.kept_down.insert(*peer);
         }
     }
@@ -139,7 +152,7 @@ impl Trial {
     fn start(&mut self, net: &mut NetOf<Self>, peers: &[PeerId]) {
         for peer in peers {
             self.kept_down.remove(peer);
-            net.start(net.now(), *peer);
+            self.starts.schedule(net, net.now(), *peer);
         }
     }
 
@@ -298,6 +311,7 @@ impl Trial {
         let all: Vec<PeerId> = net.peers().collect();
         self.repair(net, &all);
         all.iter().for_each(|peer| net.resume(*peer));
+        self.starts.resume_all();
         self.start(net, &all);
     }
 }

@@ -1,0 +1,206 @@
+//! Starts peers, and keeps the actions that come before a start from being lost.
+//!
+//! A start is scheduled, while an action is executed at once. An action in the first second, or
+//! right after a `start` or `heal`, can therefore name a peer that is not up yet.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use synod_machine::{PeerId, Time};
+use synod_sim::{NetOf, UnsyncedWrites};
+
+use super::Trial;
+use crate::config::{Action, PeerSelection};
+
+/// The scheduled starts, and what has happened to their peers meanwhile.
+#[derive(Debug)]
+pub(super) struct Starts {
+    /// The time of each peer's last scheduled start.
+    due: Vec<Option<Time>>,
+    /// For each peer, whether it starts with the run and has not done so yet.
+    is_first_ahead: Vec<bool>,
+    /// The peers that were stopped after their start was scheduled.
+    cancelled: BTreeSet<PeerId>,
+    /// The actions that wait for a peer's start. Each names only that peer.
+    waiting: BTreeMap<PeerId, Vec<Action>>,
+}
+
+impl Starts {
+    pub(super) fn new(peers: u32) -> Self {
+        Self {
+            due: vec![None; peers as usize],
+            is_first_ahead: vec![false; peers as usize],
+            cancelled: BTreeSet::new(),
+            waiting: BTreeMap::new(),
+        }
+    }
+
+    /// Schedules the start of a peer that starts with the run.
+    pub(super) fn schedule_first(&mut self, net: &mut NetOf<Trial>, at: Time, peer: PeerId) {
+        self.is_first_ahead[peer.0 as usize] = true;
+        self.schedule(net, at, peer);
+    }
+
+    pub(super) fn schedule(&mut self, net: &mut NetOf<Trial>, at: Time, peer: PeerId) {
+        let due = &mut self.due[peer.0 as usize];
+        *due = Some(at).max(*due);
+        self.cancelled.remove(&peer);
+        net.start(at, peer);
+    }
+
+    /// Whether a peer starts with the run, and has neither done so nor been stopped.
+    pub(super) fn is_first_ahead(&self, peer: PeerId) -> bool {
+        self.is_first_ahead[peer.0 as usize]
+    }
+
+    /// Takes the peers that are about to start out of an action that needs them up. It is executed
+    /// for each of them when it starts.
+    pub(super) fn postpone(&mut self, net: &NetOf<Trial>, action: &Action) -> Vec<PeerId> {
+        let mut peers = action.peers();
+        let needs_them_up = matches!(
+            action,
+            Action::Forge { .. }
+                | Action::Pause { .. }
+                | Action::Reap { .. }
+                | Action::Resume { .. }
+        );
+        if !needs_them_up {
+            return peers;
+        }
+        peers.retain(|&peer| {
+            if net.is_up(peer) || !self.is_due(net, peer) || self.cancelled.contains(&peer) {
+                return true;
+            }
+            let mut own = action.clone();
+            own.selections_mut().fill(PeerSelection::of([peer]));
+            self.waiting.entry(peer).or_default().push(own);
+            false
+        });
+        peers
+    }
+
+    /// Forgets the pauses that wait for a start.
+    pub(super) fn resume_all(&mut self) {
+        for actions in self.waiting.values_mut() {
+            actions.retain(|action| !matches!(action, Action::Pause { .. }));
+        }
+    }
+
+    fn is_due(&self, net: &NetOf<Trial>, peer: PeerId) -> bool {
+        self.due[peer.0 as usize] >= Some(net.now())
+    }
+}
+
+impl Trial {
+    /// Crashes a peer. A start that is scheduled already does not bring it back.
+    pub(super) fn stop_peer(&mut self, net: &mut NetOf<Self>, peer: PeerId, tail: UnsyncedWrites) {
+        net.crash(peer, tail);
+        self.observed.stopped(peer);
+        self.starts.is_first_ahead[peer.0 as usize] = false;
+        self.starts.waiting.remove(&peer);
+        if self.starts.is_due(net, peer) {
+            self.starts.cancelled.insert(peer);
+        }
+    }
+
+    /// Crashes a peer that has just started, if that start was cancelled, and returns whether it
+    /// was. The peer has no connections yet, so no other peer notices it.
+    pub(super) fn undo_cancelled_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) -> bool {
+        self.starts.is_first_ahead[peer.0 as usize] = false;
+        let is_cancelled = self.starts.cancelled.contains(&peer) && self.starts.is_due(net, peer);
+        if is_cancelled {
+            self.stop_peer(net, peer, UnsyncedWrites::Lost);
+        }
+        is_cancelled
+    }
+
+    /// Executes the actions that have waited for a peer's start.
+    pub(super) fn execute_waiting(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+        for action in self.starts.waiting.remove(&peer).unwrap_or_default() {
+            self.execute(net, &action);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_sim::World;
+
+    use super::*;
+    use crate::Scenario;
+
+    /// Four peers after five seconds. `fields` has the rest of their scenario.
+    fn run(fields: &str) -> World<Trial> {
+        let text = format!(
+            "name = 'starts'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '10 ms'\n\
+             chain.block-time = '2 s'\nstop.time = '5 s'\n{fields}"
+        );
+        let plan = Scenario::parse(&text).and_then(|it| it.run_plan_in(1, ".".as_ref()));
+        let mut world = Trial::world(plan.expect("a valid scenario"));
+        world.run(Time::from_secs(5), u64::MAX);
+        world
+    }
+
+    /// Actions from words such as `crash@0`, each for peer 2.
+    fn actions(script: &str) -> String {
+        let action = |word: &str| {
+            let (kind, millis) = word.split_once('@').expect("a kind and a time");
+            let peers = if kind == "heal" { "" } else { ", peers = [2]" };
+            format!("{{ do = '{kind}', at = '{millis} ms'{peers} }}")
+        };
+        format!("actions = [{}]", Vec::from_iter(script.split(' ').map(action)).join(", "))
+    }
+
+    /// The peers that are up, and those that have sent a message.
+    fn up_and_heard(world: &World<Trial>) -> [Vec<u32>; 2] {
+        let net = world.net();
+        let up = net.peers().filter(|peer| net.is_up(*peer));
+        let heard = net.peers().filter(|peer| net.traffic(*peer).sent.messages > 0);
+        [up.map(|peer| peer.0).collect(), heard.map(|peer| peer.0).collect()]
+    }
+
+    #[test]
+    fn an_action_before_a_start_holds_after_it() {
+        for (script, is_up, is_heard) in [
+            ("crash@0", false, false),
+            ("wipe@0", false, false),
+            ("pause@0", true, false),
+            ("crash@0 start@3000", true, true),
+            ("crash@0 start@0", true, true),
+            ("crash@0 start@1 crash@2", false, false),
+            ("start@0 crash@0", false, false),
+            ("pause@0 resume@0", true, true),
+            ("pause@0 heal@1", true, true),
+            ("pause@0 crash@0 start@3000", true, true),
+            ("crash@0 start@3000 pause@3000", true, false),
+            ("crash@0 pause@1 start@3000", true, true),
+            ("heal@3000 crash@3000", false, true),
+        ] {
+            let [up, heard] = up_and_heard(&run(&actions(script)));
+            assert_eq!([up.contains(&2), heard.contains(&2)], [is_up, is_heard], "{script}");
+        }
+    }
+
+    #[test]
+    fn a_peer_that_churn_stops_before_its_start_stays_offline() {
+        let world = run("churn = { peers = [2], sessions = '1 ms', gaps = '1 d', from = '1 us' }");
+        assert_eq!(up_and_heard(&world), [[0, 1, 3], [0, 1, 3]]);
+    }
+
+    #[test]
+    fn a_forgery_at_time_zero_is_sent_and_refused() {
+        let world = run("actions = [{ do = 'forge', at = '0 s', peers = [2], what = 'claim' }]");
+        assert_eq!(world.experiment().rejects().values().sum::<u64>(), 1);
+    }
+
+    #[test]
+    fn roles_at_time_zero_mean_peers_that_have_yet_to_start() {
+        let crash = "actions = [{ do = 'crash', at = '0 s', peers = ['leader', '1 follower'] }]";
+        for (engine, up) in [
+            ("mining.power = { kind = 'listed', shares = [3, 1, 9, 2] }", [0, 3]),
+            ("chain.engine = { kind = 'pos', minters = 4, shares = [1, 9, 2, 3] }", [2, 3]),
+            ("chain.engine = { kind = 'pbft', validators = 4 }", [1, 2]),
+        ] {
+            assert_eq!(up_and_heard(&run(&format!("{engine}\n{crash}"))), [up, up], "{engine}");
+        }
+    }
+}
