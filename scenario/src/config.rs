@@ -9,6 +9,7 @@ mod adversaries;
 mod chain;
 mod error;
 mod gossip;
+mod kinds;
 mod mining;
 mod other_engine;
 mod overlays;
@@ -43,6 +44,7 @@ pub use gossip::{
     FloodConfig, GossipConfig, Interest, KadcastConfig, MeshConfig, Mode, Phase, PlumtreeConfig,
     RumourConfig,
 };
+pub use kinds::kinds_with_field;
 pub use mining::{MiningConfig, Power};
 pub use other_engine::OtherEngine;
 pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};

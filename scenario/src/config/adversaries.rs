@@ -126,13 +126,15 @@ pub(super) fn draw(
     seed: u64,
 ) -> Result<BTreeMap<PeerId, Behaviour>, ScenarioError> {
     let mut drawn = BTreeMap::new();
+    let mut groups = Vec::new();
     for (index, adversary) in adversaries.iter().enumerate() {
         let field = |name: &str| format!("adversaries[{index}].{name}");
         let wrong = |expected| {
             ScenarioError::field(field("behaviour"), expected, adversary.behaviour.name())
         };
         let behaviour = adversary.behaviour.behaviour(engine).map_err(wrong)?;
-        for peer in adversary.peers.draw(peers, seed, &field("peers"))? {
+        let group = adversary.peers.draw(peers, seed, &field("peers"))?;
+        for &peer in &group {
             if peer.0 >= engine.validator_count(peers) {
                 return Err(ScenarioError::field(
                     field("peers"),
@@ -141,6 +143,17 @@ pub(super) fn draw(
                 ));
             }
             drawn.insert(peer, behaviour);
+        }
+        groups.push((group, behaviour));
+    }
+    // The last entry for a peer counts, which must leave each earlier entry a peer.
+    for (index, (group, behaviour)) in groups.iter().enumerate() {
+        if let Some(first) = group.first()
+            && group.iter().all(|peer| drawn[peer] != *behaviour)
+        {
+            let expected = "a peer that no later entry names, because a peer has one behaviour";
+            let field = format!("adversaries[{index}].peers");
+            return Err(ScenarioError::field(field, expected, format!("peer {}", first.0)));
         }
     }
     Ok(drawn)

@@ -51,6 +51,7 @@ pub struct ChainConfig {
     pub payments: Option<PaymentRoute>,
     /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to
     /// the online stake.
+    #[serde(deserialize_with = "super::kinds::read_retarget")]
     pub retarget: Retarget,
     /// From which seed stakes draw. Without effect unless the chain uses proof of stake.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -4,7 +4,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::EngineType;
 use synod_ledger::{Engine, EngineFields, FieldValue, VALIDATORS_MAX};
 
-use super::EngineConfig;
+use super::{EngineConfig, kinds};
 
 /// An engine that the program has added. In a file, `kind` is its name, and its parameters stand
 /// beside it.
@@ -51,14 +51,23 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(
         .and_then(FieldValue::as_str)
         .filter(|kind| !Engine::BUILT_IN.contains(kind))
     else {
-        return EngineConfig::deserialize(FieldValue::Object(fields.into_iter().collect()))
-            .map_err(de::Error::custom);
+        let table = FieldValue::Object(fields.clone().into_iter().collect());
+        let config = EngineConfig::deserialize(table).map_err(de::Error::custom)?;
+        fields.remove("kind");
+        return kinds::check_known("chain.engine", fields.keys()).map(|()| config);
     };
     let engine = EngineType::named(kind).map_err(de::Error::custom)?;
     fields.remove("kind");
     let validators = fields.remove("validators").map(u32::deserialize).transpose();
     let validators =
         validators.map_err(|error| de::Error::custom(format!("`validators`: {error}")))?;
+    for (name, value) in &fields {
+        let other = name.replace('_', "-");
+        if fields.get(&other).is_some_and(|its| its != value) {
+            let message = format!("`{name}` and `{other}` are one parameter; remove one of them");
+            return Err(de::Error::custom(message));
+        }
+    }
     let params = engine.complete(&fields).map_err(de::Error::custom)?;
     Ok(EngineConfig::Other(OtherEngine { engine, validators, params }))
 }

@@ -37,7 +37,7 @@ pub struct ChurnConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct LimitsConfig {
-    /// The maximum number of recent blocks in memory. Older blocks are read from disk.
+    /// The maximum number of recent blocks in memory, at least 2. Older blocks are read from disk.
     pub bodies: u32,
     /// The maximum number of blocks that wait for their parents.
     pub orphans: u32,
@@ -181,11 +181,14 @@ impl Default for LimitsConfig {
 
 impl LimitsConfig {
     pub(super) fn limits(&self) -> Result<Limits, ScenarioError> {
-        for (field, got) in
-            [("bodies", self.bodies), ("orphans", self.orphans), ("payments", self.payments)]
-        {
-            if got == 0 {
-                return Err(ScenarioError::field(field, "at least 1", got));
+        // To disconnect a block, a replica needs it and its parent in memory.
+        for (field, got, min) in [
+            ("bodies", self.bodies, 2),
+            ("orphans", self.orphans, 1),
+            ("payments", self.payments, 1),
+        ] {
+            if got < min {
+                return Err(ScenarioError::field(field, format!("at least {min}"), got));
             }
         }
         let bodies_max = self.bodies as usize;

@@ -446,6 +446,39 @@ fn the_reference_shows_types_defaults_and_forms() {
 }
 
 #[test]
+fn a_kind_without_fields_allows_only_those_of_other_kinds() {
+    let idle = "chain.engine = { kind = 'pow', validators = 4 }
+        chain.retarget = { rule = 'off', window = 60 }";
+    assert_eq!(parse(&format!("{MINIMAL}{idle}")), Ok(minimal_scenario()));
+    assert_eq!(
+        error_message("[chain.engine]\nkind = 'pow'\nblock-time = '2 s'\n"),
+        "line 6, column 1: unknown field `block-time` in `chain.engine`"
+    );
+}
+
+#[test]
+fn a_replica_needs_room_for_two_blocks() {
+    assert!(parse(&format!("{MINIMAL}limits.bodies = 2")).is_ok());
+    assert!(error_message("limits.bodies = 1").ends_with("expected at least 2, got 1"));
+}
+
+#[test]
+fn an_adversary_that_later_ones_replace_is_refused() {
+    let with = |first: &str| {
+        parse(&format!(
+            "{MINIMAL}chain.engine = {{ kind = 'pbft', validators = 4 }}
+            adversaries = [
+                {{ peers = {first}, behaviour = 'silent' }},
+                {{ peers = [1], behaviour = 'slow' }},
+            ]"
+        ))
+    };
+    assert!(with("[0, 1]").is_ok());
+    let error = with("[1]").expect_err("no peer would be silent");
+    assert!(error.contains("adversaries[0].peers: expected a peer that no later"), "{error}");
+}
+
+#[test]
 fn an_absent_peer_starts_when_an_action_says_so() {
     let text = "absent = [2]\n[chain]\nblock-time = '10 s'\n[[actions]]\nat = '30 s'\ndo = \
                 'start'\npeers = [2]\n";
