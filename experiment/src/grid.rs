@@ -11,7 +11,8 @@ use synod_sim::model::{Span, Topology};
 use toml::{Table, Value};
 
 use crate::attack::AttackConfig;
-use crate::config::{AxisConfig, RUNS_MAX, Section, check_path, matches_rule};
+use crate::config::{AxisConfig, RUNS_MAX, Section, matches_rule};
+use crate::overrides::{get, merge, put};
 use crate::search::SearchConfig;
 use crate::{Experiment, ExperimentError};
 
@@ -126,7 +127,7 @@ fn workload(
     let mut table = experiment.common_fields().clone();
     for (axis_index, (axis, value_index)) in experiment.axes.iter().zip(indices).enumerate() {
         match axis.cases.get(*value_index) {
-            Some(case) => merge(&mut table, &case.set),
+            Some(case) => merge(&mut table, "", &case.set),
             None => {
                 for field in &axis.fields {
                     put(&mut table, field, &axis.values[*value_index]).map_err(|expected| {
@@ -197,6 +198,11 @@ fn scenario(
     mut table: Table,
     window: &mut Window,
 ) -> Result<Scenario, ScenarioError> {
+    // `Experiment::parse` refuses these in `[scenario]`, so an axis has set them.
+    if let Some(field) = ["checks", "seed", "stop"].into_iter().find(|it| table.contains_key(*it)) {
+        let expected = "no such field, because the experiment sets it";
+        return Err(field_error(field, expected, "one from an axis"));
+    }
     let Window { warm_up, duration, settle } = window;
     if let Some(blocks) = experiment.blocks {
         let block_time = table.get("chain").and_then(|chain| chain.get("block-time")).cloned();
@@ -260,23 +266,6 @@ fn set(table: &mut Table, name: &str, value: Value) {
     table.insert(name.to_owned(), value);
 }
 
-/// Merges `part` into `table`. If a table in `part` sets another kind than the existing table, it
-/// replaces that table.
-fn merge(table: &mut Table, part: &Table) {
-    for (name, value) in part {
-        match (table.get_mut(name), value) {
-            (Some(Value::Table(existing)), Value::Table(new))
-                if kind(existing) == kind(new) || kind(new).is_none() =>
-            {
-                merge(existing, new)
-            }
-            _ => {
-                table.insert(name.clone(), value.clone());
-            }
-        }
-    }
-}
-
 /// Replaces references to other fields, such as `"= peers"`, by the values of these fields in
 /// `whole`.
 fn resolve_references(table: &mut Table, whole: &Table) -> Result<(), (String, String)> {
@@ -284,18 +273,13 @@ fn resolve_references(table: &mut Table, whole: &Table) -> Result<(), (String, S
         match value {
             Value::String(text) => {
                 let Some(path) = text.strip_prefix(REFERENCE) else { continue };
-                let found = path.split('.').try_fold(None, |parent: Option<&Value>, name| {
-                    parent
-                        .map_or_else(|| whole.get(name), |parent| parent.as_table()?.get(name))
-                        .map(Some)
-                });
                 let error = || {
                     let expected = format!(
                         "the path of a field after `{REFERENCE}`, such as `{REFERENCE}peers`"
                     );
                     (expected, format!("`{text}`"))
                 };
-                *value = found.flatten().cloned().ok_or_else(error)?;
+                *value = get(whole, path).cloned().ok_or_else(error)?;
             }
             Value::Table(inner) => resolve_references(inner, whole)?,
             Value::Array(_)
@@ -309,36 +293,4 @@ fn resolve_references(table: &mut Table, whole: &Table) -> Result<(), (String, S
 }
 
 /// The prefix of a string that refers to another field.
-const REFERENCE: &str = "= ";
-
-/// The value that selects a variant, such as `pow` in the table of a chain's engine. Its field is
-/// named `kind` or `rule`.
-fn kind(table: &Table) -> Option<&Value> {
-    table.get("kind").or_else(|| table.get("rule"))
-}
-
-/// Writes a value to a field, and creates the tables on its path. If the path ends in `?`, only an
-/// existing field is overwritten. If the path is invalid, returns what was expected.
-pub fn put(table: &mut Table, path: &str, value: &Value) -> Result<(), String> {
-    check_path(path)?;
-    let (path, is_optional) = path.strip_suffix('?').map_or((path, false), |path| (path, true));
-    let mut names: Vec<&str> = path.split('.').collect();
-    let last = names
-        .pop()
-        .filter(|last| !last.is_empty())
-        .ok_or("the name of a field, such as `load.rate`")?;
-    let mut parent = table;
-    for name in names {
-        if is_optional && !parent.contains_key(name) {
-            return Ok(());
-        }
-        let inner = parent.entry(name).or_insert_with(|| Value::Table(Table::new()));
-        parent = inner
-            .as_table_mut()
-            .ok_or_else(|| format!("a field in a table, but `{name}` is not a table"))?;
-    }
-    if !is_optional || parent.contains_key(last) {
-        parent.insert(last.to_owned(), value.clone());
-    }
-    Ok(())
-}
+pub(crate) const REFERENCE: &str = "= ";

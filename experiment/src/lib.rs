@@ -22,6 +22,7 @@ pub mod knee;
 pub mod memory;
 pub mod notebook;
 mod outputs;
+pub mod overrides;
 pub mod page;
 pub mod plot;
 pub mod pool;

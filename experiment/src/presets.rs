@@ -10,7 +10,7 @@ use synod_sim::model::Span;
 
 use crate::Experiment;
 use crate::config::Case;
-use crate::grid::put;
+use crate::overrides::put;
 
 /// A built-in experiment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

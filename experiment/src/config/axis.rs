@@ -10,7 +10,7 @@ use super::size::{CELLS_MAX, check_count};
 use super::{Experiment, check_path, invalid};
 use crate::ExperimentError;
 use crate::escape;
-use crate::grid::put;
+use crate::overrides::put;
 
 /// An axis of the grid: a factor that is varied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -38,8 +38,8 @@ pub struct Case {
     /// The name of the case.
     pub name: String,
     /// The fields to set. A table is merged into the existing table, but replaces it if it sets
-    /// another `kind`. A string like `"= peers"` stands for the value of the field `peers` in the
-    /// same cell.
+    /// another `kind`. Another engine keeps the fields that it has, too. A string like `"= peers"`
+    /// stands for the value of the field `peers` in the same cell.
     #[serde(default)]
     pub set: Table,
 }

@@ -55,6 +55,15 @@ fn a_field_with_a_question_mark_is_only_set_if_it_exists() {
 }
 
 #[test]
+fn an_axis_cannot_set_what_the_experiment_sets() {
+    for (field, value) in [("stop.time", "'5 s'"), ("seed", "7"), ("checks", "['oracles']")] {
+        let axis = format!("[[axes]]\nname = 'own'\nfields = ['{field}']\nvalues = [{value}]");
+        let error = cells(&format!("{SMALL}\n{axis}")).expect_err(field);
+        assert!(error.contains("no such field, because the experiment sets it"), "{error}");
+    }
+}
+
+#[test]
 fn skipped_cells_are_left_out_and_an_empty_grid_is_an_error() {
     let with_skip = |rule: &str| format!("{SMALL}\n[[skip]]\n{rule}\n");
     let values: Vec<String> = cells(&with_skip("engine = [\"pbft\"]\npeers = [8]"))

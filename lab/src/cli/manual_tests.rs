@@ -9,7 +9,7 @@ mod files;
 mod markdown;
 #[expect(dead_code, reason = "the tests need the program's protocols, but not its `main`")]
 #[path = "../main.rs"]
-mod program;
+pub(super) mod program;
 mod shell;
 
 use std::collections::BTreeMap;

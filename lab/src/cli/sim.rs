@@ -1,6 +1,9 @@
 //! `synod sim`: runs scenarios in the simulator, and replays and shrinks failures.
 
 mod batch;
+#[cfg(test)]
+mod effect_tests;
+mod fields;
 mod file;
 mod real;
 mod replay;

@@ -6,7 +6,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use synod_experiment::grid::put;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_localnet::scenario::Blueprint;
 use synod_machine::text;
@@ -16,12 +15,11 @@ use synod_scenario::swarm::Swarm;
 use synod_scenario::{Plan, Scenario, ScenarioError, bundled, input};
 use synod_sim::model::Span;
 
-use super::Overrides;
+use super::{Overrides, fields};
 use crate::cli::choices;
 use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::shell::write_remark;
-use crate::units;
 
 /// The options that select a scenario and a seed. The scenario is part of the program, read from a
 /// file, or generated as by `synod swarm`.
@@ -64,7 +62,7 @@ impl SeededScenario {
         };
         let path = Path::new("swarm").join(name);
         ScenarioFile { path, swarm: Some(options), scenario, overrides: self.overrides.clone() }
-            .apply_overrides()
+            .apply_overrides(None)
     }
 }
 
@@ -102,16 +100,20 @@ impl ScenarioFile {
         };
         let scenario = Scenario::parse(&text).map_err(to_error)?;
         Self { path: path.to_path_buf(), swarm: None, scenario, overrides: overrides.clone() }
-            .apply_overrides()
+            .apply_overrides(Some(&text))
     }
 
-    fn apply_overrides(mut self) -> Result<Self, CommandError> {
+    /// `text` is the scenario as the user wrote it, unless it was generated.
+    fn apply_overrides(mut self, text: Option<&str>) -> Result<Self, CommandError> {
         // The other fields are checked against the number of peers, and it may be among them.
         self.scenario.peers = self.overrides.peers.unwrap_or(self.scenario.peers);
         if !self.overrides.set.is_empty() {
-            let changed = with_fields(&self.scenario, &self.overrides.set)?;
-            self.scenario = changed
+            let changed = fields::set(&self.scenario, text, &self.overrides.set)?;
+            // The text is in no file, so a line would mislead.
+            let scenario = Scenario::parse(&changed.text).map_err(ScenarioError::unplaced);
+            self.scenario = scenario
                 .map_err(|source| CommandError::Scenario { path: self.path.clone(), source })?;
+            changed.notes.iter().for_each(|note| write_remark("note", note));
         }
         self.scenario.peers = self.overrides.peers.unwrap_or(self.scenario.peers);
         self.scenario.codec |= self.overrides.codec;
@@ -204,33 +206,3 @@ impl ScenarioFile {
 
 /// From this `stop.time` on, a scenario without `stop.blocks` has no real end: 30 days.
 const OPEN_END: Span = Span::from_millis(30 * 86_400_000);
-
-/// The scenario with other values in some fields. A new `kind` replaces its whole table, because
-/// each kind has its own fields. It is therefore set first.
-fn with_fields(
-    scenario: &Scenario,
-    fields: &[(String, String)],
-) -> Result<Result<Scenario, ScenarioError>, CommandError> {
-    let mut table = toml::Table::try_from(scenario)
-        .map_err(|error| CommandError::usage(format!("`--set`: {error}")))?;
-    let (kinds, others): (Vec<_>, Vec<_>) =
-        fields.iter().partition(|(field, _)| field.ends_with(".kind"));
-    for (field, text) in kinds.into_iter().chain(others) {
-        let value = units::toml_value(text);
-        let current = field
-            .split('.')
-            .try_fold(toml::Value::Table(table.clone()), |at, name| at.get(name).cloned());
-        let (path, value) = match field
-            .strip_suffix(".kind")
-            .filter(|_| current.as_ref() != Some(&value))
-        {
-            Some(section) => (section, toml::Table::from_iter([("kind".to_owned(), value)]).into()),
-            None => (field.as_str(), value),
-        };
-        put(&mut table, path, &value).map_err(|expected| {
-            CommandError::usage(format!("`--set {field:.80}`: expected {expected}"))
-        })?;
-    }
-    // The text is in no file, so a line would mislead.
-    Ok(Scenario::parse(&table.to_string()).map_err(ScenarioError::unplaced))
-}
