@@ -1,0 +1,70 @@
+//! The same comparisons for real nodes. They are not started: a field must change what they and the
+//! process that plays the scenario are given.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use synod_localnet::LocalnetError;
+use synod_localnet::network::Network;
+use synod_localnet::scenario::{Blueprint, emulation, first_peers};
+use synod_scenario::{Scenario, real};
+
+use super::cases::{Cases, parse};
+
+#[test]
+fn every_field_reaches_real_nodes_or_is_refused_or_named_as_approximated() {
+    let cases = Cases::read();
+    let mut problems = Vec::new();
+    let mut idle = BTreeSet::from_iter(cases.real_exceptions.keys());
+    let mut inputs = BTreeMap::new();
+    for comparison in cases.comparisons().iter().filter(|it| it.time.is_none()) {
+        for [one, other] in comparison.pairs() {
+            let [first, second] = [one, other].map(|it| parse(it).expect("a valid scenario"));
+            let is_named = |approximation: &&str| {
+                let subject = approximation.split(':').next().unwrap_or_default();
+                comparison.path.split('.').any(|name| subject.split(' ').any(|word| word == name))
+            };
+            if real::approximations(&second).iter().any(is_named) {
+                continue;
+            }
+            let [first, second] = [first, second].map(|it| {
+                inputs.entry(it.to_toml()).or_insert_with(|| input_of_nodes(&cases, &it)).clone()
+            });
+            if first.is_none() || first != second {
+                continue;
+            }
+            idle.remove(&comparison.path);
+            if !cases.real_exceptions.contains_key(&comparison.path) {
+                problems.push(format!("no effect: {}", comparison.describe(one, other)));
+            }
+        }
+    }
+    problems.extend(idle.iter().map(|name| format!("idle exception: {name}")));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+/// All that a real run is given, without its random keys and ports. `None` if it is refused.
+fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
+    let blueprint = match Blueprint::new(scenario, scenario.seed, |name| cases.file(name)) {
+        Err(LocalnetError::Unreal { .. }) => return None,
+        other => other.expect("a valid scenario"),
+    };
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let dir = folder.path().join("net");
+    let prepared = Network::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &blueprint);
+    let network = prepared.unwrap_or_else(|it| panic!("{it}: {}", scenario.to_toml())).network;
+    let manifest = network.manifest();
+    let genesis = real::genesis(scenario, (&[], &[]), 1_000, 0);
+    let mut text = format!("{:?}", (&manifest.settings, &manifest.layout, genesis));
+    for index in network.indices() {
+        let mut emulation = emulation(&network.config_path(index)).expect("the files are whole");
+        let index_of = |id: String| manifest.peers.iter().position(|peer| peer.peer_id == id);
+        let routes = std::mem::take(&mut emulation.routes.to).into_iter();
+        let routes = BTreeMap::from_iter(routes.map(|(id, it)| (index_of(id.to_string()), it)));
+        emulation.routes.jitter.truncate(10);
+        write!(text, "{:?}", (emulation, routes)).expect("a string can grow");
+    }
+    let plan = blueprint.plan();
+    let played = (first_peers(plan), &plan.load, &plan.churn, plan.stop, plan.blocks_above());
+    Some(format!("{text}{played:?}{:?}", scenario.checks))
+}
