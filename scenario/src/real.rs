@@ -131,8 +131,10 @@ pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
         ),
         (
             has(|action| action.at().duration() < START_SPREAD),
-            "actions before 1 s: they take place at 1 s, when all nodes run and are connected",
+            "actions before 1 s: they take place at 1 s, when all nodes run and are connected; \
+             only a peer that is listed in a crash or wipe at 0 s does not start",
         ),
+        (has(has_fine_times), "times within actions: they are rounded to whole milliseconds"),
         (
             has(is_stalling),
             "long delays, heavy losses and narrow lines: nodes close connections that stall for \
@@ -168,6 +170,18 @@ fn is_stalling(action: &Action) -> bool {
         Action::Loss { share, .. } => share > 0.3,
         _ => false,
     }
+}
+
+/// Whether an action has a duration that is finer than the milliseconds of a node's faults.
+fn has_fine_times(action: &Action) -> bool {
+    let spans = match *action {
+        Action::Clock { ahead, behind, .. } => vec![ahead, behind],
+        Action::Cut { notice, .. } => Vec::from_iter(notice),
+        Action::Delay { delay, jitter, .. } => vec![delay, jitter],
+        Action::Link { delay, .. } => vec![delay],
+        _ => Vec::new(),
+    };
+    spans.iter().any(|span| span.nanos() % 1_000_000 != 0)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Executes the runs of an experiment, on this machine or on a cluster.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -23,10 +24,11 @@ use crate::cli::sim::silence_panics;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
-use crate::shell::{Shell, path_text};
+use crate::shell::{Shell, path_text, write_remark};
 use synod_localnet::files;
 use synod_localnet::machines::{Host, Placement};
 use synod_localnet::measure::RealPeers;
+use synod_scenario::real;
 
 /// How the runs are executed.
 #[derive(Clone)]
@@ -118,6 +120,12 @@ pub(super) fn run_all(
 ) -> Result<Exit, CommandError> {
     let StoredExperiment { folder, cells, .. } = stored;
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
+    if execution.real.is_some() {
+        let scenarios = cells.iter().filter_map(|cell| cell.scenario());
+        for approximation in BTreeSet::from_iter(scenarios.flat_map(real::approximations)) {
+            write_remark("note", &format!("real nodes only approximate {approximation}"));
+        }
+    }
     let is_complete = on_worker(stored, execution, move |stored, execution| {
         run_stages(shell, stored, execution)
     })?;
