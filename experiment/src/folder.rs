@@ -18,6 +18,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use synod_machine::text;
 
 use crate::definition::digest;
 use crate::grid::GridCell;
@@ -338,8 +339,10 @@ pub fn now() -> String {
     humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
 }
 
+/// Reads a file that the user may have saved again, in another encoding.
 fn read(path: &Path) -> Result<String, ExperimentError> {
-    fs::read_to_string(path).map_err(|error| ExperimentError::file(path, "reading", error))
+    let bytes = fs::read(path).map_err(|error| ExperimentError::file(path, "reading", error))?;
+    text::decode(&bytes).map_err(|error| ExperimentError::file(path, "reading", error))
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, ExperimentError> {

@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use synod_experiment::ExperimentError;
 use synod_localnet::LocalnetError;
 use synod_node::StartError;
+use synod_node::config::ConfigError;
 use synod_scenario::ScenarioError;
+use synod_sim::model::ModelError;
 use synod_view::ViewError;
 
 use crate::exit::Exit;
-use crate::hints;
+use crate::{hints, pasted};
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -122,6 +124,9 @@ impl CommandError {
 
     /// What the user can do about the error, if known.
     pub fn hint(&self) -> Option<String> {
+        if let Some(hint) = self.refused_toml().and_then(|path| pasted::hint(&path)) {
+            return Some(hint);
+        }
         let hint = match self {
             Self::Experiment { source: ExperimentError::Slurm(_), .. } => {
                 "check the cluster with `sinfo`; continue with `synod run --resume DIR --on slurm`"
@@ -155,5 +160,26 @@ impl CommandError {
             Self::Usage { .. } | Self::View { .. } => return None,
         };
         Some(hint.to_owned())
+    }
+
+    /// The TOML file whose text is the cause of the error, if there is one.
+    fn refused_toml(&self) -> Option<PathBuf> {
+        // Some errors are about files of other formats, too.
+        let is_toml =
+            |path: &PathBuf| path.extension().is_some_and(|it| it.eq_ignore_ascii_case("toml"));
+        match self {
+            Self::Scenario { path, source: ScenarioError::Network(error) } => {
+                let ModelError::File { path: name, .. } = error else { return None };
+                Some(path.with_file_name("").join(name)).filter(is_toml)
+            }
+            Self::Localnet(LocalnetError::Toml { path, .. }) => Some(path.clone()).filter(is_toml),
+            Self::Experiment { file: path, source: ExperimentError::Syntax { .. } }
+            | Self::Localnet(LocalnetError::Config(ConfigError::Invalid { path, .. }))
+            | Self::Scenario { path, source: ScenarioError::Syntax { .. } }
+            | Self::Start(StartError::Config(ConfigError::Invalid { path, .. })) => {
+                Some(path.clone())
+            }
+            _ => None,
+        }
     }
 }

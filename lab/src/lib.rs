@@ -17,6 +17,7 @@ mod exit;
 mod fetch_head;
 mod hints;
 mod passphrase;
+mod pasted;
 mod program;
 mod quote;
 mod shell;

@@ -310,7 +310,19 @@ impl Network {
             });
         }
         for &index in indices {
-            Config::load(&self.config_path(index))?;
+            let path = self.config_path(index);
+            let data = Config::load(&path)?.data;
+            // With another folder, the peer would get a new key, and no command would find it.
+            let usual = self.data_path(index);
+            let is_alias =
+                || data.canonicalize().is_ok_and(|it| usual.canonicalize().ok() == Some(it));
+            if data != usual && !is_alias() {
+                let reason = format!(
+                    "`data` must be \"{DATA}\" in a peer of a network; to keep its files \
+                     elsewhere, move that folder and leave a symbolic link"
+                );
+                return Err(LocalnetError::Toml { path, reason });
+            }
         }
         Ok(())
     }
@@ -528,6 +540,11 @@ mod tests {
     fn damaged_files_are_detected_before_any_peer_starts() {
         let (_base, network) = network("unused");
         network.check_files(&[0, 1]).expect("the files are unchanged");
+        let config = fs::read_to_string(network.config_path(1)).expect("the file exists");
+        let moved = config.replace("data = \"data\"", "data = \"other\"");
+        fs::write(network.config_path(1), moved).expect("the file can be written");
+        let error = network.check_files(&[1]).expect_err("no command would find the peer");
+        assert!(error.to_string().contains("`data` must be \"data\""), "{error}");
         fs::write(network.config_path(1), "x = 1").expect("the file can be written");
         network.check_files(&[0]).expect("only the other peer's file is damaged");
         let error = network.check_files(&[0, 1]).expect_err("a configuration is damaged");
