@@ -5,8 +5,11 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
-const EDGES: [(&str, &[&str]); 23] = [
-    ("classics", &["dht", "experiment", "ledger", "machine", "ordering", "sim", "snowman"]),
+const EDGES: [(&str, &[&str]); 24] = [
+    (
+        "classics",
+        &["dht", "experiment", "ledger", "machine", "ordering", "sim", "snowman", "tables"],
+    ),
     ("consensus", &["ledger", "machine"]),
     ("dht", &["machine"]),
     ("engines/bullshark", &["ordering"]),
@@ -56,7 +59,8 @@ const EDGES: [(&str, &[&str]); 23] = [
     ("node", &["consensus", "dht", "ledger", "machine", "peer"]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),
     ("scenario", &["consensus", "dht", "ledger", "machine", "peer", "sim"]),
-    ("sim", &["machine"]),
+    ("sim", &["machine", "tables"]),
+    ("tables", &[]),
     (
         "view",
         &[
@@ -188,6 +192,15 @@ fn only_the_wire_module_uses_bincode() {
         .map(|(path, _)| path)
         .collect();
     assert_eq!(users, [root().join("machine/src/wire.rs")]);
+}
+
+#[test]
+fn only_tests_read_tables_without_the_crate_for_that() {
+    let library = ["csv", "::Reader"].concat();
+    for (path, text) in our_files("rs") {
+        let is_test = path.starts_with(root().join("tests"));
+        assert!(is_test || !text.contains(&library), "{} must use `tables`", path.display());
+    }
 }
 
 #[test]

@@ -3,7 +3,8 @@
 //! Each key is a register, and no value is written twice to one key, so a read names the write that
 //! it has seen. With that, linearizability and causal consistency take polynomial time. Sequential
 //! consistency stays NP-complete (Gibbons and Korach, "Testing Shared Memories", 1997), so its
-//! search has a bound, beyond which it is undecided.
+//! search has a bound, beyond which it is undecided. So has the search among operations that a
+//! coarse clock gives the same time.
 
 mod causal;
 mod drawing;
@@ -13,8 +14,9 @@ mod sequential;
 mod slide;
 #[cfg(test)]
 mod tests;
+mod ties;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
@@ -47,6 +49,10 @@ pub struct History {
     /// `Some(None)` for the first value, and `None` for a value that nobody has written.
     sources: Vec<Option<Option<usize>>>,
     times: Times,
+    /// The keys and values of the writes that failed. They are no operations.
+    failed_writes: BTreeSet<(String, String)>,
+    origin: u128,
+    warnings: Vec<String>,
 }
 
 /// What the times of a history's operations are.
@@ -79,8 +85,7 @@ impl History {
     /// has read are dropped.
     pub(crate) fn new(mut operations: Vec<Operation>) -> Self {
         let name = |it: &Operation| (it.key.clone(), it.value.clone());
-        let read: std::collections::BTreeSet<_> =
-            operations.iter().filter(|it| !it.is_write).map(name).collect();
+        let read: BTreeSet<_> = operations.iter().filter(|it| !it.is_write).map(name).collect();
         operations.retain(|it| it.end.is_finite() || read.contains(&name(it)));
         operations.sort_by(Operation::order);
         let writes: BTreeMap<_, _> = operations
@@ -92,7 +97,25 @@ impl History {
         let source = |it: &Operation| {
             if it.value.is_none() { Some(None) } else { writes.get(&name(it)).copied().map(Some) }
         };
-        Self { sources: operations.iter().map(source).collect(), operations, times: Times::Given }
+        Self {
+            sources: operations.iter().map(source).collect(),
+            operations,
+            times: Times::Given,
+            failed_writes: BTreeSet::new(),
+            origin: 0,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// The time in the file from which its times count. It is 0 unless they have more digits than a
+    /// float.
+    pub const fn origin(&self) -> u128 {
+        self.origin
+    }
+
+    /// What its file has and is not used, such as a column.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 
     /// What its times are.
@@ -109,12 +132,17 @@ impl History {
     pub fn check(&self) -> [(&'static str, Answer); 4] {
         let has_times = self.times != Times::Unknown;
         let needs_times = || Answer::Undecided("that depends on when the operations happen".into());
-        let (linearizable, sequential) = match (self.linearizable(), self.sequential()) {
-            (_, no @ Answer::No(_)) if !has_times => (no.clone(), no),
-            (_, weaker) if !has_times => (needs_times(), weaker),
-            // By their times alone, two operations of a process that touch would be concurrent.
-            (Answer::Yes, weaker) => (weaker.clone(), weaker),
-            both => both,
+        let by_times = has_times.then(|| self.linearizable_with_ties(ties::STEPS_MAX));
+        let (linearizable, sequential) = match by_times {
+            Some(Answer::Yes) => (Answer::Yes, Answer::Yes),
+            Some(answer) => match (answer, self.sequential()) {
+                (Answer::Undecided(_), no @ Answer::No(_)) => (no.clone(), no),
+                both => both,
+            },
+            None => match self.sequential() {
+                no @ Answer::No(_) => (no.clone(), no),
+                weaker => (needs_times(), weaker),
+            },
         };
         [
             ("linearizable", linearizable),
@@ -160,8 +188,12 @@ impl History {
 
     /// A read of a value that nobody has written violates every property.
     fn thin_air(&self) -> Option<Answer> {
-        let read = self.sources.iter().position(Option::is_none)?;
-        Some(Answer::No(format!("{}, which nobody has written", self.operations[read])))
+        let read = &self.operations[self.sources.iter().position(Option::is_none)?];
+        let name = (read.key.clone(), read.value.clone().unwrap_or_default());
+        Some(Answer::No(match self.failed_writes.contains(&name) {
+            true => format!("{read}, whose write has failed"),
+            false => format!("{read}, which nobody has written"),
+        }))
     }
 
     /// The indices of the operations, grouped by a field.
@@ -197,15 +229,31 @@ impl History {
 
     /// For each operation, the last earlier one of its process that has returned.
     fn predecessors(&self) -> Vec<Option<usize>> {
-        let mut last = BTreeMap::new();
-        let step = |(index, it): (usize, &Operation)| {
-            if it.end.is_finite() {
-                last.insert(it.process.clone(), index)
+        let mut returned: BTreeMap<&String, Vec<usize>> = BTreeMap::new();
+        let mut predecessors = Vec::new();
+        for (index, operation) in self.operations.iter().enumerate() {
+            let own = returned.entry(&operation.process).or_default();
+            if operation.end.is_finite() {
+                predecessors.push(own.last().copied());
+                own.push(index);
             } else {
-                last.get(&it.process).copied()
+                // One that begins together with a write without an answer may well follow it.
+                let is_earlier = |other: &usize| {
+                    let other = &self.operations[*other];
+                    other.begin < operation.begin && other.end <= operation.begin
+                };
+                predecessors.push(own[..own.partition_point(is_earlier)].last().copied());
             }
+        }
+        predecessors
+    }
+
+    /// Whether some operation begins at the time at which the last one of its process has ended.
+    fn has_ties(&self) -> bool {
+        let touches = |(operation, earlier): (&Operation, Option<usize>)| {
+            earlier.is_some_and(|earlier| self.operations[earlier].end >= operation.begin)
         };
-        self.operations.iter().enumerate().map(step).collect()
+        self.operations.iter().zip(self.predecessors()).any(touches)
     }
 }
 

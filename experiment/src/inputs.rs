@@ -1,7 +1,7 @@
 //! The files that the scenarios of an experiment name: latencies and lists of edges. The folder of
 //! the results has a copy of each, so that it stays complete wherever it goes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -37,9 +37,13 @@ pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError
 }
 
 /// Checks the files of all cells with a seed, so that a mistake in one is found before any run.
-pub fn check(cells: &[GridCell], seed: u64) -> Result<(), ExperimentError> {
-    let mut with_files = cells.iter().filter(|cell| !cell.files.is_empty());
-    with_files.try_for_each(|cell| cell.plan(seed).map(drop).map_err(ExperimentError::Empty))
+/// Returns the warnings about them.
+pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, ExperimentError> {
+    let mut warnings = BTreeSet::new();
+    for cell in cells.iter().filter(|cell| !cell.files.is_empty()) {
+        warnings.extend(cell.plan(seed).map_err(ExperimentError::Empty)?.warnings().to_vec());
+    }
+    Ok(warnings)
 }
 
 /// Copies the cells' files into the folder of the results.

@@ -4,9 +4,10 @@
 //! All output passes through this module, which makes control characters visible. No text of a user
 //! or a peer can therefore give commands to a terminal.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Row, Table, presets};
@@ -206,6 +207,18 @@ pub(crate) fn write_remark(label: &str, text: &str) {
     let text = escape::lines(text.trim_end_matches('\n')).replace('\n', "\n    ");
     // If standard error is closed, nobody reads it. The exit code still reports a failure.
     let _ = writeln!(io::stderr().lock(), "{label}: {text}");
+}
+
+/// Warns of what a file has and is not used. A command may read the file for each of its runs, so
+/// a warning that it has given is left out.
+pub(crate) fn warn_once(warnings: impl IntoIterator<Item = impl AsRef<str>>) {
+    static GIVEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    for warning in warnings {
+        let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
+        if given.insert(warning.as_ref().to_owned()) {
+            write_remark("warning", &escape::line(warning.as_ref()));
+        }
+    }
 }
 
 /// Reports on standard error that the output could not be written, and returns the exit code.

@@ -217,8 +217,9 @@ impl Scenario {
         self.check()?;
         let mut drawn = self.draw(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
-        let graph = self.topology.build(self.peers, &mut rng, &read);
-        let graph = graph.map_err(|error| ScenarioError::model("topology", error))?;
+        let graph = self.topology.build_with_warnings(self.peers, &mut rng, &read);
+        let (graph, mut warnings) =
+            graph.map_err(|error| ScenarioError::model("topology", error))?;
         let graph = twins::add_copies(graph, &mut drawn.adversaries)
             .map_err(|error| ScenarioError::model("adversaries", error))?;
         twins::include_copies(&mut drawn.absent, self.peers, &drawn.adversaries);
@@ -234,6 +235,7 @@ impl Scenario {
             .links
             .compile(seed, &read)
             .map_err(|error| ScenarioError::model("links", error))?;
+        warnings.extend_from_slice(links.warnings());
         let (graph, links) = self.place_peers(seed, graph, links)?;
         let gaps = links.check_gaps(graph.peer_count(), seed);
         gaps.map_err(|error| ScenarioError::model("links", error))?;
@@ -270,8 +272,15 @@ impl Scenario {
         let has_chain = self.chain.enabled;
         let (light, overlays) = (drawn.light, drawn.overlays);
         let has_real_signatures = self.real_signatures;
-        let mut plan =
-            RunPlan { has_chain, light, tree, overlays, has_real_signatures, ..base.into() };
+        let mut plan = RunPlan {
+            has_chain,
+            light,
+            tree,
+            overlays,
+            has_real_signatures,
+            warnings,
+            ..base.into()
+        };
         drawn.actions.into_iter().for_each(|action| plan.add_action(action));
         Ok(plan)
     }

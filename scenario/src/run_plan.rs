@@ -26,12 +26,18 @@ pub struct RunPlan {
     pub(crate) further_actions: Vec<(usize, Action)>,
     /// See [`Scenario::real_signatures`](crate::Scenario::real_signatures).
     pub(crate) has_real_signatures: bool,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl RunPlan {
     /// Whether the peers have a chain.
     pub const fn has_chain(&self) -> bool {
         self.has_chain
+    }
+
+    /// What the scenario's files have and is not used, such as a column of a table.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 
     /// Whether a peer stores and checks whole blocks.
@@ -135,6 +141,7 @@ impl From<Plan> for RunPlan {
             overlays: None,
             further_actions: Vec::new(),
             has_real_signatures: false,
+            warnings: Vec::new(),
         }
     }
 }

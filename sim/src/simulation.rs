@@ -52,7 +52,9 @@ impl<P: Protocol> Simulation<P> {
         params: impl FnMut(PeerId) -> P::Params + 'static,
     ) -> Result<Self, ModelError> {
         let Network { peers, topology, links, seed } = network;
-        let read = |path: &str| -> io::Result<String> { std::fs::read_to_string(path) };
+        let read = |path: &str| -> io::Result<String> {
+            synod_machine::text::decode(&std::fs::read(path)?).map_err(io::Error::other)
+        };
         let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), read)?;
         let links = links.compile(seed, read)?;
         let setup = Setup { seed, graph, links, disk_sync: Duration::ZERO, codec: false };

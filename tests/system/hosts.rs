@@ -211,6 +211,38 @@ fn an_experiment_keeps_a_copy_of_its_latencies_and_notices_a_change() {
     assert!(String::from_utf8_lossy(&resumed.stderr).contains("files.far.csv"), "{resumed:?}");
 }
 
+#[test]
+fn every_command_that_reads_a_table_names_an_unused_column_once() {
+    let folder = Folder::new();
+    folder.write("far.csv", "from,to,samples,ms\nhere,there,9,20\n");
+    folder.write("links.csv", "source,target,weight\n0,1,5\n");
+    folder.write("calls.csv", "client,op,key,value,begin,end,node\na,write,x,1,0,1,n1\n");
+    let network = "
+        peers = 2
+        topology = { kind = 'file', path = 'links.csv' }
+        links = { regions = 'far.csv', locations = ['here', 'there'] }";
+    folder.write("two.toml", &format!("name = 'two'\nstop.time = '2 s'\nchecks = []{network}"));
+    let experiment = "name = 'two'\nrepetitions = 2\nwarm-up = '2 s'\nduration = '2 s'";
+    folder.write("grid.toml", &format!("{experiment}\n[scenario]{network}"));
+    let both = ["links.csv: column `weight` is not used", "far.csv: column `samples` is not used"];
+    for (line, warnings) in [
+        ("classic --history @calls.csv", &["calls.csv: column `node` is not used"][..]),
+        ("sim run @two.toml", &both),
+        ("sim run @two.toml --seed-range 1..=3", &both),
+        ("sim replay @two.toml --seed 1", &both),
+        ("run @grid.toml --results @runs", &both),
+        ("run --resume @runs/two/latest", &both),
+        ("up --scenario @two.toml --detach", &both),
+    ] {
+        let output = folder.synod(&format!("{line} --json"));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{line}: {output:?}");
+        for warning in warnings {
+            assert_eq!(stderr.matches(warning).count(), 1, "{line}: {stderr}");
+        }
+    }
+}
+
 /// Three steps between all pairs of these regions take 244 ms, as the mean over leaders and
 /// validators. That follows from cloudping.co's medians alone.
 #[test]

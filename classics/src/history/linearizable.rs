@@ -42,6 +42,7 @@ impl Zone<'_> {
 
 impl History {
     /// Whether each operation can take effect at one instant between its beginning and its end.
+    /// Operations that touch in time count as concurrent, even within a process.
     pub fn linearizable(&self) -> Answer {
         let mut keys = self.by(|it| &it.key).into_values();
         self.thin_air()

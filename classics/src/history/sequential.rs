@@ -32,18 +32,10 @@ impl History {
     /// Whether one order of all operations keeps the order of each process, and has each read see
     /// the last write before it.
     pub fn sequential(&self) -> Answer {
-        // Operations of a process that touch in time are concurrent for linearizability, which then
-        // does not imply this.
-        let touches = |(index, earlier): (usize, &Option<usize>)| {
-            earlier.is_some_and(|it| self.operations[it].end >= self.operations[index].begin)
-        };
         match self.causal() {
             no @ Answer::No(_) => no,
-            _ if self.linearizable() == Answer::Yes
-                && !self.predecessors().iter().enumerate().any(touches) =>
-            {
-                Answer::Yes
-            }
+            // By their times alone, operations of a process that touch are concurrent.
+            _ if self.linearizable() == Answer::Yes && !self.has_ties() => Answer::Yes,
             _ => self.search_order(),
         }
     }

@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::file::NOTHING;
+use synod_tables::history::{self as table, is_nothing};
+
 use super::{HistoryError, OPERATIONS_MAX, Operation, PROCESSES_MAX, Times};
 
 /// So many blanks before an operation show that its column is meant.
@@ -105,7 +106,7 @@ fn operation<'a>(process: &str, text: &'a str) -> Result<(Operation, &'a str), S
     };
     let key = key.trim();
     let value = value.trim();
-    let is_nothing = NOTHING.contains(&value.to_lowercase().as_str());
+    let is_nothing = is_nothing(value);
     if key.is_empty() || value.is_empty() || value.contains('(') || (is_write && is_nothing) {
         return Err(format!("`{:.40}` needs a key and a value; {EXPECTED}", first_word()));
     }
@@ -122,11 +123,7 @@ fn operation<'a>(process: &str, text: &'a str) -> Result<(Operation, &'a str), S
 
 /// Books add the number of the process, as in `W1(x)a`.
 fn is_write(verb: &str) -> Option<bool> {
-    match verb.trim_end_matches(char::is_numeric).to_lowercase().as_str() {
-        "w" | "write" | "put" => Some(true),
-        "r" | "read" | "get" => Some(false),
-        _ => None,
-    }
+    table::is_write(verb.trim_end_matches(char::is_numeric))
 }
 
 /// Many books let a key begin with 0.

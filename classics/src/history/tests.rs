@@ -112,6 +112,101 @@ fn the_checkers_agree_with_a_search_of_all_orders() {
     assert_eq!(kinds.len(), 4, "the histories must be of all kinds: {kinds:?}");
 }
 
+/// What `clients` busy clients see of true registers, with a clock whose tick is `tick` µs. A call
+/// takes 1 to 8 ms.
+fn true_history(rng: &mut Rng, [clients, calls, keys]: [u64; 3], tick: u64) -> Vec<Operation> {
+    let mut timed = Vec::new();
+    for client in 0..clients {
+        let mut now = rng.below(1_000);
+        for _ in 0..calls {
+            let took = 1_000 + rng.below(7_000);
+            timed.push((now + rng.below(took), client, now, now + took));
+            now += took + 20;
+        }
+    }
+    timed.sort_unstable();
+    let mut memory = BTreeMap::new();
+    let mut operations = Vec::new();
+    for (number, (_, client, begin, end)) in timed.into_iter().enumerate() {
+        let key = format!("k{}", rng.below(keys));
+        let is_write = rng.below(2) == 0;
+        if is_write {
+            memory.insert(key.clone(), number.to_string());
+        }
+        let value = memory.get(&key).cloned();
+        let process = format!("c{client}");
+        let [begin, end] = [begin, end].map(|time| (time / tick) as f64);
+        operations.push(Operation { process, is_write, key, value, begin, end });
+    }
+    // The order of the lines must not give the answer away.
+    operations.sort_by(|one, other| one.process.cmp(&other.process));
+    operations
+}
+
+#[test]
+fn true_histories_in_whole_milliseconds_are_linearizable() {
+    for (seed, calls) in (0..20).map(|seed| (seed, 16)).chain([(20, 160), (21, 160)]) {
+        let operations = true_history(&mut Rng::new(seed, 0, "history"), [30, calls, 5], 1_000);
+        let history = History::new(operations);
+        assert!(history.has_ties(), "seed {seed}");
+        assert_eq!(history.check()[0].1, Answer::Yes, "seed {seed}");
+    }
+}
+
+/// Tries all orders that keep the times, and the order in which each process has its operations.
+fn has_linearization(chains: &[&[Operation]], memory: &BTreeMap<&String, &String>) -> bool {
+    let can_be_next = |index: usize| {
+        let Some((next, rest)) = chains[index].split_first() else { return false };
+        let mut memory = memory.clone();
+        memory
+            .extend(next.value.as_ref().filter(|_| next.is_write).map(|value| (&next.key, value)));
+        let mut chains = chains.to_vec();
+        chains[index] = rest;
+        chains.iter().copied().flatten().all(|other| other.end >= next.begin)
+            && memory.get(&next.key).copied() == next.value.as_ref()
+            && has_linearization(&chains, &memory)
+    };
+    chains.iter().all(|chain| chain.is_empty()) || (0..chains.len()).any(can_be_next)
+}
+
+#[test]
+fn with_a_coarse_clock_the_checker_agrees_with_a_search_of_all_orders() {
+    let mut found_by_search = [0, 0];
+    for seed in 0..6_000 {
+        let rng = &mut Rng::new(seed, 0, "history");
+        let size = [2 + rng.below(3), 3, 2];
+        let tick = 2_000 << rng.below(5);
+        let mut operations = true_history(rng, size, tick);
+        // Some reads get the value of another operation.
+        for _ in 0..rng.below(5) {
+            let [read, other] = [(); 2].map(|()| rng.below(operations.len() as u64) as usize);
+            if !operations[read].is_write {
+                operations[read].key = operations[other].key.clone();
+                operations[read].value = operations[other].value.clone();
+            }
+        }
+        let chains: Vec<_> =
+            operations.chunk_by(|one, other| one.process == other.process).collect();
+        let expected = has_linearization(&chains, &BTreeMap::new());
+        let history = History::new(operations.clone());
+        let answer = history.linearizable_with_ties(ties::STEPS_MAX);
+        assert!(!matches!(answer, Answer::Undecided(_)), "seed {seed}: {operations:?}");
+        assert_eq!(answer == Answer::Yes, expected, "seed {seed}: {operations:?}");
+        if history.linearizable() == Answer::Yes && history.causal() == Answer::Yes {
+            found_by_search[usize::from(expected)] += 1;
+        }
+    }
+    assert!(found_by_search.iter().all(|count| *count > 20), "{found_by_search:?}");
+}
+
+#[test]
+fn the_search_among_equal_times_has_a_bound() {
+    let history = History::parse("a w x 1 0 0\na w y 1 0 0\na r x 1 0 0").expect("a history");
+    assert_eq!(history.linearizable_with_ties(100), Answer::Yes);
+    let reason = "too many operations share the time 0; use a finer clock";
+    assert_eq!(history.linearizable_with_ties(0), Answer::Undecided(reason.to_owned()));
+}
+
 #[test]
 fn a_search_that_is_too_large_is_undecided() {
     let free = (0..40).map(|process| format!("p{process} w k{process} 1 0 1; "));
@@ -125,31 +220,25 @@ fn a_search_that_is_too_large_is_undecided() {
 }
 
 #[test]
-fn tables_as_people_save_them_read_alike() {
-    let plain = History::parse("a w x 1 0 1.5\nb r x - 2 3").expect("a history");
-    for text in [
-        "process,operation,key,value,begin,end\r\na,write,x,1,0,1.5\r\nb,read,x,,2,3\r\n",
-        "Run of Monday\n\nClient;Op;Start;End;Key;Value\na;PUT;0;1,5;x;1\n;;;;;\nb;Get;2;3;x;nil",
-        "# two clients,\"unclosed\n\"a\"\tW\tx\t1\t0\t1.5\nb\tR\tx\tnull\t2\t3",
-        "a   w  x 1 0 1.5  \n  b r  x - 2   3",
-    ] {
-        assert_eq!(History::parse(text).expect(text).operations, plain.operations, "{text}");
-    }
+fn a_failed_write_has_no_effect_and_one_with_an_unknown_outcome_may_have() {
+    let linearizable = |status: &str, read: u8| {
+        let text = format!("a w x 1 0 1 ok\na w x 2 2 3 {status}\nb r x {read} 4 5 ok");
+        History::parse(&text).expect("a history").check()[0].1.to_string()
+    };
+    assert_eq!(linearizable("fail", 1), "yes");
+    assert_eq!(linearizable("fail", 2), "no: b reads x = 2 at 4, whose write has failed");
+    assert_eq!([1, 2].map(|read| linearizable("info", read)), ["yes", "yes"]);
+    // The client tries again.
+    assert_eq!(answers("a w x 1 0 1 fail; a w x 1 2 3 ok; b r x 1 4 5 ok")[0], "yes");
+    // The client goes on within the millisecond.
+    assert_eq!(answers("a w x 1 5 5 info; a r x 1 5 6 ok")[0], "yes");
 }
 
 #[test]
 fn errors_name_the_line_and_the_cause() {
     for (text, expected) in [
         ("", "line 1: no operations"),
-        ("a w x 1 0 1\n\n\nb cas x 1 2 3", "line 4: the operation is `cas`"),
         ("a w x 1 0 1\r\nb w x 1 2 3", "line 2: line 1 writes this value, too"),
-        ("a w x 1 noon 1", "line 1: the time is `noon`"),
-        ("a w x 1 0 1\nb r x  2 3", "line 2: too few cells"),
-        ("a w x 1 0 1\nprocess op key value begin end", "line 2: the operation is `op`"),
-        ("a w x 1 0 1700000000000000010", "line 1: the time is"),
-        ("a;w;x;1;900;1,200", "line 1: the comma in `1,200`"),
-        ("a w x 1 2 1", "line 1: it ends at 1, before"),
-        ("a w x - 0 1", "line 1: a write needs a value"),
         (
             "a w x 1 0 5\na r x 1 2 3",
             "line 2: a begins this before its operation of line 1 has ended",

@@ -23,7 +23,7 @@ use super::view::{PageArgs, check_writable, show};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::quote_path;
-use crate::shell::Shell;
+use crate::shell::{Shell, warn_once};
 
 /// `synod classic`.
 #[derive(Debug, Args)]
@@ -260,6 +260,7 @@ fn check(shell: Shell, path: &Path, output: &OutputArgs) -> Result<Exit, Command
         path: path.to_owned(),
         reason: error.to_string(),
     })?;
+    warn_once(history.warnings().iter().map(|warning| format!("{}: {warning}", path.display())));
     let operations = history.operations().len();
     output.svg.iter().try_for_each(|path| check_writable(path))?;
     let answers = history.check();
@@ -272,6 +273,10 @@ fn check(shell: Shell, path: &Path, output: &OutputArgs) -> Result<Exit, Command
         "nodes": diagram.names,
         "steps": diagram.steps,
     });
+    if history.origin() > 0 {
+        // As text, because readers of JSON round long numbers.
+        value["time_origin"] = json!(history.origin().to_string());
+    }
     answers.iter().for_each(|(property, answer)| value[property.replace(' ', "_")] = json!(answer));
     shell.result(&value, || print::history(&history, &diagram, &answers));
     Ok(Exit::Ok)

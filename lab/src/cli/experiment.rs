@@ -33,7 +33,7 @@ use super::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
-use crate::shell::{Shell, write_remark};
+use crate::shell::{Shell, warn_once, write_remark};
 
 /// The options that `synod run` and `synod compare` share.
 #[derive(Clone, Debug, Args)]
@@ -374,7 +374,7 @@ fn start(
         return Ok(Exit::Ok);
     }
     inputs::load(&mut cells, file.parent().unwrap_or(&file)).map_err(to_error)?;
-    inputs::check(&cells, experiment.first_seed).map_err(to_error)?;
+    warn_once(inputs::check(&cells, experiment.first_seed).map_err(to_error)?);
     let platform = if args.real { Platform::Real } else { Platform::Simulated };
     let args = args.within_memory(&experiment, &cells, platform).map_err(to_error)?;
     let mut execution = Execution::new(args.real, &args)?;
@@ -411,6 +411,9 @@ fn resume(
     let to_error = |source| CommandError::Experiment { file: path.to_path_buf(), source };
     let manifest = stored.folder.manifest().map_err(to_error)?;
     warn_of_other_program(&manifest);
+    if part.is_none() {
+        warn_once(inputs::check(&stored.cells, stored.experiment.first_seed).map_err(to_error)?);
+    }
     let saved = Some(stored.folder.path().join(HOSTS)).filter(|file| file.exists());
     let args = GridArgs { hosts: args.hosts.clone().or(saved), ..args.clone() };
     let args =

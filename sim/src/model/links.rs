@@ -40,7 +40,8 @@ pub struct Links {
     /// the first. By default, peers are spread at random over the regions, by their shares.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub locations: Vec<String>,
-    /// Only with a table, pairs or JSON in `regions`: what was measured. Default: `round-trip`.
+    /// Only with a table, pairs or JSON in `regions`: what was measured. Default: what the table's
+    /// header says, or else `round-trip`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency_is: Option<LatencyKind>,
     /// Only with `regions`: how much the latencies of links between the same two regions differ.
@@ -233,6 +234,11 @@ impl LinkModel {
     #[must_use]
     pub fn with_places(self, places: Vec<Place>) -> Self {
         Self { places, ..self }
+    }
+
+    /// What the file of latencies has and is not used, such as a column.
+    pub fn warnings(&self) -> &[String] {
+        self.atlas.as_ref().map_or(&[], |atlas| &atlas.warnings)
     }
 
     /// The places.

@@ -2,11 +2,11 @@
 //! latencies between them.
 
 mod atlas;
-mod measured;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
+use synod_tables::latencies::{LATENCY_MS_MAX, PLACES_MAX as REGIONS_MAX};
 
 pub(super) use self::atlas::Atlas;
 use super::{Distribution, ModelError, Rate, Span};
@@ -192,8 +192,6 @@ const BUILTIN: [(&str, &str); 2] = [
     ("bitcoin", include_str!("../../data/bitcoin.toml")),
     ("bitcoin-2015", include_str!("../../data/bitcoin-2015.toml")),
 ];
-/// The maximum number of regions. The index of a region must fit into one byte.
-const REGIONS_MAX: usize = 255;
 /// The tolerance for the sum of the shares, which are often published with four digits.
 const SHARE_TOLERANCE: f64 = 0.001;
 /// The maximum difference between the two directions, as a share of the larger latency. Pings of
@@ -201,8 +199,6 @@ const SHARE_TOLERANCE: f64 = 0.001;
 const ASYMMETRY_MAX: f64 = 0.2;
 /// A difference that is always accepted, because short latencies vary more.
 const ASYMMETRY_MS_MAX: f64 = 1.0;
-/// A minute, which is far longer than any latency on Earth.
-const LATENCY_MS_MAX: f64 = 60_000.0;
 
 #[cfg(test)]
 pub(super) mod tests;

@@ -1,6 +1,5 @@
 //! [`Topology`]: the links between peers at the start of a run.
 
-mod file;
 mod regular;
 
 use std::io;
@@ -8,9 +7,10 @@ use std::io;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
+use synod_tables::edges;
 
 use super::graph::check_links;
-use super::{Graph, ModelError};
+use super::{Graph, LINKS_MAX, ModelError};
 
 /// The links between peers at the start of a run.
 ///
@@ -27,9 +27,9 @@ pub enum Topology {
     /// Each peer is linked to all others. For committees, and for networks of up to 10,000 peers.
     Complete {},
     /// The links are listed in a text file, such as an edge list of NetworkX, SNAP or Gephi. Each
-    /// line has the numbers of two peers, such as `0 17` or `0,17`; further columns are ignored.
-    /// Peers are numbered from 0, and `#` begins a comment. The first line may be a header, whose
-    /// columns `source` and `target` have the peers.
+    /// line has the numbers of two peers, such as `0 17` or `0,17`; a warning names further
+    /// columns. Peers are numbered from 0, and `#` begins a comment. The first line may be a
+    /// header, whose columns `source` and `target` have the peers.
     File {
         /// The path of the file, relative to the scenario's folder.
         path: String,
@@ -66,23 +66,48 @@ impl Topology {
         rng: &mut Rng,
         read: impl FnOnce(&str) -> io::Result<String>,
     ) -> Result<Graph, ModelError> {
+        self.build_with_warnings(peers, rng, read).map(|(graph, _)| graph)
+    }
+
+    /// Like [`Topology::build`], and says what a file has and is not used, such as a column.
+    pub fn build_with_warnings(
+        &self,
+        peers: u32,
+        rng: &mut Rng,
+        read: impl FnOnce(&str) -> io::Result<String>,
+    ) -> Result<(Graph, Vec<String>), ModelError> {
         if peers == 0 {
             return Err(ModelError::value("peers", "at least 1", peers));
         }
-        match self {
+        let graph = match self {
             Self::Complete {} => {
                 check_links(u64::from(peers) * u64::from(peers - 1) / 2, "peers")?;
-                Ok(complete(peers))
+                complete(peers)
             }
             Self::File { path } => {
                 let text = read(path).map_err(|error| file_error(path, &error))?;
-                file::parse(&text, peers).map_err(|error| file_error(path, &error))
+                return listed(path, &text, peers);
             }
-            &Self::RandomRegular { degree } => regular::build(peers, degree, rng),
-            &Self::Ring { neighbours } => ring(peers, neighbours),
-            &Self::ScaleFree { links } => scale_free(peers, links, rng),
-        }
+            &Self::RandomRegular { degree } => regular::build(peers, degree, rng)?,
+            &Self::Ring { neighbours } => ring(peers, neighbours)?,
+            &Self::ScaleFree { links } => scale_free(peers, links, rng)?,
+        };
+        Ok((graph, Vec::new()))
     }
+}
+
+/// The graph of an edge list, and the warnings about it. It must be connected, so that most
+/// truncated files are noticed.
+fn listed(path: &str, text: &str, peers: u32) -> Result<(Graph, Vec<String>), ModelError> {
+    let edges = edges::read(text, peers, LINKS_MAX as usize);
+    let edges = edges.map_err(|error| file_error(path, &error))?;
+    let graph = Graph::new(peers, &edges.links);
+    if let Some(peer) = graph.components().iter().position(|&component| component != 0) {
+        let expected = "a path from peer 0 to every peer";
+        let error = ModelError::value("links", expected, format!("none to peer {peer}"));
+        return Err(file_error(path, &error));
+    }
+    Ok((graph, edges.warnings.iter().map(|warning| format!("{path}: {warning}")).collect()))
 }
 
 pub(super) fn file_error(path: &str, reason: &impl ToString) -> ModelError {

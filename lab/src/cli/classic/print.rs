@@ -176,7 +176,10 @@ pub(super) fn history(history: &History, diagram: &Diagram, answers: &[(&str, An
         Times::Unknown => " The numbers are no times; space the operations out to give them some.",
         _ => "",
     };
-    let legend = format!("An arrow leads from a write to a read that sees it.{times}");
+    let mut legend = format!("An arrow leads from a write to a read that sees it.{times}");
+    if history.origin() > 0 {
+        legend += &format!(" Times count from {}.", history.origin());
+    }
     let mut lines = vec![drawing(diagram, &legend), String::new()];
     lines.push(labelled("operations", NAME, &history.operations().len().to_string()));
     lines.extend(answers.iter().map(|(property, it)| labelled(property, NAME, &it.to_string())));

@@ -19,7 +19,7 @@ use super::{Overrides, fields};
 use crate::cli::choices;
 use crate::error::CommandError;
 use crate::quote::quote_path;
-use crate::shell::write_remark;
+use crate::shell::{warn_once, write_remark};
 
 /// The options that select a scenario and a seed. The scenario is part of the program, read from a
 /// file, or generated as by `synod swarm`.
@@ -156,6 +156,7 @@ impl ScenarioFile {
             .and_then(|()| self.scenario.run_plan_in(seed, folder))
             // The links of an edge list are known only now.
             .and_then(|plan| check(plan.graph.link_count()).map(|()| plan));
+        let plan = plan.inspect(|plan| warn_once(plan.warnings()));
         plan.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
     }
 

@@ -2,8 +2,9 @@
 
 use std::io;
 
-use super::measured::Measured;
-use super::{LatencyKind, REGIONS_MAX, Region, Regions};
+use synod_tables::latencies::{self, Latencies};
+
+use super::{LatencyKind, Region, Regions};
 use crate::model::topology::file_error;
 use crate::model::{Distribution, Links, ModelError, Rate, Span};
 
@@ -12,6 +13,8 @@ pub(super) const AWS: &str = "aws";
 const AWS_TEXT: &str = include_str!("../../../data/aws.csv");
 /// The number of names that an error lists.
 const NAMED_MAX: usize = 40;
+/// The maximum size of regions in TOML, whose parser takes many times this memory.
+const TOML_BYTES_MAX: usize = 16 << 20;
 
 /// The regions of a run.
 #[derive(Clone, Debug)]
@@ -24,6 +27,8 @@ pub(in crate::model) struct Atlas {
     pub(in crate::model) turns: Vec<u8>,
     /// The pairs of regions without a measurement.
     gaps: Vec<[u8; 2]>,
+    /// What the file has and is not used.
+    pub(in crate::model) warnings: Vec<String>,
 }
 
 impl Atlas {
@@ -45,35 +50,45 @@ impl Atlas {
                 file_error(source, &reason)
             })?,
         };
-        let is_toml = text.parse::<toml::Table>().is_ok_and(|table| !table.is_empty());
+        let is_small = text.len() <= TOML_BYTES_MAX;
+        let is_toml = is_small
+            && text.contains(['=', '['])
+            && text.parse::<toml::Table>().is_ok_and(|table| !table.is_empty());
         let is_described = is_toml || source.ends_with(".toml");
         if links.latency_is.is_some() && (is_described || source == AWS) {
             let expected = format!("no value, because `{source}` says that itself");
             return Err(ModelError::value("latency-is", expected, "one"));
         }
+        if is_described && !is_small {
+            let reason = format!("regions in TOML have at most {TOML_BYTES_MAX} bytes");
+            return Err(file_error(source, &reason));
+        }
         if is_described {
             let regions = Regions::parse(&text).map_err(|error| file_error(source, &error))?;
             return Self::of_described(regions, &links.locations);
         }
-        let measured = Measured::parse(&text).map_err(|error| file_error(source, &error))?;
-        Self::of_measured(source, &measured, links)
+        let measured = latencies::read(&text, &links.locations);
+        Self::of_measured(source, &measured.map_err(|error| file_error(source, &error))?, links)
     }
 
     fn of_described(regions: Regions, locations: &[String]) -> Result<Self, ModelError> {
         let names: Vec<String> = regions.regions.iter().map(|it| it.name.clone()).collect();
-        let turns = find_all(&names, locations)?.into_iter().map(|index| index as u8).collect();
-        Ok(Self { regions, is_measured: false, turns, gaps: Vec::new() })
+        let find =
+            |name: &str| names.iter().position(|it| it.to_lowercase() == name.to_lowercase());
+        let located = find_all(locations, find, &listed(&names))?;
+        let turns = located.into_iter().map(|index| index as u8).collect();
+        Ok(Self { regions, is_measured: false, turns, gaps: Vec::new(), warnings: Vec::new() })
     }
 
-    fn of_measured(source: &str, measured: &Measured, links: &Links) -> Result<Self, ModelError> {
-        let located = find_all(&measured.names, &links.locations)?;
+    fn of_measured(source: &str, measured: &Latencies, links: &Links) -> Result<Self, ModelError> {
+        let known = match measured.has_more {
+            true => format!("{}, and more", measured.names[..NAMED_MAX].join(", ")),
+            false => listed(&measured.names),
+        };
+        let located = find_all(&links.locations, |name| measured.find(name), &known)?;
         let mut kept: Vec<usize> = (0..measured.names.len()).collect();
-        if kept.len() > REGIONS_MAX {
+        if measured.has_more {
             kept.retain(|index| located.contains(index));
-        }
-        if !(1..=REGIONS_MAX).contains(&kept.len()) {
-            let expected = format!("1 to {REGIONS_MAX} of the {} regions", measured.names.len());
-            return Err(ModelError::value("locations", expected, kept.len()));
         }
         let latency = |from: u8, to: u8| measured.between(kept[from as usize], kept[to as usize]);
         let all = || 0..kept.len() as u8;
@@ -88,7 +103,7 @@ impl Atlas {
         let regions = Regions {
             name: source.to_owned(),
             source: source.to_owned(),
-            latency_is: links.latency_is.unwrap_or(LatencyKind::RoundTrip),
+            latency_is: latency_kind(source, measured, links.latency_is)?,
             latency_ms: all().map(row).collect(),
             jitter: Distribution::Constant { value: Span::ZERO },
             regions: kept.iter().map(region).collect(),
@@ -99,6 +114,7 @@ impl Atlas {
             is_measured: true,
             turns: located.iter().map(turn).collect(),
             gaps: pairs.filter(|[one, other]| latency(*one, *other).is_none()).collect(),
+            warnings: measured.warnings.iter().map(|it| format!("{source}: {it}")).collect(),
         })
     }
 
@@ -130,14 +146,34 @@ impl Atlas {
     }
 }
 
-/// The index in `names` of each location.
-fn find_all(names: &[String], locations: &[String]) -> Result<Vec<usize>, ModelError> {
-    let find = |location: &String| {
-        let index = names.iter().position(|name| name.to_lowercase() == location.to_lowercase());
-        let expected = || format!("names among {}", listed(names));
-        index.ok_or_else(|| ModelError::value("locations", expected(), format!("`{location}`")))
+/// What measured latencies stand for: what the scenario or the header says, or else round trips.
+fn latency_kind(
+    source: &str,
+    measured: &Latencies,
+    chosen: Option<LatencyKind>,
+) -> Result<LatencyKind, ModelError> {
+    let (named, word) = match measured.is_round_trip {
+        None => return Ok(chosen.unwrap_or(LatencyKind::RoundTrip)),
+        Some(false) => (LatencyKind::OneWay, "one-way"),
+        Some(true) => (LatencyKind::RoundTrip, "round-trip"),
     };
-    locations.iter().map(find).collect()
+    if chosen.is_some_and(|chosen| chosen != named) {
+        let expected = format!("`{word}`, as the header of `{source}` says");
+        return Err(ModelError::value("latency-is", expected, "the opposite"));
+    }
+    Ok(named)
+}
+
+/// The index of each location. `known` lists the names for an error.
+fn find_all(
+    locations: &[String],
+    find: impl Fn(&str) -> Option<usize>,
+    known: &str,
+) -> Result<Vec<usize>, ModelError> {
+    let unknown = |location: &String| {
+        ModelError::value("locations", format!("names among {known}"), format!("`{location}`"))
+    };
+    locations.iter().map(|location| find(location).ok_or_else(|| unknown(location))).collect()
 }
 
 fn listed(items: &[String]) -> String {

@@ -132,6 +132,21 @@ fn invalid_data_files_are_rejected_with_the_field() {
 }
 
 #[test]
+fn a_header_says_whether_latencies_are_round_trips() {
+    let one_way = |column: &str, latency_is| {
+        let links = crate::model::Links { latency_is, ..Default::default() };
+        let atlas = Atlas::read("ours.csv", &links, |_| Ok(format!("from,to,{column}\na,b,80")));
+        atlas.map(|atlas| atlas.latency(0, 1)).map_err(|error| error.to_string())
+    };
+    assert_eq!(one_way("ms", None), Ok(Span::from_millis(40)));
+    assert_eq!(one_way("ms", Some(LatencyKind::OneWay)), Ok(Span::from_millis(80)));
+    assert_eq!(one_way("one_way_ms", None), Ok(Span::from_millis(80)));
+    let message =
+        "latency-is: expected `round-trip`, as the header of `ours.csv` says, got the opposite";
+    assert_eq!(one_way("rtt", Some(LatencyKind::OneWay)), Err(message.to_owned()));
+}
+
+#[test]
 fn built_in_regions_are_valid() {
     assert_eq!(Regions::builtin_names().collect::<Vec<_>>(), ["bitcoin", "bitcoin-2015", "aws"]);
     for name in Regions::builtin_names() {

@@ -137,6 +137,9 @@ fn a_graph_is_read_from_the_named_file() {
         .map_err(|error| error.to_string());
     let message = "net.txt: line 2: expected numbers below 3, the number of peers, got `1 5`";
     assert_eq!(invalid, Err(message.to_owned()));
+    let divided = topology.build(3, &mut rng(0), |_| Ok("0 1".to_owned()));
+    let message = "net.txt: links: expected a path from peer 0 to every peer, got none to peer 2";
+    assert_eq!(divided.map_err(|error| error.to_string()), Err(message.to_owned()));
     let missing = topology.build(3, &mut rng(0), |_| Err(io::Error::other("no such file")));
     assert_eq!(missing.map_err(|error| error.to_string()), Err("net.txt: no such file".to_owned()));
 }

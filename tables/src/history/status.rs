@@ -1,0 +1,89 @@
+//! The column that says how a call ended, with the three outcomes of Jepsen's histories.
+
+use crate::header::words;
+use crate::number::is_gap;
+use crate::rows::Row;
+use crate::shown;
+use crate::table::Table;
+
+/// How a call ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Status {
+    /// It has not taken effect, and never will.
+    Fail,
+    /// It may take effect at any time after its beginning, or never.
+    Info,
+    /// It has taken effect.
+    Ok,
+}
+
+/// A column of statuses.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StatusColumn {
+    pub(super) column: usize,
+    /// What `true` means, if the name of the column is a question, such as `failed`.
+    if_true: Option<Status>,
+}
+
+impl StatusColumn {
+    /// Finds a column beside the `used` ones that has a fitting name, and some status. Without a
+    /// header, it is the seventh.
+    pub(super) fn find(table: &Table<'_>, used: &[usize]) -> Option<Self> {
+        let candidates: Vec<Self> = match &table.header {
+            None => vec![Self { column: used.len(), if_true: None }],
+            Some(header) => {
+                let columns = (0..header.row.cells.len()).filter(|column| !used.contains(column));
+                columns.filter_map(|column| Self::named(header.row.cell(column), column)).collect()
+            }
+        };
+        if candidates.is_empty() {
+            return None;
+        }
+        table.rows().flatten().find_map(|row| {
+            let is_shown = |it: &&Self| {
+                let word = it.word(&row);
+                it.status(&word).is_some() || word == "error" || word == "invoke"
+            };
+            candidates.iter().find(is_shown).copied()
+        })
+    }
+
+    /// The status of a row's call. An empty cell marks nothing, so the call is `ok`.
+    pub(super) fn read(self, row: &Row<'_>) -> Result<Status, String> {
+        let word = self.word(row);
+        self.status(&word).or(is_gap(&word).then_some(Status::Ok)).ok_or_else(|| {
+            format!(
+                "the status is {}; write `ok`, `fail` if the call has not taken effect, or `info` \
+                 if it may have",
+                shown(row.cell(self.column))
+            )
+        })
+    }
+
+    fn named(name: &str, column: usize) -> Option<Self> {
+        let if_true = match words(name).last()?.as_str() {
+            "outcome" | "result" | "state" | "status" | "type" => None,
+            "ok" | "succeeded" | "success" | "successful" => Some(Status::Ok),
+            "fail" | "failed" | "failure" => Some(Status::Fail),
+            _ => return None,
+        };
+        Some(Self { column, if_true })
+    }
+
+    fn word(self, row: &Row<'_>) -> String {
+        row.cell(self.column).trim_start_matches(':').to_lowercase()
+    }
+
+    fn status(self, word: &str) -> Option<Status> {
+        match word {
+            "ok" | "success" | "succeeded" | "committed" => Some(Status::Ok),
+            "fail" | "failed" | "failure" | "aborted" => Some(Status::Fail),
+            "info" | "timeout" | "unknown" | "indeterminate" => Some(Status::Info),
+            "true" | "yes" | "1" => self.if_true,
+            "false" | "no" | "0" => {
+                self.if_true.map(|it| if it == Status::Ok { Status::Fail } else { Status::Ok })
+            }
+            _ => None,
+        }
+    }
+}

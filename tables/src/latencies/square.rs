@@ -1,0 +1,167 @@
+//! Reads a square table. Its header and its first column may have the names of the places. Without
+//! any, they are numbered from 0.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{LATENCY_MS_MAX, LATENCY_WORDS, Latencies, folded, is_name, unit_or_default};
+use crate::header::{Header, has_word, words};
+use crate::number::{Numbers, Unit, is_number};
+use crate::rows::{COLUMNS_MAX, Row, Separator};
+use crate::table::Table;
+use crate::{TableError, shown, unused};
+
+/// The names of columns that a spreadsheet has computed from the others.
+const SUMMARIES: [&str; 8] = ["average", "avg", "max", "mean", "median", "min", "sum", "total"];
+
+/// The columns of latencies.
+#[derive(Default)]
+struct Columns {
+    /// For each column, the index of its place, if a run can use it.
+    places: Vec<Option<usize>>,
+    by_name: BTreeMap<String, Option<usize>>,
+    /// The header's cells that name no place.
+    unused: BTreeSet<usize>,
+}
+
+pub(super) fn read(
+    table: &Table<'_>,
+    has_corner: bool,
+    has_row_names: bool,
+    all: &mut Latencies,
+) -> Result<(), TableError> {
+    let header = table.header.as_ref();
+    let first_name = usize::from(has_corner);
+    let first_cell = usize::from(has_row_names);
+    let columns = match header {
+        Some(header) => Columns::of_header(table, header, [first_name, first_cell], all)?,
+        None => Columns::of_rows(table, has_row_names, all)?,
+    };
+    let count = columns.places.len();
+    let corner = header.filter(|header| has_corner && describes_latencies(header.row.cell(0)));
+    all.note_direction(corner.map_or("", |header| header.row.cell(0)));
+    let below = |column: usize| header?.unit_below(first_name + column);
+    let unit = unit_or_default(table, below(0).or(corner.and_then(|header| header.unit(0))))?;
+    let max = LATENCY_MS_MAX / unit.per(Unit::MILLISECONDS);
+    let numbers = Numbers::new(Some(table), (first_cell..first_cell + count).collect(), max);
+    let places = columns.places.iter().enumerate();
+    let used: Vec<(usize, usize)> =
+        places.filter_map(|(at, place)| Some((at, (*place)?))).collect();
+    for (index, row) in table.rows().enumerate() {
+        let row = row?;
+        let from = columns.sender(&row, (!has_row_names).then_some(index))?;
+        check_width(&row, row.filled().len() - first_cell, index, count, table.separator())?;
+        let Some(from) = from else { continue };
+        for &(column, to) in &used {
+            let unit = below(column).unwrap_or(unit);
+            let added = all.add((from, to), row.cell(first_cell + column), &numbers, unit);
+            added.map_err(|reason| row.error(reason))?;
+        }
+    }
+    all.warnings.extend(unused::warning(header, &columns.unused));
+    all.warnings.extend(diagonal_warning(all));
+    Ok(())
+}
+
+impl Columns {
+    /// The first latency of a row is in the cell `first_cell`, and its name in `first_name`.
+    fn of_header(
+        table: &Table<'_>,
+        header: &Header<'_>,
+        [first_name, first_cell]: [usize; 2],
+        all: &mut Latencies,
+    ) -> Result<Self, TableError> {
+        let sample = table.sample()?;
+        let mut columns = Self::default();
+        for (column, name) in header.row.filled().iter().enumerate().skip(first_name) {
+            let cells = || sample.iter().map(|row| row.cell(column - first_name + first_cell));
+            let is_text = cells().any(is_name) && !cells().any(is_number);
+            let is_summary = SUMMARIES.iter().any(|it| it.eq_ignore_ascii_case(name));
+            let has_row = || sample.iter().any(|row| folded(row.cell(0)) == folded(name));
+            if (is_text || is_summary) && first_cell > 0 && !has_row() {
+                columns.places.push(None);
+                columns.unused.insert(column);
+            } else {
+                columns.push(name, all).map_err(|reason| header.row.error(reason))?;
+            }
+        }
+        Ok(columns)
+    }
+
+    fn of_rows(
+        table: &Table<'_>,
+        has_row_names: bool,
+        all: &mut Latencies,
+    ) -> Result<Self, TableError> {
+        let mut columns = Self::default();
+        for (index, row) in table.rows().enumerate() {
+            let row = row?;
+            if index == COLUMNS_MAX {
+                return Err(row.error(format!("a square table has at most {COLUMNS_MAX} lines")));
+            }
+            let name = if has_row_names { row.cell(0).to_owned() } else { index.to_string() };
+            columns.push(&name, all).map_err(|reason| row.error(reason))?;
+        }
+        Ok(columns)
+    }
+
+    fn push(&mut self, name: &str, all: &mut Latencies) -> Result<(), String> {
+        let place = all.place(name)?;
+        self.places.push(place);
+        match self.by_name.insert(folded(name), place) {
+            Some(_) => Err(format!("{} is named twice", shown(name))),
+            None => Ok(()),
+        }
+    }
+
+    /// The place of a row: by its index if it has no name.
+    fn sender(&self, row: &Row<'_>, index: Option<usize>) -> Result<Option<usize>, TableError> {
+        let place = match index {
+            Some(index) => self.places.get(index),
+            None => self.by_name.get(&folded(row.cell(0))),
+        };
+        place.copied().ok_or_else(|| match (index, row.cell(0)) {
+            (Some(_), _) => row.error("there are more lines than columns"),
+            (None, "") => row.error("the line has no name; a square table has one line of header"),
+            (None, name) => row.error(format!("no column is called {}", shown(name))),
+        })
+    }
+}
+
+/// Whether the corner says what the cells are, as `rtt_s` does, and `US regions` does not.
+fn describes_latencies(corner: &str) -> bool {
+    let words = words(corner);
+    has_word(&words, &LATENCY_WORDS)
+        || has_word(&words, &["way"])
+        || (!corner.contains("US") && words.last().is_some_and(|word| Unit::named(word).is_some()))
+}
+
+/// Checks the number of latencies in the row with this index, in a table of `count` places.
+fn check_width(
+    row: &Row<'_>,
+    got: usize,
+    index: usize,
+    count: usize,
+    separator: Separator,
+) -> Result<(), TableError> {
+    let expected = || format!("expected {count} latencies, got {got}");
+    // Blanks cannot show which cells are empty, unless the table is a lower triangle.
+    if separator == Separator::Blanks && got < count && ![index, index + 1].contains(&got) {
+        let reason = "they can be the first or the last ones; write - for a gap";
+        return Err(row.error(format!("{}; {reason}", expected())));
+    }
+    if got > count {
+        return Err(row.error(expected()));
+    }
+    Ok(())
+}
+
+/// Warns of a place that is farther from itself than from all others, as when cells have slipped.
+fn diagonal_warning(all: &Latencies) -> Option<String> {
+    let is_odd = |place: &usize| {
+        let others = (0..all.names.len()).filter(|other| other != place);
+        let farthest = others.filter_map(|other| all.between(*place, other)).reduce(f64::max);
+        farthest.is_some() && all.between(*place, *place) > farthest
+    };
+    let name = shown(&all.names[(0..all.names.len()).find(is_odd)?]);
+    Some(format!("the latency within {name} is longer than to any other place; check its line"))
+}
