@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_tables::TableError;
 use synod_tables::history::{self as table, COLUMNS, Call, Calls};
 
-use super::{History, Operation, Times, slide};
+use super::{History, Operation, slide};
 
 /// The maximum number of operations in a file.
 pub const OPERATIONS_MAX: usize = 100_000;
