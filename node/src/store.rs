@@ -4,15 +4,20 @@
 //! a killed process and a power loss. Many commits together follow to the tables of a redb file,
 //! and readers find them in memory until then. A store that was closed is that file alone. redb
 //! locks it, so that no store is open twice at the same time.
+//!
+//! Every frame of the log and every page of the file has a checksum, so damage is an error and
+//! never a wrong or missing record.
 
 mod coins;
 mod damage;
+mod draft;
 mod error;
 mod files;
 mod hot;
 mod identity;
 mod layer;
 mod log;
+mod pages;
 mod payment_log;
 mod preview;
 mod runs;
@@ -33,12 +38,12 @@ use synod_machine::{Bytes, Key, Wire, wire};
 pub(crate) use damage::catch_damage;
 pub use error::StoreError;
 use error::storage;
-pub use files::log_paths;
-use files::{builder, check_file};
+use files::Depth;
+pub use files::{FILE, log_paths};
 pub use hot::Hot;
 pub use identity::{SCHEMA, StoreIdentity};
-use log::LogFile;
-use preview::Preview;
+use log::Log;
+use pages::CheckedPages;
 use tables::Tables;
 use writer::Writer;
 
@@ -101,51 +106,41 @@ impl Store {
         identity: &StoreIdentity,
         first_writes: &[Write],
     ) -> Result<Self, StoreError> {
-        if files::is_absent(path)? {
-            files::create(path, identity, first_writes)?;
-        }
-        check_file(path, identity)?;
+        draft::create_or_upgrade(path, identity, first_writes)?;
         catch_damage(|| {
-            let database = builder().open(path).map_err(storage)?;
-            let [first, second] = log_paths(path).map(|log| files::open_log(&log));
+            drop(files::check(path, identity, Depth::Bounded)?);
+            let database = files::open_tables(CheckedPages::new(files::open_file(path)?))?;
+            let log = files::open_log(path)?;
             // Sync the folder to make the names durable. Existing files need this, too: the
             // process that created them may have been killed before it synced the folder.
             files::open_folder(path)?.sync_all().map_err(StoreError::from_io)?;
-            Self::resume(database, [first?, second?], identity, Some(path.to_path_buf()))
+            Self::resume(database, log, identity, Some(path.to_path_buf()))
         })
     }
 
     /// Opens an existing store without changing it. Repairs and commits stay in memory.
     pub fn preview(path: &Path, identity: &StoreIdentity) -> Result<Self, StoreError> {
-        Self::preview_after(path, identity, |_| Ok(()))
+        Self::preview_after(path, identity, Depth::Bounded)
     }
 
     /// Like [`preview`](Self::preview), but first compares every page with its checksum.
     pub fn verify(path: &Path, identity: &StoreIdentity) -> Result<Self, StoreError> {
-        Self::preview_after(path, identity, |database| {
-            database.check_integrity().map(drop).map_err(storage)
-        })
+        Self::preview_after(path, identity, Depth::Whole)
     }
 
     fn preview_after(
         path: &Path,
         identity: &StoreIdentity,
-        check: impl FnOnce(&mut Database) -> Result<(), StoreError>,
+        depth: Depth,
     ) -> Result<Self, StoreError> {
-        check_file(path, identity)?;
-        catch_damage(|| {
-            let mut database =
-                builder().create_with_backend(Preview::open(path)?).map_err(storage)?;
-            check(&mut database)?;
-            let [first, second] = log_paths(path).map(|log| files::preview_log(&log));
-            Self::resume(database, [first?, second?], identity, None)
-        })
+        let database = files::check(path, identity, depth)?;
+        catch_damage(|| Self::resume(database, files::preview_log(path)?, identity, None))
     }
 
     /// Migrates the tables, and adds what a crash has left in the log.
     fn resume(
         database: Database,
-        log: [LogFile; 2],
+        log: Log,
         identity: &StoreIdentity,
         path: Option<PathBuf>,
     ) -> Result<Self, StoreError> {
@@ -159,6 +154,12 @@ impl Store {
     /// The store's file, if it has one.
     pub fn path(&self) -> Option<&Path> {
         self.path.as_deref()
+    }
+
+    /// The first damage that was found since the store was opened. After that, any read or write
+    /// may fail.
+    pub fn damage(&self) -> Option<StoreError> {
+        self.tables.damage()
     }
 
     /// Applies `writes` in order, all or none. After `Ok` they survive a killed process and a power
@@ -189,7 +190,7 @@ impl Store {
         keys: &[Key],
         convert: impl Fn(&Key, &[u8]) -> Result<R, StoreError>,
     ) -> Result<Vec<Option<R>>, StoreError> {
-        catch_damage(|| self.tables.read(keys, convert))
+        self.tables.access(|| self.tables.read(keys, convert))
     }
 
     /// The size of the store.
@@ -200,7 +201,7 @@ impl Store {
         {
             file_bytes += path.metadata().map_err(StoreError::from_io)?.len();
         }
-        catch_damage(|| {
+        self.tables.access(|| {
             let layers = self.tables.layers();
             let transaction = self.tables.database.begin_read().map_err(storage)?;
             let logged: usize = layers.oldest_first().map(|layer| layer.index().len()).sum();

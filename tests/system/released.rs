@@ -41,6 +41,19 @@ fn a_payment_in_the_log_of_schema_6_is_still_known() {
     assert!(payment["status"] == "pending" || payment["status"] == "confirmed", "{payment}");
 }
 
+/// Its four validators were killed, so their last commits are in their logs.
+#[test]
+fn the_logs_of_schema_7_are_read_even_if_the_migration_is_killed() {
+    let net = unpack(&sample("../schema-7/killed.tar.gz"));
+    for peer in net.path.read_dir().expect("a folder").flatten().map(|entry| entry.path()) {
+        if peer.join("node.toml").exists() {
+            (1..=4).for_each(|writes| kill_after_writes(&peer, writes));
+        }
+    }
+    assert_whole(&net, "../schema-7/killed");
+    net.run("tx send --from alice --to bob --amount 1 --wait 1");
+}
+
 /// Starts a peer and kills it once its store was seen to change so often, or once it is ready.
 fn kill_after_writes(peer: &Path, mut writes: usize) {
     let changed_at = || {

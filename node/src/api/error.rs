@@ -10,7 +10,7 @@ use synod_machine::{Reject, WireError};
 use super::client::ErrorCode;
 use super::types::{BlockRef, ErrorBody, ErrorDetail};
 use crate::handle::{Stopped, SubmitError};
-use crate::store::StoreError;
+use crate::store::{self, StoreError};
 
 /// The code of the error for bodies that are longer than a route accepts.
 pub(crate) const BODY_TOO_LARGE: &str = "body_too_large";
@@ -200,7 +200,8 @@ impl From<WireError> for Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         tracing::error!(%error, "the store cannot be read");
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "store", error.to_string()).hint(error.hint())
+        let message = format!("{}: {error}", error.file(store::FILE.as_ref()).display());
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "store", message).hint(error.hint())
     }
 }
 

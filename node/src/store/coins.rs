@@ -8,11 +8,11 @@ use synod_ledger::{Address, Coin, OutPoint, Snapshot, TxId};
 use synod_machine::{Bytes, Key, wire};
 use synod_peer::Record;
 
-use super::identity::{self, META};
+use super::identity;
 use super::layer::Layer;
 use super::runs::{self, MergeTree};
-use super::tables::{RECORDS, Tables};
-use super::{Store, StoreError, Write, catch_damage, decode, storage};
+use super::tables::{RECORDS, Tables, schema};
+use super::{Store, StoreError, Write, decode, storage};
 
 /// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so
 /// runs have no limit.
@@ -45,7 +45,7 @@ impl Store {
         snapshot: &Snapshot,
         owner: &Address,
     ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
-        catch_damage(|| self.find_coins(snapshot, owner))
+        self.tables.access(|| self.find_coins(snapshot, owner))
     }
 
     fn find_coins(
@@ -93,7 +93,7 @@ impl Store {
 impl Tables {
     /// Migrates a store that has a record for each coin.
     pub(super) fn merge_coin_records(&self) -> Result<(), StoreError> {
-        if self.schema()? != SCHEMA_WITH_COIN_RECORDS {
+        if schema(&self.database)? != SCHEMA_WITH_COIN_RECORDS {
             return Ok(());
         }
         let transaction = self.begin()?;
@@ -116,11 +116,6 @@ impl Tables {
         identity::write_schema(&transaction)?;
         transaction.commit().map_err(storage)
     }
-
-    fn schema(&self) -> Result<u32, StoreError> {
-        let transaction = self.database.begin_read().map_err(storage)?;
-        identity::schema(&transaction.open_table(META).map_err(storage)?)
-    }
 }
 
 /// The key of the coin with this name.
@@ -141,7 +136,7 @@ mod tests {
 
     use super::*;
     use crate::api::testing::{ALICE, BOB, address, chain};
-    use crate::store::identity::META_SCHEMA;
+    use crate::store::identity::{META, META_SCHEMA};
     use crate::store::{SCHEMA, StoreIdentity};
 
     #[test]
@@ -206,7 +201,7 @@ mod tests {
         drop(store);
         for _ in 0..2 {
             let store = Store::open(&path, &identity).expect("the store is migrated");
-            assert_eq!(store.tables.schema().expect("the store is readable"), SCHEMA);
+            assert_eq!(schema(&store.tables.database).expect("the store is readable"), SCHEMA);
             let snapshot = chain.state().first_snapshot().snapshot;
             for user in [ALICE, BOB, 77] {
                 let coins =

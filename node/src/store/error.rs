@@ -1,8 +1,11 @@
 //! Errors of the store.
 
 use std::io;
+use std::path::{Path, PathBuf};
 
 use synod_machine::Bytes;
+
+use super::log_paths;
 
 /// Why a store cannot be opened, read or written.
 #[derive(Debug, thiserror::Error)]
@@ -28,9 +31,20 @@ pub enum StoreError {
     /// The store is already open.
     #[error("the store is in use by another process")]
     Locked,
-    /// The store was not closed, and its last commits are in files that are gone.
+    /// A file of the log is in a state that no crash leaves.
+    #[error("the store's log is damaged: {reason}")]
+    LogDamaged {
+        /// The file's index in [`log_paths`].
+        file: usize,
+        /// What is wrong.
+        reason: &'static str,
+    },
+    /// The store was not closed, and its last commits are in a file that is gone.
     #[error("the store was not closed, and its log is missing")]
-    LogMissing,
+    LogMissing {
+        /// The file's index in [`log_paths`].
+        file: usize,
+    },
     /// A newer version of this program wrote the store.
     #[error("the store has schema {got}; this program knows schemas up to {expected}")]
     NewerSchema {
@@ -66,22 +80,43 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// Whether the store's files have been changed or lost by something else than a crash.
+    pub const fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            Self::Corrupt(_)
+                | Self::Empty
+                | Self::Foreign
+                | Self::LogDamaged { .. }
+                | Self::LogMissing { .. }
+        )
+    }
+
+    /// The file that it concerns, for the store at `path`.
+    pub fn file(&self, path: &Path) -> PathBuf {
+        if let Self::LogDamaged { file, .. } | Self::LogMissing { file } = self {
+            return log_paths(path)[*file].clone();
+        }
+        path.to_owned()
+    }
+
     /// What the user can do about it.
     pub const fn hint(&self) -> &'static str {
         match self {
-            Self::Corrupt(_) | Self::Failed | Self::Io(_) => {
+            Self::Corrupt(_) | Self::Empty | Self::Foreign | Self::LogDamaged { .. } => {
+                "check the disk, move the files store.* out of the data folder, and start the node \
+                 again: it fetches the chain from its peers. Never give a validator an older copy \
+                 of its store, because it could vote twice"
+            }
+            Self::Failed | Self::Io(_) => {
                 "check the disk; as a last resort move the file away, and the node fetches the \
                  chain from its peers"
             }
             Self::DiskFull => {
                 "free disk space and start the node again; no acknowledged payment is lost"
             }
-            Self::Empty | Self::Foreign => {
-                "restore the file from a copy, or move it away, and the node fetches the chain \
-                 from its peers"
-            }
             Self::Locked => "stop the other node that uses this folder",
-            Self::LogMissing => {
+            Self::LogMissing { .. } => {
                 "restore the files that end in .log0 and .log1 with it, or move the store away, \
                  and the node fetches the chain from its peers"
             }

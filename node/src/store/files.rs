@@ -1,93 +1,134 @@
-//! The store's files: their names, how they are created, and what is checked before they are
-//! opened.
+//! The store's files: their names, how they are opened, and what is checked before.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use redb::Builder;
 use redb::backends::{FileBackend, InMemoryBackend};
+use redb::{Builder, Database, StorageBackend};
 
 use super::hot::HotBytes;
-use super::identity::{check_identity, initialise};
-use super::layer::Layer;
-use super::log::LogFile;
+use super::identity::check_identity;
+use super::log::Log;
+use super::pages::{self, CheckedPages};
 use super::preview::Preview;
-use super::tables::{Tables, log_generation};
-use super::{StoreError, StoreIdentity, Write, catch_damage, storage};
+use super::tables::{log_generation, schema};
+use super::{StoreError, StoreIdentity, catch_damage, storage};
+
+/// The name of the store in a node's data folder.
+pub const FILE: &str = "store.redb";
 
 /// The size of redb's page cache. With redb's default of 1 GiB, an idle peer could use more than
 /// its 40 MB of memory (see `idle` in `docs/benchmarks.md`). A small cache suffices: blocks are
 /// read rarely, and other records only at the start.
 const CACHE_BYTES_MAX: usize = 16 << 20;
 
-/// The first bytes of every redb file.
-const FILE_MARK: [u8; 9] = *b"redb\x1A\x0A\xA9\x0D\x0A";
+/// A store up to this size is checked whole whenever it is opened. The pages of a larger one are
+/// checked when they are read, so that a restart does not grow with the chain.
+const CHECKED_WHOLE_BYTES_MAX: u64 = 32 << 20;
+
+/// The first bytes of a plain redb file.
+const PLAIN_MARK: &[u8] = b"redb\x1A\x0A\xA9\x0D\x0A";
 
 /// The files of the log of the store at `path`. They exist while it is open, and after a crash.
 pub fn log_paths(path: &Path) -> [PathBuf; 2] {
     ["log0", "log1"].map(|extension| path.with_extension(extension))
 }
 
-/// Opens or creates a file of the log.
-pub(super) fn open_log(path: &Path) -> Result<LogFile, StoreError> {
-    let file = File::options().read(true).write(true).create(true).truncate(false).open(path);
-    LogFile::new(FileBackend::new(file.map_err(StoreError::from_io)?).map_err(storage)?)
+/// How redb's pages lie in a store's file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Layout {
+    /// With [checksums](super::pages).
+    Checked,
+    /// As redb writes them, up to schema 7.
+    Plain,
 }
 
-/// A file of the log whose changes stay in memory.
-pub(super) fn preview_log(path: &Path) -> Result<LogFile, StoreError> {
-    if is_absent(path)? {
-        LogFile::new(InMemoryBackend::new())
-    } else {
-        LogFile::new(Preview::open(path)?)
-    }
-}
-
-/// Checks the file at `path` without changing it: whether it is a store, whose it is, and whether
-/// its log is there and all hot records can be read.
-pub(super) fn check_file(path: &Path, identity: &StoreIdentity) -> Result<(), StoreError> {
+/// The layout of the file at `path`, which must be a store.
+pub(super) fn layout(path: &Path) -> Result<Layout, StoreError> {
     let mut mark = Vec::new();
     let file = File::open(path).map_err(StoreError::from_io)?;
-    file.take(FILE_MARK.len() as u64).read_to_end(&mut mark).map_err(StoreError::from_io)?;
-    if mark.is_empty() {
-        return Err(StoreError::Empty);
+    file.take(pages::MARK.len() as u64).read_to_end(&mut mark).map_err(StoreError::from_io)?;
+    match mark.as_slice() {
+        [] => Err(StoreError::Empty),
+        pages::MARK => Ok(Layout::Checked),
+        mark if mark.starts_with(PLAIN_MARK) => Ok(Layout::Plain),
+        _ => Err(StoreError::Foreign),
     }
-    if mark != FILE_MARK {
-        return Err(StoreError::Foreign);
-    }
+}
+
+/// How much of a store [`check`] reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Depth {
+    /// All pages of a small store, and of a large one those that a node reads when it starts.
+    Bounded,
+    /// All pages.
+    Whole,
+}
+
+/// Checks the store at `path` without changing it: whether it is a store, whose it is, and whether
+/// its pages and its log are whole. Returns a preview of its tables, which keeps the file locked.
+pub(super) fn check(
+    path: &Path,
+    identity: &StoreIdentity,
+    depth: Depth,
+) -> Result<Database, StoreError> {
+    let layout = layout(path)?;
+    let file = Preview::open(path)?;
+    let is_small = file.len().map_err(StoreError::from_io)? <= CHECKED_WHOLE_BYTES_MAX;
     catch_damage(|| {
-        let database = builder().create_with_backend(Preview::open(path)?).map_err(storage)?;
-        check_identity(&database, identity)?;
-        if log_generation(&database)?.is_some() && !log_paths(path).iter().all(|log| log.exists()) {
-            return Err(StoreError::LogMissing);
+        let mut database = match layout {
+            Layout::Checked => open_tables(CheckedPages::new(file))?,
+            Layout::Plain => open_tables(file)?,
+        };
+        // This comes first, because damage could make a plain file look like another peer's.
+        if is_small || depth == Depth::Whole {
+            database.check_integrity().map_err(storage)?;
         }
-        HotBytes::new(&database)?.try_for_each(|entry| entry.map(drop))
+        check_identity(&database, identity)?;
+        if let Some(first) = log_generation(&database)? {
+            if let Some(file) = log_paths(path).iter().position(|log| !log.exists()) {
+                return Err(StoreError::LogMissing { file });
+            }
+            preview_log(path)?.commits(first, schema(&database)?)?;
+        }
+        HotBytes::new(&database)?.try_for_each(|entry| entry.map(drop))?;
+        Ok(database)
     })
 }
 
-/// Creates a store in a temporary file and renames the complete file to `path`. If a crash
-/// interrupted the creation at `path` itself, redb could not open the file afterwards.
-pub(super) fn create(
-    path: &Path,
-    identity: &StoreIdentity,
-    first_writes: &[Write],
-) -> Result<(), StoreError> {
-    // Without this lock, two processes that create the same store could replace each other's file.
-    let locked_folder = open_folder(path)?;
-    locked_folder.lock().map_err(StoreError::from_io)?;
-    if !is_absent(path)? {
-        return Ok(());
+/// Opens the tables in a file that has some.
+pub(super) fn open_tables(file: impl StorageBackend) -> Result<Database, StoreError> {
+    // redb would take the file for a new one.
+    if file.len().map_err(StoreError::from_io)? == 0 {
+        return Err(StoreError::Corrupt("the file was cut short".into()));
     }
-    let temporary_path = path.with_extension("draft");
-    File::create(&temporary_path).map_err(StoreError::from_io)?;
-    catch_damage(|| {
-        let tables = Tables::new(builder().create(&temporary_path).map_err(storage)?)?;
-        initialise(&tables, identity)?;
-        tables.write(&Layer::of(first_writes)?, None)
-    })?;
-    File::open(&temporary_path).and_then(|file| file.sync_all()).map_err(StoreError::from_io)?;
-    fs::rename(&temporary_path, path).map_err(StoreError::from_io)
+    builder().create_with_backend(file).map_err(storage)
+}
+
+/// Opens or creates the log of the store at `path`.
+pub(super) fn open_log(path: &Path) -> Result<Log, StoreError> {
+    let open = |path: PathBuf| open_file(&path).map(|file| Box::new(file) as _);
+    let [first, second] = log_paths(path).map(open);
+    Log::new([first?, second?])
+}
+
+/// The log of the store at `path`. Its changes stay in memory.
+pub(super) fn preview_log(path: &Path) -> Result<Log, StoreError> {
+    let preview = |path: PathBuf| -> Result<Box<dyn StorageBackend>, StoreError> {
+        if is_absent(&path)? {
+            return Ok(Box::new(InMemoryBackend::new()));
+        }
+        Ok(Box::new(Preview::open(&path)?))
+    };
+    let [first, second] = log_paths(path).map(preview);
+    Log::new([first?, second?])
+}
+
+/// Opens or creates a file.
+pub(super) fn open_file(path: &Path) -> Result<FileBackend, StoreError> {
+    let file = File::options().read(true).write(true).create(true).truncate(false).open(path);
+    FileBackend::new(file.map_err(StoreError::from_io)?).map_err(storage)
 }
 
 /// Opens the folder that contains `path`, to lock or sync it.

@@ -7,7 +7,7 @@ use super::tables::{RECORDS, Tables};
 use super::{StoreError, storage, tx_index};
 
 /// The version of the layout. Increment it when older programs cannot read the new layout.
-pub const SCHEMA: u32 = 7;
+pub const SCHEMA: u32 = 8;
 /// The oldest version that opens.
 pub(super) const SCHEMA_MIN: u32 = 2;
 

@@ -64,9 +64,10 @@ impl Layer {
 
     /// Adds an [encoded](encode) commit.
     pub(super) fn add(&mut self, commit: Vec<u8>) -> Result<(), StoreError> {
+        let malformed = || StoreError::Corrupt("a commit in its log is malformed".into());
         let mut rest = commit.as_slice();
         while !rest.is_empty() {
-            rest = self.add_write(commit.len(), rest).ok_or_else(super::log::damaged)?;
+            rest = self.add_write(commit.len(), rest).ok_or_else(malformed)?;
         }
         self.bytes += commit.len();
         self.commits.push(commit);

@@ -3,7 +3,7 @@
 //! Quick repair is on, so that opening takes the same time after a crash as after a clean exit.
 
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable as _,
@@ -34,12 +34,35 @@ pub(super) struct Tables {
     pub(super) coins: MergeTree<32>,
     payments: PaymentLog,
     layers: RwLock<Layers>,
+    /// The reason of the first [`StoreError::Corrupt`].
+    damage: OnceLock<String>,
 }
 
 impl Tables {
     pub(super) fn new(database: Database) -> Result<Self, StoreError> {
         let payments = PaymentLog::open(&database.begin_read().map_err(storage)?)?;
-        Ok(Self { database, coins: coins::tree(), payments, layers: RwLock::default() })
+        let layers = RwLock::default();
+        Ok(Self { database, coins: coins::tree(), payments, layers, damage: OnceLock::new() })
+    }
+
+    /// Runs `work` on the tables, and remembers damage that it finds.
+    pub(super) fn access<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        match catch_damage(work) {
+            Err(StoreError::Corrupt(reason)) => {
+                self.damage.get_or_init(|| reason.clone());
+                Err(StoreError::Corrupt(reason))
+            }
+            // After one failed read, redb refuses to use the file, and does not say why.
+            Err(StoreError::Failed) => Err(self.damage().unwrap_or(StoreError::Failed)),
+            result => result,
+        }
+    }
+
+    pub(super) fn damage(&self) -> Option<StoreError> {
+        self.damage.get().cloned().map(StoreError::Corrupt)
     }
 
     /// The commits above the tables. A reader begins its transaction while it holds them, so that
@@ -50,10 +73,6 @@ impl Tables {
 
     pub(super) fn layers_mut(&self) -> RwLockWriteGuard<'_, Layers> {
         self.layers.write().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn log_generation(&self) -> Result<Option<u64>, StoreError> {
-        log_generation(&self.database)
     }
 
     pub(super) fn begin(&self) -> Result<WriteTransaction, StoreError> {
@@ -68,7 +87,7 @@ impl Tables {
         let mut changes: Vec<(Key, Option<&[u8]>)> =
             layer.records().map(|(key, bytes)| (*key, bytes)).collect();
         changes.sort_unstable_by_key(|(key, _)| *key);
-        catch_damage(|| {
+        self.access(|| {
             let transaction = self.begin()?;
             self.write_records(&transaction, &changes)?;
             tx_index::write(&transaction, layer.index())?;
@@ -167,6 +186,12 @@ impl Tables {
         }
         Ok(count)
     }
+}
+
+/// The schema of a store's tables.
+pub(super) fn schema(database: &impl ReadableDatabase) -> Result<u32, StoreError> {
+    let transaction = database.begin_read().map_err(storage)?;
+    identity::schema(&transaction.open_table(META).map_err(storage)?)
 }
 
 /// The first generation of the log that a store's tables lack, unless the store was closed.

@@ -2,7 +2,9 @@
 //! refuses other files with a clear error.
 
 mod crash;
+mod damage;
 mod disk;
+mod upgrade;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +13,9 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Key, Rng, Wire, wire};
 
+use super::files::{open_file, open_tables};
 use super::identity::{META, META_SCHEMA, SCHEMA_MIN};
+use super::pages::CheckedPages;
 use super::tables::RECORDS;
 use super::{SCHEMA, Store, StoreError, StoreIdentity, StoreSizes, Write, log_paths};
 use disk::{Disk, Image};
@@ -176,7 +180,8 @@ fn another_peers_store_is_refused() {
 
 /// Writes `schema` into the store at `path`, as another version of this program would.
 fn set_schema(path: &Path, schema: u32) {
-    let database = redb::Database::open(path).expect("a database");
+    let file = CheckedPages::new(open_file(path).expect("a file"));
+    let database = open_tables(file).expect("a database");
     let transaction = database.begin_write().expect("a transaction");
     let schema = schema.to_le_bytes();
     transaction
@@ -203,9 +208,9 @@ fn a_store_that_a_crash_has_left_is_repaired_only_by_its_owner() {
     // The files of an open store are what a killed process leaves.
     let crashed = folder.path().join("crashed.redb");
     fs::copy(&path, &crashed).expect("copied");
-    assert!(matches!(refusal(&crashed), StoreError::LogMissing));
+    assert!(matches!(refusal(&crashed), StoreError::LogMissing { file: 0 }));
     log_paths(&crashed).iter().for_each(|log| fs::write(log, []).expect("written"));
-    assert!(matches!(Store::preview(&crashed, &identity()), Err(StoreError::Corrupt(_))));
+    assert!(matches!(refusal(&crashed), StoreError::LogDamaged { .. }));
     for (log, copy) in log_paths(&path).iter().zip(log_paths(&crashed)) {
         fs::copy(log, copy).expect("copied");
     }
@@ -266,7 +271,7 @@ fn files_of_other_programs_are_refused_and_not_changed() {
 fn a_truncated_store_is_refused_and_not_changed() {
     let (_folder, path) = folder_with_store();
     let whole = fs::read(&path).expect("read");
-    for len in [9, 64, 319, 4096, 5000, whole.len() / 2, whole.len() - 1] {
+    for len in [12, 64, 319, 4096, 5000, whole.len() / 2, whole.len() - 1] {
         fs::write(&path, &whole[..len]).expect("written");
         let refusal = refusal(&path);
         assert!(matches!(refusal, StoreError::Corrupt(_)), "{len} bytes: {refusal:?}");
@@ -274,7 +279,7 @@ fn a_truncated_store_is_refused_and_not_changed() {
 }
 
 #[test]
-fn a_page_of_zeros_is_reported_as_damage_when_the_store_is_opened_or_the_page_is_read() {
+fn a_small_store_with_a_page_of_zeros_is_refused_at_once_or_has_everything() {
     let (_folder, path) = folder_with_store();
     let store = Store::open(&path, &identity()).expect("reopened");
     let keys = |shelf| (0..60).map(move |name| key(shelf, name));
@@ -284,37 +289,28 @@ fn a_page_of_zeros_is_reported_as_damage_when_the_store_is_opened_or_the_page_is
     drop(store);
     let whole = fs::read(&path).expect("read");
     let mut refused = 0;
-    let mut damaged = 0;
-    for page in 0..whole.len().div_ceil(4_096) {
+    for page in 0..whole.len() / 4_096 {
         let mut bytes = whole.clone();
-        let end = bytes.len().min((page + 1) * 4_096);
-        if bytes[page * 4_096..end].iter().all(|byte| *byte == 0) {
+        let zeroed = &mut bytes[page * 4_096..][..4_096];
+        if zeroed == [0; 4_096] {
             continue;
         }
-        bytes[page * 4_096..end].fill(0);
+        zeroed.fill(0);
         fs::write(&path, &bytes).expect("written");
         match Store::open(&path, &identity()) {
             Ok(store) => {
-                assert_eq!(
-                    store.hot::<Note>().expect("read").filter(Result::is_ok).count(),
-                    60,
-                    "page {page}"
-                );
-                damaged += keys(0x80)
-                    .filter(|key| matches!(store.get(key), Err(StoreError::Corrupt(_))))
-                    .count();
+                for key in keys(1).chain(keys(0x80)) {
+                    assert!(store.get(&key).expect("read").is_some(), "page {page}");
+                }
             }
-            Err(StoreError::Corrupt(_) | StoreError::Foreign) => {
+            Err(error) => {
+                assert!(error.is_damage(), "page {page}: {error:?}");
+                assert!(fs::read(&path).expect("read") == bytes, "page {page} changed the file");
                 refused += 1;
-                assert!(
-                    fs::read(&path).expect("read") == bytes,
-                    "a refused file must not change (page {page})"
-                );
             }
-            Err(error) => panic!("page {page}: {error:?}"),
         }
     }
-    assert!(refused > 2 && damaged > 50, "{refused} files refused, {damaged} records damaged");
+    assert!(refused > 20, "only {refused} files were refused");
 }
 
 #[test]
@@ -378,39 +374,6 @@ fn open_elsewhere(path: &std::path::Path) -> String {
         .output()
         .expect("the test binary starts");
     String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
-#[test]
-fn opening_a_store_with_a_flipped_bit_does_not_panic() {
-    let disk = Disk::new(Image::default());
-    let store = disk.open().expect("an empty disk becomes a store");
-    for name in 0..40 {
-        let body = Write::Put { key: key(0x80, name), bytes: vec![name; 3000] };
-        store.commit(&[put(key(1, name), 1), body]).expect("committed");
-    }
-    drop(store);
-    let mut rng = rng(1);
-    let mut refused = 0;
-    for _ in 0..1000 {
-        let mut image = disk.image();
-        // Half of the flips are in redb's header of 320 bytes, the others anywhere in the used part
-        // of the file.
-        let region_bytes = if rng.below(2) == 0 { 320 } else { 150_000 };
-        image[0].flip(usize::try_from(rng.below(region_bytes * 8)).expect("the region is small"));
-        match Disk::new(image).open() {
-            Ok(_) => {}
-            Err(
-                StoreError::Corrupt(_)
-                | StoreError::Foreign
-                | StoreError::NewerSchema { .. }
-                | StoreError::OlderSchema { .. }
-                | StoreError::OtherNetwork { .. }
-                | StoreError::OtherPeer { .. },
-            ) => refused += 1,
-            Err(error) => panic!("{error:?}"),
-        }
-    }
-    assert!(refused > 100, "only {refused} of 1000 stores with a flipped bit were refused");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use synod_machine::Bytes;
 
 use super::layer::{IndexEntry, Layer};
 use super::runs::MergeTree;
-use super::{Store, StoreError, catch_damage, storage};
+use super::{Store, StoreError, storage};
 
 /// The id of a transaction, followed by the id of a block that contains it.
 type Name = [u8; 64];
@@ -70,7 +70,7 @@ impl Store {
             let (ids, _) = name.as_chunks();
             *name <= last && visit(Bytes(ids[0]), Bytes(ids[1]), position)
         };
-        catch_damage(|| {
+        self.tables.access(|| {
             let layers = self.tables.layers();
             let transaction = self.tables.database.begin_read().map_err(storage)?;
             for entry in layers.oldest_first().flat_map(Layer::index) {

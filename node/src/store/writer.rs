@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use super::layer::Layer;
-use super::log::{self, FrameId, LogFile};
-use super::tables::Tables;
+use super::log::{FrameId, Log};
+use super::tables::{self, Tables};
 use super::{StoreError, Write};
 
 /// A generation is full with once to twice this many bytes. Memory holds two, and a restart reads
@@ -24,7 +24,7 @@ const OVERFILL_MAX: usize = 3;
 #[derive(Debug)]
 pub(super) struct Writer {
     tables: Arc<Tables>,
-    files: [LogFile; 2],
+    log: Log,
     next: FrameId,
     /// It is random, so that nodes which share a machine have their checkpoints at different times.
     generation_bytes: usize,
@@ -34,20 +34,15 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Writes what a crash has left in the log to the tables, and begins a new log.
-    pub(super) fn resume(tables: Arc<Tables>, files: [LogFile; 2]) -> Result<Self, StoreError> {
-        if let Some(first) = tables.log_generation()? {
+    pub(super) fn resume(tables: Arc<Tables>, mut log: Log) -> Result<Self, StoreError> {
+        if let Some(first) = tables::log_generation(&tables.database)? {
             let mut layer = Layer::default();
-            let older = files[file_of(first)].read(first)?;
-            let second = first.wrapping_add(1);
-            let newer = files[file_of(second)].read(second)?;
-            let last_older = older.last().map(|(position, _)| position.wrapping_add(1));
-            let has_gap = newer.first().is_some_and(|(position, _)| Some(*position) != last_older);
-            if older.is_empty() || has_gap {
-                return Err(log::damaged());
+            for commit in log.commits(first, tables::schema(&tables.database)?)? {
+                layer.add(commit)?;
             }
-            older.into_iter().chain(newer).try_for_each(|(_, commit)| layer.add(commit))?;
             tables.write(&layer, None)?;
         }
+        log.prepare()?;
         // A random number sets the new frames apart from all that these files may hold.
         let generation = getrandom::u64().map_err(|error| {
             StoreError::Io(std::io::Error::other(format!("no random numbers: {error}")))
@@ -55,7 +50,7 @@ impl Writer {
         let next = FrameId { generation, position: 0 };
         let generation_bytes = GENERATION_BYTES_MIN + generation as usize % GENERATION_BYTES_MIN;
         let mut writer =
-            Self { tables, files, next, generation_bytes, checkpoint: None, has_failed: false };
+            Self { tables, log, next, generation_bytes, checkpoint: None, has_failed: false };
         writer.begin_generation(generation)?;
         writer.tables.write(&Layer::default(), Some(generation))?;
         Ok(writer)
@@ -110,12 +105,12 @@ impl Writer {
     /// emptied or belongs to another moment is noticed.
     fn begin_generation(&mut self, generation: u64) -> Result<(), StoreError> {
         self.next.generation = generation;
-        self.files[file_of(generation)].rewind();
+        self.log.rewind(generation);
         self.append(&[])
     }
 
     fn append(&mut self, content: &[u8]) -> Result<(), StoreError> {
-        self.files[file_of(self.next.generation)].append(self.next, content)?;
+        self.log.append(self.next, content)?;
         self.next.position += 1;
         Ok(())
     }
@@ -154,8 +149,4 @@ impl Writer {
         let Some(thread) = self.checkpoint.take() else { return Ok(()) };
         thread.join().unwrap_or(Err(StoreError::Failed))
     }
-}
-
-const fn file_of(generation: u64) -> usize {
-    (generation % 2) as usize
 }

@@ -16,20 +16,20 @@ const BLOCK: u8 = 0x80;
 const UNDO: u8 = 0x81;
 
 /// The records and the index entries of a store.
-type Content = (BTreeMap<Key, Vec<u8>>, BTreeMap<(Bytes<32>, Bytes<32>), u32>);
+pub(super) type Content = (BTreeMap<Key, Vec<u8>>, BTreeMap<(Bytes<32>, Bytes<32>), u32>);
 
 /// The commits of a replica, and the expected contents of its store: `contents[n]` after `n`
 /// commits.
-struct Workload {
-    commits: Vec<Vec<Write>>,
-    contents: Vec<Content>,
+pub(super) struct Workload {
+    pub(super) commits: Vec<Vec<Write>>,
+    pub(super) contents: Vec<Content>,
 }
 
 impl Workload {
     /// Three of four commits add pending payments. The fourth adds a block, which confirms some of
     /// them and deletes their records. Every commit also writes its number under the key of the
     /// tip.
-    fn new(seed: u64, commit_count: usize) -> Self {
+    pub(super) fn new(seed: u64, commit_count: usize) -> Self {
         let mut rng = rng(seed);
         let mut pending: Vec<Bytes<32>> = Vec::new();
         let mut random_id = move || {

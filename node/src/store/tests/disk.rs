@@ -11,9 +11,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use redb::StorageBackend;
 use synod_machine::Rng;
 
-use crate::store::files::builder;
+use crate::store::files::{builder, open_tables};
 use crate::store::identity::initialise;
-use crate::store::log::LogFile;
+use crate::store::log::Log;
+use crate::store::pages::CheckedPages;
 use crate::store::tables::Tables;
 use crate::store::{Store, StoreError, catch_damage, storage};
 
@@ -30,7 +31,11 @@ pub(super) struct FileImage {
 }
 
 impl FileImage {
-    fn set_len(&mut self, len: usize) {
+    pub(super) const fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(super) fn set_len(&mut self, len: usize) {
         if len < self.len && !len.is_multiple_of(PAGE_BYTES) {
             // Bytes beyond the new length become zero.
             Arc::make_mut(&mut self.pages[len / PAGE_BYTES])[len % PAGE_BYTES..].fill(0);
@@ -51,6 +56,12 @@ impl FileImage {
             Arc::make_mut(&mut self.pages[page])[start..start + count].copy_from_slice(source);
             index += count;
         }
+    }
+
+    /// The offsets of all bytes that are not zero.
+    pub(super) fn used_bytes(&self) -> Vec<usize> {
+        let bytes = self.pages.iter().flat_map(|page| page.iter());
+        bytes.enumerate().filter(|(_, byte)| **byte != 0).map(|(offset, _)| offset).collect()
     }
 
     /// Flips a bit.
@@ -144,13 +155,15 @@ impl Disk {
         let file = |index| File(self.clone(), index);
         catch_damage(|| {
             let is_new = self.state().image[0].len == 0;
-            let mut database = builder().create_with_backend(file(0)).map_err(storage)?;
-            if is_new {
-                let tables = Tables::new(database)?;
+            let database = if is_new {
+                let pages = CheckedPages::create(file(0)).map_err(StoreError::from_io)?;
+                let tables = Tables::new(builder().create_with_backend(pages).map_err(storage)?)?;
                 initialise(&tables, &super::identity())?;
-                database = tables.database;
-            }
-            let log = [LogFile::new(file(1))?, LogFile::new(file(2))?];
+                tables.database
+            } else {
+                open_tables(CheckedPages::new(file(0)))?
+            };
+            let log = Log::new([Box::new(file(1)), Box::new(file(2))])?;
             Store::resume(database, log, &super::identity(), None)
         })
     }
