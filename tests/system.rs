@@ -41,6 +41,8 @@ mod command_line;
 mod committees;
 #[path = "system/conformance.rs"]
 mod conformance;
+#[path = "system/damage.rs"]
+mod damage;
 #[path = "system/double_spends.rs"]
 mod double_spends;
 #[path = "system/experiments.rs"]

@@ -93,6 +93,7 @@ impl From<&LocalnetError> for Exit {
             | E::PortInUse { .. }
             | E::Running { .. }
             | E::Slurm { .. }
+            | E::StoresDamaged { .. }
             | E::TimedOut { .. }
             | E::TooFewPeers { .. } => Self::Setup,
             E::NoPeerAnswers { .. } => Self::Network,

@@ -53,6 +53,15 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::TooFewPeers { .. } => "`synod fault restart PEER` starts a peer again",
         E::Paused { peer } => return Some(format!("`synod fault resume {peer}` continues it")),
         E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs PEER` shows the whole log",
+        E::StoresDamaged { peers, .. } => {
+            let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
+            return Some(format!(
+                "check the disk, and move the files store.* out of each such folder. After `synod \
+                 fault restart {}`, the chain is fetched from the other peers. Never give a \
+                 validator an older copy of its store, because it could vote twice",
+                names.join(",")
+            ));
+        }
         E::Schema { .. } => "use the version of synod that created the network, or another --dir",
         E::InterruptedAfterSend { id } | E::UnknownResult { id, .. } => {
             return Some(format!(

@@ -495,7 +495,7 @@ fn make_genesis(
 const PLAY_START: Duration = Duration::from_secs(1_767_225_600);
 
 /// The name of a node's store in its data folder.
-pub(crate) const STORE: &str = "store.redb";
+pub(crate) const STORE: &str = synod_node::store::FILE;
 /// The name of a node's key in its data folder.
 pub(crate) const IDENTITY_FILE: &str = "identity.key";
 

@@ -331,6 +331,14 @@ pub enum LocalnetError {
         /// The reason.
         reason: String,
     },
+    /// Peers have stopped because their stores are damaged.
+    #[error("{}", describe_damage(peers, *running))]
+    StoresDamaged {
+        /// Those peers.
+        peers: Vec<DamagedPeer>,
+        /// The number of peers that run.
+        running: usize,
+    },
     /// An operation exceeded its time limit.
     #[error("{what} took longer than {}{}", humantime::format_duration(*limit), tail(log))]
     TimedOut {
@@ -397,6 +405,27 @@ pub enum LocalnetError {
     },
 }
 
+/// A peer that has found its store damaged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DamagedPeer {
+    /// Its name.
+    pub name: String,
+    /// Which file is damaged, and how.
+    pub report: String,
+}
+
+fn describe_damage(peers: &[DamagedPeer], running: usize) -> String {
+    let mut lines: Vec<String> =
+        peers.iter().map(|peer| format!("{} has stopped: {}", peer.name, peer.report)).collect();
+    match running {
+        0 => {}
+        1 => lines.push("1 peer is running".to_owned()),
+        _ => lines.push(format!("{running} peers are running")),
+    }
+    lines.join("\n")
+}
+
 fn list_fields(fields: &[(String, &str)]) -> String {
     let named = fields.iter().map(|(field, reason)| format!("`{field}` ({reason})"));
     named.collect::<Vec<_>>().join(", ")
@@ -452,6 +481,7 @@ impl LocalnetError {
             Self::Setting { .. } => "setting",
             Self::Slurm { .. } => "slurm",
             Self::Stake { .. } => "insufficient_stake",
+            Self::StoresDamaged { .. } => "store_damaged",
             Self::MachinesLate { .. } | Self::TimedOut { .. } => "timed_out",
             Self::TooFewPeers { .. } => "too_few_peers",
             Self::UnknownPeer { .. } => "unknown_peer",

@@ -177,6 +177,8 @@ impl Network {
 
     /// Starts all peers and waits until they are connected and agree on a tip. `limit` applies to
     /// starting and to connecting separately. The peers end with this process if `attached`.
+    ///
+    /// After [`LocalnetError::StoresDamaged`], the other peers have started as usual.
     pub async fn start_all(
         &mut self,
         attached: bool,
@@ -198,14 +200,55 @@ impl Network {
         if self.manifest().layout.is_none() {
             self.start_each(indices, attached).await?;
         } else {
-            // The mesh of a scenario's gossip grows peer by peer, as it does in the simulator.
-            for (count, &index) in indices.iter().enumerate() {
-                self.start_each(&[index], attached).await?;
-                on_progress(StartProgress::Starting { ready: count });
-                self.wait_ready(&[index], limit, |_| {}).await?;
-                self.wait_linked(index, &indices[..count], limit).await?;
-            }
+            self.start_in_turn(indices, attached, limit, &mut on_progress).await?;
         }
+        let mut others = indices.to_vec();
+        let mut damaged = Vec::new();
+        while !others.is_empty() {
+            match self.wait_ready_and_connected(&others, limit, &mut on_progress).await {
+                Ok(()) => break,
+                Err(LocalnetError::StoresDamaged { peers, .. }) => damaged.extend(peers),
+                // The others may be waiting for a damaged one.
+                Err(LocalnetError::TimedOut { .. }) if !damaged.is_empty() => break,
+                Err(error) => return Err(error),
+            }
+            others.retain(|index| damaged.iter().all(|it| it.name != self.peers()[*index].name));
+        }
+        if damaged.is_empty() {
+            return Ok(());
+        }
+        Err(LocalnetError::StoresDamaged { peers: damaged, running: self.running_count() })
+    }
+
+    /// The mesh of a scenario's gossip grows peer by peer, as it does in the simulator.
+    async fn start_in_turn(
+        &mut self,
+        indices: &[usize],
+        attached: bool,
+        limit: Duration,
+        mut on_progress: impl FnMut(StartProgress),
+    ) -> Result<(), LocalnetError> {
+        let mut ready = Vec::new();
+        for &index in indices {
+            self.start_each(&[index], attached).await?;
+            on_progress(StartProgress::Starting { ready: ready.len() });
+            match self.wait_ready(&[index], limit, |_| {}).await {
+                // The wait for all peers finds it again.
+                Err(LocalnetError::StoresDamaged { .. }) => continue,
+                result => result?,
+            }
+            self.wait_linked(index, &ready, limit).await?;
+            ready.push(index);
+        }
+        Ok(())
+    }
+
+    async fn wait_ready_and_connected(
+        &mut self,
+        indices: &[usize],
+        limit: Duration,
+        mut on_progress: impl FnMut(StartProgress),
+    ) -> Result<(), LocalnetError> {
         self.wait_ready(indices, limit, |ready| on_progress(StartProgress::Starting { ready }))
             .await?;
         let on_connecting = |now| on_progress(StartProgress::Connecting(now));

@@ -6,6 +6,7 @@
 pub mod api;
 pub mod config;
 pub mod content_requests;
+pub mod damage_report;
 pub mod driver;
 pub mod fault_files;
 pub mod handle;

@@ -24,14 +24,14 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use self::faults::FirstFaults;
 use self::params::{check_adversary, params};
-use crate::api;
 use crate::config::{Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis};
 use crate::driver::{self, EngineError, Records};
 use crate::handle::{NodeHandle, NodeInfo, Stopped};
 use crate::metrics::ChainMetrics;
 use crate::miner::Miner;
 use crate::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
-use crate::store::{Store, StoreError, StoreIdentity, Write};
+use crate::store::{self, Store, StoreError, StoreIdentity, Write};
+use crate::{api, damage_report};
 
 /// The maximum number of events that wait between the network and the engine. While so many wait,
 /// the network reads nothing from peers.
@@ -87,6 +87,14 @@ pub enum StartError {
     /// A configuration or genesis file cannot be read.
     #[error(transparent)]
     Config(#[from] ConfigError),
+    /// The store was found damaged, when it was opened or later.
+    #[error("{}: {source}", path.display())]
+    Damaged {
+        /// The damaged file.
+        path: PathBuf,
+        /// The damage.
+        source: StoreError,
+    },
     /// The data folder cannot be made or written.
     #[error("the data folder {} cannot be used: {source}", path.display())]
     Data {
@@ -110,6 +118,12 @@ pub enum StartError {
     /// The node's key cannot be read or created.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// The data folder has a store, but not its owner's key.
+    #[error("the key file {} is missing, but the folder has a store", path.display())]
+    KeyMissing {
+        /// The file.
+        path: PathBuf,
+    },
     /// The network could not be started.
     #[error(transparent)]
     Net(#[from] NetError),
@@ -151,6 +165,7 @@ impl StartError {
             | Self::Config(_)
             | Self::Chain { .. }
             | Self::Identity(_)
+            | Self::KeyMissing { .. }
             | Self::Light { .. }
             | Self::PlayPublic { .. }
             | Self::Route(_) => 3,
@@ -162,6 +177,7 @@ impl StartError {
             },
             Self::Api { .. }
             | Self::ApiInUse { .. }
+            | Self::Damaged { .. }
             | Self::Data { .. }
             | Self::DataGone { .. }
             | Self::Net(_) => 4,
@@ -194,6 +210,9 @@ impl StartError {
                 "start the node again; no acknowledged payment is lost"
             }
             Self::Identity(_) => "restore the key file, or remove it to start as a new peer",
+            Self::KeyMissing { .. } => {
+                "restore the key file, or move the files store.* away to start as a new peer"
+            }
             Self::Light { .. } => {
                 "run it as a full peer: remove `light` from the configuration and do not pass \
                  --light"
@@ -202,7 +221,9 @@ impl StartError {
             Self::PlayPublic { .. } => {
                 "set `listen` and `api` in the configuration to addresses of 127.0.0.1"
             }
-            Self::Engine(EngineError::Store(source)) | Self::Store { source, .. } => source.hint(),
+            Self::Damaged { source, .. }
+            | Self::Engine(EngineError::Store(source))
+            | Self::Store { source, .. } => source.hint(),
             Self::System(_) => "raise the limits on threads and open files",
         }
     }
@@ -223,7 +244,23 @@ pub fn run(
         .enable_all()
         .build()
         .map_err(StartError::System)?;
-    runtime.block_on(serve(config, emulation, on_ready))
+    let data = config.data.clone();
+    match runtime.block_on(serve(config, emulation, on_ready)) {
+        Err(StartError::Engine(EngineError::Store(source)) | StartError::Store { source, .. })
+            if source.is_damage() =>
+        {
+            Err(report_damage(&data, source))
+        }
+        result => result,
+    }
+}
+
+fn report_damage(data: &Path, source: StoreError) -> StartError {
+    let error = StartError::Damaged { path: source.file(&data.join(store::FILE)), source };
+    if let Err(error) = damage_report::write(data, &error.to_string()) {
+        tracing::warn!(%error, "{} cannot be written", damage_report::FILE);
+    }
+    error
 }
 
 /// Opens the node's key and its store, and creates them at the first start.
@@ -234,9 +271,14 @@ fn open_data(
 ) -> Result<(Identity, Arc<Store>), StartError> {
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
     std::fs::create_dir_all(&config.data).map_err(data_error)?;
+    // A new key would count as unused, and so would the old one once it is restored over it.
+    if !key_path.exists() && config.data.join(store::FILE).exists() {
+        return Err(StartError::KeyMissing { path: key_path.to_owned() });
+    }
     let identity = Identity::load_or_create(key_path)?;
     let store = open_store(config, chain, &identity, Identity::is_unused(key_path))?;
     Identity::use_up(key_path).map_err(data_error)?;
+    damage_report::remove(&config.data).map_err(data_error)?;
     Ok((identity, Arc::new(store)))
 }
 
@@ -277,7 +319,7 @@ async fn serve(
     let parts = driver::EngineParts {
         genesis_unix_ms: chain.genesis().time_unix_ms,
         params,
-        store,
+        store: Arc::clone(&store),
         network: Arc::clone(&network),
         net_events,
         requests,
@@ -312,11 +354,11 @@ async fn serve(
     }));
     let run_file = run_file(&config, &chain, &network, api_address);
     let mut ready = Some(ready);
-    let data_gone = data_gone(&key_path, &identity);
-    tokio::pin!(data_gone);
+    let data_failure = data_failure(&config.data, &key_path, &identity, &store);
+    tokio::pin!(data_failure);
     let result = loop {
         tokio::select! {
-            () = &mut data_gone => break Err(StartError::DataGone { path: config.data.clone() }),
+            error = &mut data_failure => break Err(error),
             result = &mut engine_end => {
                 break result.map_err(|_| StartError::Internal).and_then(|result| Ok(result?));
             }
@@ -374,12 +416,20 @@ fn spawn_engine(
     thread::Builder::new().name("synod-engine".into()).spawn(engine).map_err(StartError::System)
 }
 
-/// Waits until the data folder no longer contains this node's key. Whatever the node accepts from
-/// then on would be lost.
-async fn data_gone(key_path: &Path, identity: &Identity) {
+/// Waits until a read has found the store damaged, or until the data folder no longer contains this
+/// node's key. Whatever the node accepts from then on could be lost.
+async fn data_failure(
+    data: &Path,
+    key_path: &Path,
+    identity: &Identity,
+    store: &Store,
+) -> StartError {
     let mut checks = tokio::time::interval(DATA_CHECK_INTERVAL);
     loop {
         checks.tick().await;
+        if let Some(damage) = store.damage() {
+            return EngineError::Store(damage).into();
+        }
         match std::fs::read(key_path) {
             Ok(key) if key == identity.secret() => {}
             // Other errors, such as too many open files, say nothing about the folder.
@@ -388,12 +438,12 @@ async fn data_gone(key_path: &Path, identity: &Identity) {
                     error.kind(),
                     io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
                 ) => {}
-            Ok(_) | Err(_) => return,
+            Ok(_) | Err(_) => return StartError::DataGone { path: data.to_owned() },
         }
     }
 }
 
-/// The interval at which a node checks that its data folder exists.
+/// The interval at which a node checks its data folder.
 const DATA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Opens the store, or creates it. A full peer's coins are on disk. If the store is new but the key
@@ -405,7 +455,7 @@ fn open_store(
     identity: &Identity,
     is_key_unused: bool,
 ) -> Result<Store, StartError> {
-    let path = config.data.join("store.redb");
+    let path = config.data.join(store::FILE);
     let genesis = chain.genesis();
     let owner = StoreIdentity {
         chain: genesis.name.clone(),
@@ -422,14 +472,19 @@ fn open_store(
         let (key, record) = synod_consensus::Record::disk_loss_marker();
         Write::Put { key, bytes: wire::encode(&synod_peer::Record::Replica(record)) }
     });
-    let opened = Store::open_or_create(&path, &owner, marker.as_slice()).and_then(|store| {
+    let open = || {
+        // The damage may lie in a page that a start does not read.
+        if damage_report::read(&config.data).is_some() && path.exists() {
+            Store::verify(&path, &owner)?;
+        }
+        let store = Store::open_or_create(&path, &owner, marker.as_slice())?;
         // The chains of tests are short, and their blocks have to be there at once.
         if !config.light && !genesis.is_play() {
             store.prepare_coins(chain)?;
         }
         Ok(store)
-    });
-    opened.map_err(|source| StartError::Store { path, source })
+    };
+    open().map_err(|source| StartError::Store { path, source })
 }
 
 async fn bind(address: SocketAddr) -> Result<TcpListener, StartError> {

@@ -224,11 +224,14 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         () = &mut signal => Err(LocalnetError::Interrupted),
         result = start(context, &mut network, &args, &placement, blueprint.as_ref()) => result,
     };
-    if let Err(error) = ready {
-        // Stop the peers that did start. If that fails too, only the first error is reported.
-        let _ = stop(&mut network).await;
-        return Err(error.into());
-    }
+    let damage = match ready {
+        Ok(damage) => damage.map(CommandError::from),
+        Err(error) => {
+            // Stop the peers that did start. If that fails too, only the first error is reported.
+            let _ = stop(&mut network).await;
+            return Err(error.into());
+        }
+    };
     // The network is of use without its page.
     let source =
         (!args.detach).then(|| view::real_network(context).ok()).flatten().map(Source::Network);
@@ -246,6 +249,7 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         // The network has started. To print can end this process, and a killed `up` would leave an
         // abandoned network.
         drop(lock);
+        damage.map_or(Ok(()), Err)?;
         context.shell.result(&started, || welcome(context, &network, &started));
         return Ok(());
     }
@@ -253,6 +257,10 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         context.shell.json_line(&started);
     } else {
         context.shell.print(&welcome(context, &network, &started));
+    }
+    if let Some(damage) = &damage {
+        write_remark("warning", &damage.to_string());
+        write_remark("hint", &damage.hint().unwrap_or_default());
     }
     started.page.iter().filter(|_| args.open).for_each(|url| view::open(url));
     let violation = tokio::select! {
@@ -273,7 +281,7 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
     let stopped = stop(&mut network).await;
     match violation {
         Some(violation) => Err(violation.error().into()),
-        None => Ok(stopped?),
+        None => damage.map_or(Ok(stopped?), Err),
     }
 }
 
@@ -426,13 +434,14 @@ fn adversary(text: &str) -> Result<(String, String), String> {
     Ok((peer.to_owned(), behaviour.to_owned()))
 }
 
+/// Starts the peers. If only those with damaged stores fail, returns the error that names them.
 async fn start(
     context: &Context,
     network: &mut Network,
     args: &UpArgs,
     placement: &Placement,
     blueprint: Option<&Blueprint>,
-) -> Result<(), LocalnetError> {
+) -> Result<Option<LocalnetError>, LocalnetError> {
     let bar = context.shell.spinner("starting");
     let patience = Patience::new(args.timeout, stop_flag());
     let uncollected = network
@@ -450,16 +459,21 @@ async fn start(
     };
     let peers = blueprint.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
     let peers = network.without(&peers, &uncollected);
-    network.start_peers(&peers, !args.detach, args.timeout, show).await?;
+    let damage = match network.start_peers(&peers, !args.detach, args.timeout, show).await {
+        Ok(()) => None,
+        Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
+        Err(error) => return Err(error),
+    };
     bar.finish_and_clear();
     if args.detach {
         network.detach()?;
     }
-    let Some(blueprint) = blueprint else { return Ok(()) };
+    let Some(blueprint) = blueprint else { return Ok(damage) };
     for approximation in blueprint.approximations() {
         write_remark("note", &format!("real nodes only approximate {approximation}"));
     }
-    network.start_conductor(!args.detach)
+    network.start_conductor(!args.detach)?;
+    Ok(damage)
 }
 
 /// The option that suggested commands need to find the network, after a space; nothing for the

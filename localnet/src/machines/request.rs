@@ -20,6 +20,8 @@ use crate::load::LoadPart;
 pub(crate) enum Request {
     /// Replace these files of the share, which are given by their relative paths.
     Configure(BTreeMap<PathBuf, String>),
+    /// What a peer has said about its damaged store.
+    Damage(usize),
     /// Delete the folders of these peers, which have been collected.
     Discard(Vec<String>),
     /// Execute an action as far as it concerns the share.

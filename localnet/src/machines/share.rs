@@ -103,6 +103,9 @@ impl Share {
             Request::Log { peer, lines_max } => {
                 channel.answer(self.with(&[peer]).and_then(|it| it.log_lines(peer, lines_max)))
             }
+            Request::Damage(peer) => {
+                channel.answer(self.with(&[peer]).map(|it| it.damage_report(peer)))
+            }
             Request::LogTail(peer) => {
                 channel.answer(self.change(&[peer], async |network| Ok(network.log_tail(peer))))
             }

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
+use synod_node::damage_report;
+
 use super::{LOG_TAIL_LINES, Network};
 use crate::create::STORE;
-use crate::error::LocalnetError;
+use crate::error::{DamagedPeer, LocalnetError};
 use crate::logs::{self, LogFollower};
 use crate::machines::{Request, Session};
 use crate::process::ResourceUsage;
@@ -49,9 +51,25 @@ impl Network {
 
     /// The error for a peer that has stopped by itself, or with its machine.
     pub(crate) fn stopped_error(&self, index: usize) -> LocalnetError {
-        let peer = self.peers()[index].name.clone();
-        let stopped = || LocalnetError::PeerStopped { peer, log: self.log_tail(index) };
-        self.check_machine(index).err().unwrap_or_else(stopped)
+        if let Err(error) = self.check_machine(index) {
+            return error;
+        }
+        let name = self.peers()[index].name.clone();
+        match self.damage_report(index) {
+            Some(report) => LocalnetError::StoresDamaged {
+                peers: vec![DamagedPeer { name, report }],
+                running: self.running_count(),
+            },
+            None => LocalnetError::PeerStopped { peer: name, log: self.log_tail(index) },
+        }
+    }
+
+    /// What a peer has said about its damaged store.
+    pub(crate) fn damage_report(&self, index: usize) -> Option<String> {
+        match self.holder_of(index) {
+            Some(machine) => self.machines.ask(machine, &Request::Damage(index)).ok()?,
+            None => damage_report::read(&self.data_path(index)),
+        }
     }
 
     /// The size of a peer's store.
