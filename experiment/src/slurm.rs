@@ -5,6 +5,8 @@
 //! saved, and the others can be resumed. The directory also stores the id of the job. The job
 //! continues even if no process follows it.
 
+mod answer;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -176,13 +178,17 @@ impl SlurmCluster {
 
     /// Submits a job of this many tasks. `--parsable` must be among the arguments.
     pub fn sbatch(&self, arguments: &[String], tasks: usize) -> Result<SlurmJob, ExperimentError> {
-        let output = self.output_of("sbatch", arguments)?;
-        // The output is "ID" or "ID;CLUSTER".
-        let mut words = output.trim().split(';').map(str::to_owned);
-        let id = words.next().filter(|id| !id.is_empty()).ok_or_else(|| {
-            ExperimentError::Slurm("sbatch did not return the id of a job".to_owned())
-        })?;
-        Ok(SlurmJob { id, cluster: words.next(), tasks })
+        let output = self.run("sbatch", arguments)?;
+        if !output.status.success() {
+            return Err(command_error("sbatch", arguments, &output));
+        }
+        let job = answer::job(&String::from_utf8_lossy(&output.stdout), tasks);
+        job.ok_or_else(|| {
+            ExperimentError::Slurm(format!(
+                "sbatch did not return the id of a job (check with `squeue` that none is left): {}",
+                answer::printed(&output)
+            ))
+        })
     }
 
     /// The state of each task of a job that is pending or running, with Slurm's reason for it.
@@ -194,14 +200,7 @@ impl SlurmCluster {
         let output = self.run("squeue", &arguments)?;
         let error = String::from_utf8_lossy(&output.stderr);
         if output.status.success() {
-            let text = String::from_utf8_lossy(&output.stdout);
-            // With `--clusters`, the list has a heading that names the cluster.
-            let is_task = |line: &&str| !line.trim().is_empty() && !line.starts_with("CLUSTER:");
-            return Ok(text
-                .lines()
-                .filter(is_task)
-                .map(|line| line.replace(": None", ""))
-                .collect());
+            return Ok(answer::task_states(&String::from_utf8_lossy(&output.stdout)));
         }
         // Slurm forgets a job some minutes after its end.
         if error.contains("Invalid job id") {
@@ -312,9 +311,10 @@ impl SlurmCluster {
             .as_deref()
             .map_or_else(|| PathBuf::from(command), |folder| folder.join(command));
         let mut process = Command::new(&path);
-        // The user's defaults for `squeue`, such as SQUEUE_STATES, would hide tasks.
-        for (name, _) in
-            std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SQUEUE_"))
+        // The user's defaults, such as SQUEUE_STATES, would hide tasks or spare them.
+        let is_filter =
+            |name: &str| ["SCANCEL_", "SINFO_", "SQUEUE_"].iter().any(|it| name.starts_with(it));
+        for (name, _) in std::env::vars_os().filter(|(name, _)| is_filter(&name.to_string_lossy()))
         {
             process.env_remove(name);
         }
@@ -327,15 +327,11 @@ impl SlurmCluster {
 }
 
 fn command_error(command: &str, arguments: &[String], output: &Output) -> ExperimentError {
-    let message = String::from_utf8_lossy(&output.stderr);
+    let message = answer::printed(output);
     let is_array = arguments.iter().any(|argument| argument.starts_with("--array="));
     let is_too_large = is_array && TOO_MANY_TASKS.iter().any(|reason| message.contains(reason));
     let advice = if is_too_large { "; `--tasks N` divides the runs among fewer tasks" } else { "" };
-    ExperimentError::Slurm(format!(
-        "{command} failed ({}): {}{advice}",
-        output.status,
-        message.trim()
-    ))
+    ExperimentError::Slurm(format!("{command} failed ({}): {message}{advice}", output.status))
 }
 
 /// The last line in the log of the task for the run with this index, with a colon before it. An

@@ -68,7 +68,10 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
     write_command(
         bin.path(),
         "sbatch",
-        &format!("printf '%s\\n' \"$@\" > {}/arguments; echo '42;here'", bin.path().display()),
+        &format!(
+            "printf '%s\\n' \"$@\" > {}/arguments; echo Welcome; echo '42;here'",
+            bin.path().display()
+        ),
     );
     let slurm = mock_cluster(bin.path());
     // The first run is completed, and the third has failed before.
@@ -174,6 +177,15 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
         "{refused}"
     );
     assert_eq!(SlurmJob::load(&folder).expect("a missing file is not an error"), None);
+    for exit in [0, 1] {
+        write_command(
+            bin.path(),
+            "sbatch",
+            &format!("echo 'No project'; echo Bye >&2; exit {exit}"),
+        );
+        let error = slurm.submit(&folder, &runs, Platform::Real).expect_err("there is no id");
+        assert!(error.to_string().ends_with(": No project; Bye"), "{error}");
+    }
     write_command(bin.path(), "sbatch", "echo 43");
     write_command(bin.path(), "squeue", "echo 'Unable to contact slurm controller' >&2; exit 1");
     let job = slurm
@@ -273,7 +285,7 @@ fn the_users_defaults_for_squeue_are_ignored() {
         return;
     }
     let bin = tempfile::tempdir().expect("a temporary directory can be created");
-    write_command(bin.path(), "squeue", "env | grep '^SQUEUE_'; exit 0");
+    write_command(bin.path(), "squeue", "env | grep -q '^SQUEUE_' && echo PENDING; exit 0");
     let job = SlurmJob { id: "45".to_owned(), cluster: None, tasks: 1 };
     assert_eq!(mock_cluster(bin.path()).task_states(&job).expect("`squeue` succeeds").len(), 0);
 }
