@@ -17,10 +17,19 @@ pub fn tail(log: &Path, start: u64, lines_max: usize) -> Vec<String> {
 
 /// The end of what a program has reported, as one line.
 pub(crate) fn last_words(log: &Path) -> Option<String> {
-    let lines = tail(log, 0, 3);
+    let length = log.metadata().ok()?.len();
+    let lines = tail(log, length.saturating_sub(LAST_WORDS_BYTES_MAX), usize::MAX);
     let lines: Vec<&str> = lines.iter().map(|it| it.trim()).filter(|it| !it.is_empty()).collect();
     (!lines.is_empty()).then(|| lines.join("; "))
 }
+
+/// The [`last_words`] in brackets after a space, for a text that says what has taken too long.
+pub(crate) fn printed(log: &Path) -> String {
+    last_words(log).map(|words| format!(" (it printed: {words})")).unwrap_or_default()
+}
+
+/// A screen of text.
+const LAST_WORDS_BYTES_MAX: u64 = 2_000;
 
 /// Reads the last lines in a range of a file. It reads backwards, so that a few lines of a long log
 /// are found at once.

@@ -8,18 +8,23 @@
 //! | no archive | its own files |
 //! | `sent-to-MACHINE.tar` | the machine's files; the archive is a backup |
 //! | that and `returned-from-MACHINE.tar` | the second archive, which [`settle`] unpacks |
+//!
+//! A store is deleted only after its copy is whole and synced. All files in a peer's data folder
+//! travel, whatever their names and their state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, Seek as _, Write};
+use std::io::{self, Read, Seek as _, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
 use super::Keep;
-use crate::create::{DATA, LOG};
+use crate::create::{DATA, IDENTITY_FILE, LOG, STORE};
 use crate::error::LocalnetError;
+use crate::files;
 use crate::settings::{NODES_MAX, peer_name};
 
 /// Hands the files in a peer's folder to a machine. They are on its disk when `upload` returns.
@@ -29,6 +34,10 @@ pub(super) fn send(
     upload: impl FnOnce(&mut File) -> Result<(), LocalnetError>,
 ) -> Result<(), LocalnetError> {
     let failed = |error| LocalnetError::io(folder, error);
+    if !folder.join(key()).exists() {
+        let reason = "the peer's key is missing; put it back".to_owned();
+        return Err(LocalnetError::KeyFormat { path: folder.join(key()), reason });
+    }
     remove(&returned(folder, machine)).map_err(failed)?;
     create(&sent(folder, machine), |file| {
         pack(folder, Keep::All, file).and_then(|()| file.rewind()).map_err(failed)?;
@@ -38,12 +47,26 @@ pub(super) fn send(
 }
 
 /// Takes back the archive that `write` writes. Afterwards the machine may delete its files.
+///
+/// Returns `false`, and keeps the backup, if the machine has lost the store.
 pub(super) fn take_back(
     folder: &Path,
     machine: &str,
+    keep: Keep,
     write: impl FnOnce(&mut File) -> Result<(), LocalnetError>,
-) -> Result<(), LocalnetError> {
-    create(&returned(folder, machine), write)
+) -> Result<bool, LocalnetError> {
+    let path = returned(folder, machine);
+    let draft = Draft::write(&path, write)?;
+    let names = names_in(&draft.0).map_err(|error| LocalnetError::io(&path, error))?;
+    if keep == Keep::All && !names.contains(&Path::new(DATA).join(STORE)) {
+        // A peer that has not run has no store yet, and all the files that it was sent with.
+        let backup = sent(folder, machine);
+        let expected = names_in(&backup).map_err(|error| LocalnetError::io(&backup, error))?;
+        if expected.difference(&names).any(|name| name.starts_with(DATA) && *name != key()) {
+            return Ok(false);
+        }
+    }
+    draft.rename(&path).map(|()| true)
 }
 
 /// Unpacks what a machine has returned, if anything.
@@ -65,6 +88,15 @@ pub(super) fn has_returned(folder: &Path, machine: &str) -> bool {
 /// Whether the files that count are on this machine.
 pub(super) fn is_held_by(folder: &Path, machine: &str) -> bool {
     sent(folder, machine).exists() && !returned(folder, machine).exists()
+}
+
+/// Whether a peer's folder has data that its configuration does not bring back. One that cannot be
+/// read may have some.
+pub(super) fn has_data(folder: &Path) -> bool {
+    match fs::read_dir(folder.join(DATA)) {
+        Ok(mut entries) => entries.any(|it| !it.is_ok_and(|it| it.file_name() == TOKEN_FILE)),
+        Err(error) => error.kind() != io::ErrorKind::NotFound,
+    }
 }
 
 /// The names of the peers in the network's directory that were sent to each machine, and are not
@@ -110,24 +142,25 @@ pub(super) fn pack(folder: &Path, keep: Keep, out: &mut dyn Write) -> io::Result
     archive.finish()
 }
 
-/// Replaces a peer's files by those of an archive, and syncs them.
-pub(super) fn unpack(archive: &Path, folder: &Path) -> io::Result<()> {
-    let mut archive = tar::Archive::new(File::open(archive)?);
-    clear(folder)?;
-    fs::create_dir_all(folder.join(DATA))?;
-    for entry in archive.entries()? {
-        let mut entry = entry?;
-        let name = entry.path()?.into_owned();
-        let kind = entry.header().entry_type();
-        let is_expected = (kind.is_file() || kind.is_gnu_sparse())
-            && (name == Path::new(LOG) || name.starts_with(DATA));
-        if !is_expected || !entry.unpack_in(folder)? {
-            return Err(io::Error::other(format!("{name:?} is not a file of a peer")));
+/// Replaces a peer's files by those of an archive, and syncs them. Data that the folder has is not
+/// deleted, but moves to a new folder in `attic`.
+pub(super) fn unpack(archive: &Path, folder: &Path, attic: &Path) -> Result<(), LocalnetError> {
+    let draft = Draft::beside(&folder.join(DATA))?;
+    extract(archive, &draft.0).map_err(|error| LocalnetError::io(archive, error))?;
+    let peer = folder.file_name().unwrap_or_default().display();
+    let replaced = attic.join(format!("replaced-{peer}-{}", super::roster::random::<8>()?));
+    let install = || {
+        if has_data(folder) {
+            fs::rename(folder.join(DATA), &replaced)?;
+            sync(attic)?;
         }
-        sync(&folder.join(name))?;
-    }
-    sync(&folder.join(DATA))?;
-    sync(folder)
+        clear(folder)?;
+        for name in [LOG, DATA].into_iter().filter(|name| draft.0.join(name).exists()) {
+            fs::rename(draft.0.join(name), folder.join(name))?;
+        }
+        sync(folder)
+    };
+    install().map_err(|error| LocalnetError::io(folder, error))
 }
 
 /// Creates a file for its owner alone, which appears whole or not at all.
@@ -135,28 +168,125 @@ pub(super) fn create(
     path: &Path,
     write: impl FnOnce(&mut File) -> Result<(), LocalnetError>,
 ) -> Result<(), LocalnetError> {
-    let failed = |error| LocalnetError::io(path, error);
-    // A supervisor whose job ends may write the same archive as a command.
-    let draft = path.with_file_name(format!("{DRAFT}{}", super::roster::random::<8>()?));
-    let file = File::options().create_new(true).read(true).write(true).mode(0o600).open(&draft);
-    let mut file = file.map_err(failed)?;
-    let written = write(&mut file).and_then(|()| {
-        let renamed = file.sync_all().and_then(|()| fs::rename(&draft, path));
-        renamed.and_then(|()| path.parent().map_or(Ok(()), sync)).map_err(failed)
-    });
-    written.inspect_err(|_| _ = fs::remove_file(&draft))
+    Draft::write(path, write)?.rename(path)
+}
+
+/// A file or folder that is not complete. It is removed when this value is dropped.
+struct Draft(PathBuf);
+
+impl Draft {
+    fn beside(path: &Path) -> Result<Self, LocalnetError> {
+        // A supervisor whose job ends may write the same archive as a command.
+        Ok(Self(path.with_file_name(format!("{DRAFT}{}", super::roster::random::<8>()?))))
+    }
+
+    fn write(
+        path: &Path,
+        write: impl FnOnce(&mut File) -> Result<(), LocalnetError>,
+    ) -> Result<Self, LocalnetError> {
+        let failed = |error| LocalnetError::io(path, error);
+        let draft = Self::beside(path)?;
+        let file =
+            File::options().create_new(true).read(true).write(true).mode(0o600).open(&draft.0);
+        let mut file = file.map_err(failed)?;
+        write(&mut file)?;
+        file.sync_all().map(|()| draft).map_err(failed)
+    }
+
+    fn rename(self, path: &Path) -> Result<(), LocalnetError> {
+        let renamed = fs::rename(&self.0, path).and_then(|()| path.parent().map_or(Ok(()), sync));
+        renamed.map_err(|error| LocalnetError::io(path, error))
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        // What is left goes when the peer next comes home.
+        let _ = remove(&self.0);
+    }
 }
 
 fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetError> {
-    let restore = || {
-        unpack(archive, folder)?;
-        remove(&sent(folder, machine))?;
+    unpack(archive, folder, folder)?;
+    // A key never changes, so the backup makes up for one that the machine has lost or damaged.
+    let backup = sent(folder, machine);
+    match key_in(&backup) {
+        Ok(Some(bytes)) => files::write_secret(&folder.join(key()), &bytes)?,
+        Err(error) if !folder.join(key()).exists() => {
+            clear(folder).map_err(|error| LocalnetError::io(folder, error))?;
+            return Err(LocalnetError::io(&backup, error));
+        }
+        Ok(None) | Err(_) => {}
+    }
+    let finish = || {
+        sync(&folder.join(DATA))?;
+        remove(&backup)?;
         sync(folder)?;
         remove(&returned(folder, machine))?;
         let is_draft = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(DRAFT);
         fs::read_dir(folder)?.flatten().filter(is_draft).try_for_each(|it| remove(&it.path()))
     };
-    restore().map_err(|error| LocalnetError::io(archive, error))
+    finish().map_err(|error| LocalnetError::io(folder, error))
+}
+
+/// Writes the files of an archive to a new folder, and syncs them.
+fn extract(archive: &Path, folder: &Path) -> io::Result<()> {
+    fs::create_dir_all(folder.join(DATA))?;
+    let mut folders = BTreeSet::from([folder.join(DATA)]);
+    for_each_entry(archive, |name, entry| {
+        let kind = entry.header().entry_type();
+        let is_expected = (kind.is_file() || kind.is_gnu_sparse())
+            && (name == Path::new(LOG) || name.starts_with(DATA));
+        if !is_expected || !entry.unpack_in(folder)? {
+            return Err(io::Error::other(format!("{name:?} is not a file of a peer")));
+        }
+        folders.extend(name.ancestors().skip(1).map(|parent| folder.join(parent)));
+        sync(&folder.join(name))
+    })?;
+    folders.iter().try_for_each(|folder| sync(folder))
+}
+
+fn names_in(archive: &Path) -> io::Result<BTreeSet<PathBuf>> {
+    let mut names = BTreeSet::new();
+    for_each_entry(archive, |name, _| {
+        names.insert(name);
+        Ok(())
+    })?;
+    Ok(names)
+}
+
+fn key_in(archive: &Path) -> io::Result<Option<Vec<u8>>> {
+    let mut found = None;
+    for_each_entry(archive, |name, entry| {
+        if name == key() {
+            entry.read_to_end(found.insert(Vec::new()))?;
+        }
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+/// Visits the entries of an archive. Fails if it was cut short, which the library does not notice
+/// between two entries.
+fn for_each_entry(
+    path: &Path,
+    mut visit: impl FnMut(PathBuf, &mut tar::Entry<'_, File>) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut archive = tar::Archive::new(File::open(path)?);
+    for entry in archive.entries_with_seek()? {
+        let mut entry = entry?;
+        visit(entry.path()?.into_owned(), &mut entry)?;
+    }
+    // An archive ends with two empty blocks, of which the library has read one.
+    archive.into_inner().read_exact(&mut [0; BLOCK_BYTES]).map_err(|error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => io::Error::other("the archive was cut short"),
+        _ => error,
+    })
+}
+
+/// The path of the key in a peer's folder.
+fn key() -> PathBuf {
+    Path::new(DATA).join(IDENTITY_FILE)
 }
 
 fn clear(folder: &Path) -> io::Result<()> {
@@ -185,77 +315,8 @@ fn returned(folder: &Path, machine: &str) -> PathBuf {
 
 const SENT: &str = "sent-to-";
 const DRAFT: &str = ".draft-";
+/// The unit of the tar format.
+const BLOCK_BYTES: usize = 512;
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn peer_with(store: &str) -> (tempfile::TempDir, PathBuf) {
-        let dir = tempfile::tempdir().expect("a directory");
-        let folder = dir.path().join("peer1");
-        fs::create_dir_all(folder.join(DATA)).expect("a new directory");
-        fs::write(folder.join("data/store"), store).expect("a writable directory");
-        (dir, folder)
-    }
-
-    fn store_of(folder: &Path) -> Option<String> {
-        fs::read_to_string(folder.join("data/store")).ok()
-    }
-
-    fn give_back(folder: &Path, store: &str) {
-        let (_machine, there) = peer_with(store);
-        let write = |file: &mut File| {
-            pack(&there, Keep::All, file).map_err(|error| LocalnetError::io(&there, error))
-        };
-        take_back(folder, "rack1", write).expect("a writable directory");
-    }
-
-    #[test]
-    fn a_transfer_that_fails_leaves_the_files_where_they_were() {
-        let (dir, folder) = peer_with("old");
-        let fail = |_: &mut File| Err(LocalnetError::Interrupted);
-        send(&folder, "rack1", fail).expect_err("the upload fails");
-        assert!(away(dir.path()).expect("a readable directory").is_empty());
-        assert_eq!(store_of(&folder).as_deref(), Some("old"));
-
-        send(&folder, "rack1", |_| Ok(())).expect("a writable directory");
-        take_back(&folder, "rack1", fail).expect_err("the download fails");
-        settle(&folder, "rack1").expect("nothing has returned");
-        assert_eq!(away(dir.path()).expect("a readable directory")["rack1"], ["peer1"]);
-        assert_eq!(store_of(&folder), None);
-
-        give_back(&folder, "new");
-        settle(&folder, "rack1").expect("the archive is whole");
-        assert_eq!(store_of(&folder).as_deref(), Some("new"));
-        assert_eq!(fs::read_dir(&folder).expect("a readable folder").count(), 1);
-    }
-
-    #[test]
-    fn what_an_abandoned_machine_returns_late_never_counts() {
-        let (_dir, folder) = peer_with("old");
-        send(&folder, "rack1", |_| Ok(())).expect("a writable directory");
-        abandon(&folder, "rack1").expect("the backup is whole");
-        assert_eq!(store_of(&folder).as_deref(), Some("old"));
-        give_back(&folder, "late");
-        send(&folder, "rack1", |_| Ok(())).expect("a writable directory");
-        assert!(is_held_by(&folder, "rack1"));
-    }
-
-    #[test]
-    fn an_archive_with_a_link_or_another_file_is_refused() {
-        let (dir, folder) = peer_with("old");
-        let path = dir.path().join("peer.tar");
-        for (name, kind) in
-            [("node.toml", tar::EntryType::Regular), ("data/key", tar::EntryType::Symlink)]
-        {
-            let mut archive = tar::Builder::new(File::create(&path).expect("a new file"));
-            let mut header = tar::Header::new_gnu();
-            header.set_entry_type(kind);
-            header.set_size(0);
-            archive.append_data(&mut header, name, io::empty()).expect("a writable file");
-            drop(archive);
-            let error = unpack(&path, &folder).expect_err(name);
-            assert_eq!(error.to_string(), format!("\"{name}\" is not a file of a peer"));
-        }
-    }
-}
+mod tests;

@@ -91,14 +91,17 @@ pub(super) fn fetch(dir: &Path, session: &mut Session, keep: Keep) -> Result<(),
     let held: Vec<String> = session.ask(&Request::Held)?;
     let mut sent = archive::away(dir)?.remove(&machine).unwrap_or_default();
     sent.retain(|peer| held.contains(peer));
-    for peer in &sent {
-        let folder = dir.join(peer);
-        if !archive::has_returned(&folder, &machine) {
-            archive::take_back(&folder, &machine, |file| session.download(peer, keep, file))?;
+    let mut collected = Vec::new();
+    for peer in sent {
+        let folder = dir.join(&peer);
+        // An archive that has returned before may be damaged, or older than the machine's files.
+        if archive::take_back(&folder, &machine, keep, |file| session.download(&peer, keep, file))?
+        {
+            archive::settle(&folder, &machine)?;
+            collected.push(peer);
         }
-        archive::settle(&folder, &machine)?;
     }
-    session.ask(&Request::Discard(sent))
+    session.ask(&Request::Discard(collected))
 }
 
 /// Unpacks what supervisors have returned by themselves, and lists what is still away.
@@ -167,7 +170,7 @@ impl Network {
             let path = dir.join(format!("{machine}.tar"));
             indices.into_iter().map(|index| &self.peers()[index].name).try_for_each(|peer| {
                 archive::create(&path, |file| session.download(peer, Keep::All, file))?;
-                archive::unpack(&path, &dir.join(peer)).map_err(|it| LocalnetError::io(&path, it))
+                archive::unpack(&path, &dir.join(peer), dir)
             })
         });
         results.into_iter().collect()

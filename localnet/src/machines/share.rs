@@ -13,13 +13,14 @@ use std::time::Instant;
 use nix::sys::signal::Signal;
 use tokio::runtime::Handle;
 
+use super::roster::Roster;
 use super::supervisor::Assignment;
 use super::{Channel, Keep, Request, archive, clock, hosts, lock, placement};
-use crate::create::{DATA, IDENTITY_FILE};
 use crate::error::LocalnetError;
 use crate::lifecycle::StoppedPeers;
 use crate::lock::NetworkLock;
 use crate::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::process::{self, PeerProcess};
 use crate::settings::{NODES_MAX, Transport, peer_name};
 use crate::{files, load, ports};
 
@@ -143,10 +144,15 @@ impl Share {
         }
     }
 
-    /// Stops the peers. If the machine sees the network's directory `home`, it returns their files,
+    /// Stops the peers. If the machine sees the network's directory, it returns their files,
     /// because the next job may run on other machines.
-    pub(super) async fn close(&self, home: Option<&Path>) -> Result<(), LocalnetError> {
+    pub(super) async fn close(&self, assignment: &Assignment) -> Result<(), LocalnetError> {
         self.stop().await?;
+        // Another network may have taken the directory, with machines and peers of the same names.
+        let is_ours = |home: &&Path| {
+            Roster::load(home).ok().flatten().is_some_and(|it| it.id == assignment.network)
+        };
+        let home = assignment.home.as_deref().filter(is_ours);
         // A command that comes now waits, and finds the files in the network's directory.
         std::mem::forget(self.running.lock().await);
         let returned = Vec::from_iter(self.held().iter().map(|peer| self.give_back(peer, home)));
@@ -161,7 +167,7 @@ impl Share {
             .map_err(|it| LocalnetError::io(&removed, it))
     }
 
-    /// Writes a peer's archive to the network's directory. Returns whether that awaited it.
+    /// Writes a peer's archive to the network's directory. Returns whether that has taken it.
     fn give_back(&self, peer: &str, home: Option<&Path>) -> Result<bool, LocalnetError> {
         let folder = home.map(|home| home.join(peer));
         let Some(folder) = folder.filter(|it| archive::is_held_by(it, &self.machine)) else {
@@ -171,26 +177,34 @@ impl Share {
             let packed = archive::pack(&self.dir.join(peer), Keep::All, file);
             packed.map_err(|error| LocalnetError::io(&folder, error))
         };
-        archive::take_back(&folder, &self.machine, pack).map(|()| true)
+        archive::take_back(&folder, &self.machine, Keep::All, pack)
     }
 
     async fn stop(&self) -> Result<StoppedPeers, LocalnetError> {
         let mut running = self.running.lock().await;
-        let stopped = match running.take() {
+        let mut stopped = match running.take() {
             Some(mut network) => network.stop_all().await?,
             None => StoppedPeers::default(),
         };
-        crate::lifecycle::stop_processes(crate::process::find_peers(&self.dir)).await?;
+        // The network does not know a peer whose key is gone.
+        let others = process::find_peers(&self.dir);
+        let killed = crate::lifecycle::stop_processes(others.clone()).await?;
+        let names = |peers: &[PeerProcess]| peers.iter().map(PeerProcess::name).collect();
+        stopped.add(StoppedPeers {
+            stopped: names(&others),
+            killed: names(&killed),
+            ..Default::default()
+        });
         Ok(stopped)
     }
 
-    /// The names of the peers whose keys are here.
+    /// The names of the peers that have data here.
     fn held(&self) -> Vec<String> {
         (0..NODES_MAX).map(peer_name).filter(|peer| self.holds(peer)).collect()
     }
 
     fn holds(&self, peer: &str) -> bool {
-        is_peer(peer) && self.dir.join(peer).join(DATA).join(IDENTITY_FILE).exists()
+        is_peer(peer) && archive::has_data(&self.dir.join(peer))
     }
 
     fn states(&self) -> BTreeMap<usize, PeerState> {
@@ -257,13 +271,13 @@ impl Share {
             return Err(lost(peer));
         }
         let path = self.dir.join(format!("{peer}.tar"));
-        let mut receive = || {
-            channel.receive_into(&mut fs::File::create(&path)?, u64::MAX)?;
-            archive::unpack(&path, &self.dir.join(peer))?;
-            fs::remove_file(&path)?;
-            fs::File::open(&self.dir)?.sync_all()
-        };
-        receive().map_err(|error| LocalnetError::io(&path, error))
+        let failed = |error| LocalnetError::io(&path, error);
+        let mut file = fs::File::create(&path).map_err(failed)?;
+        channel.receive_into(&mut file, u64::MAX).map_err(failed)?;
+        // The share's own folder is removed in the end.
+        let attic = self.dir.parent().expect("a share lies in the user's folder");
+        archive::unpack(&path, &self.dir.join(peer), attic)?;
+        fs::remove_file(&path).and_then(|()| fs::File::open(&self.dir)?.sync_all()).map_err(failed)
     }
 
     /// Sends an archive, and then whether it is whole.

@@ -65,7 +65,8 @@ pub(super) fn launch(
             if missing.is_empty() { "the machines".to_owned() } else { missing.join(", ") };
         let what = format!("waiting for {awaited} of Slurm's job {} ({state})", job.id);
         on_progress(what.clone());
-        patience.check(|| what)?;
+        let log = missing.first().map_or("output".to_owned(), |name| format!("{name}.log"));
+        patience.check(|| what + &logs::printed(&folder.join(log)))?;
         sleep(4 * POLL);
     }
 }
@@ -73,7 +74,7 @@ pub(super) fn launch(
 /// Cancels the job of a roster, and waits a little for its end.
 pub(super) fn cancel(roster: &Roster, job: &SlurmJob) -> Result<(), LocalnetError> {
     let cluster = SlurmCluster::default();
-    if cluster.task_states(job).map_err(failure)?.is_empty() {
+    if cluster.task_states(job).is_ok_and(|states| states.is_empty()) {
         return Ok(());
     }
     // With its name, an id that Slurm has used again cannot hit another job.
@@ -101,6 +102,11 @@ pub(super) fn greet(dir: &Path, machine: &str, greeting: &str) -> Result<(), Loc
     files::write(&job_folder(dir).join(format!("{machine}.json")), greeting.as_bytes())
 }
 
+/// Whether the job has had a supervisor on this machine.
+pub(super) fn has_greeted(dir: &Path, machine: &str) -> bool {
+    job_folder(dir).join(format!("{machine}.json")).exists()
+}
+
 fn submit(dir: &Path, roster: &Roster, cluster: &SlurmCluster) -> Result<SlurmJob, LocalnetError> {
     let folder = job_folder(dir);
     archive::remove(&folder).map_err(|error| LocalnetError::io(&folder, error))?;
@@ -119,7 +125,12 @@ fn submit(dir: &Path, roster: &Roster, cluster: &SlurmCluster) -> Result<SlurmJo
     arguments.extend(cluster.options.iter().cloned());
     arguments.push(format!("--job-name={}", job_name(roster)));
     arguments.push(folder.join("job.sh").display().to_string());
-    cluster.sbatch(&arguments, 1).map_err(failure)
+    cluster.sbatch(&arguments, 1).map_err(|error| {
+        // The job may be in the queue although `sbatch` has not told its id.
+        let name = format!("--name={}", job_name(roster));
+        let _ = cluster.output_of("scancel", &["--quiet".to_owned(), name]);
+        failure(error)
+    })
 }
 
 /// A machine's greeting, or why its step has ended without one.

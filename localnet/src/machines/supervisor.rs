@@ -50,6 +50,10 @@ pub async fn run(
 ) -> Result<(), LocalnetError> {
     let assignment = job.map_or_else(read_assignment, slurm::assignment)?;
     let started = Supervisor::start(&assignment, program).await;
+    if job.is_some_and(|dir| slurm::has_greeted(dir, &assignment.machine)) {
+        // The machine's first supervisor has failed, and this one only returns the peers' files.
+        return started?.share.close(&assignment).await;
+    }
     let greeting: Greeting = started.as_ref().map(|it| it.address).map_err(LocalnetError::reason);
     let greeting = serde_json::to_string(&greeting).expect("a greeting can be written as JSON");
     match job {
@@ -76,7 +80,7 @@ pub async fn run(
         () = supervisor.dropped.notified() => {}
         () = watching => {}
     }
-    supervisor.share.close(assignment.home.as_deref()).await
+    supervisor.share.close(&assignment).await
 }
 
 struct Supervisor {
