@@ -302,7 +302,7 @@ fn prepare(
     let prepared = workers::compute(move || {
         let choose = |current: Option<&Settings>| {
             let mut defaults = Settings::default();
-            defaults.nodes = placement.nodes().unwrap_or(defaults.nodes);
+            defaults.nodes = placement.default_nodes(defaults.nodes);
             let mut settings =
                 args.apply(from_file.as_ref().or(current).cloned().unwrap_or(defaults));
             // A stored network without a route keeps the engine's own.
@@ -442,6 +442,7 @@ async fn start(
     placement: &Placement,
     blueprint: Option<&Blueprint>,
 ) -> Result<Option<LocalnetError>, LocalnetError> {
+    placement.warnings(network.manifest()).iter().for_each(|it| write_remark("warning", it));
     let bar = context.shell.spinner("starting");
     let patience = Patience::new(args.timeout, stop_flag());
     let uncollected = network
@@ -465,6 +466,7 @@ async fn start(
         Err(error) => return Err(error),
     };
     bar.finish_and_clear();
+    network.note_placement(placement)?;
     if args.detach {
         network.detach()?;
     }

@@ -43,22 +43,23 @@ impl Network {
         patience: &Patience<'_>,
         on_progress: &dyn Fn(String),
     ) -> Result<Vec<Uncollected>, LocalnetError> {
-        let known = self.by_machine(&self.indices());
-        if let Some(name) = abandoned.iter().find(|name| !known.contains_key(name.as_str())) {
+        let last = Placement::last(self.dir())?;
+        let mut known: Vec<&str> = self.by_machine(&self.indices()).into_keys().collect();
+        known.extend(last.hosts().iter().map(|host| host.name.as_str()));
+        if let Some(name) = abandoned.iter().find(|name| !known.contains(&name.as_str())) {
             let message = format!("`--abandon {name}`: the network has no machine of this name");
             return Err(LocalnetError::InvalidRequest { message });
         }
         if placement.is_here() {
-            return self.place_here(abandoned).map(|()| Vec::new());
+            return self.place_here(abandoned, last).map(|()| Vec::new());
         }
         let dir = self.dir().to_owned();
         let _lock = Roster::lock(&dir)?;
         let mut roster = match Roster::load(&dir)? {
             Some(roster) if !archive::away(&dir)?.is_empty() => roster,
             // With a new id, the copy of a directory does not meet its original on a machine.
-            Some(_) | None => Roster::new(&dir, Placement::Here)?,
+            Some(_) | None => Roster::new(&dir, last)?,
         };
-        roster.placement = placement.clone();
         roster.save(&dir)?;
         let mut machines = self.launch(placement, &mut roster, patience, on_progress)?;
         roster.machines.retain(|machine| !abandoned.contains(&machine.name));
@@ -70,6 +71,18 @@ impl Network {
         self.machines.holds = machines.into_iter().map(|machine| machine.session).collect();
         lock(&self.machines.survey).expire();
         placed
+    }
+
+    /// Notes that the peers have started there, so that it is the [last](Placement::last) place.
+    pub fn note_placement(&self, placement: &Placement) -> Result<(), LocalnetError> {
+        let placement = if placement.is_here() { &Placement::Here } else { placement };
+        if Placement::last(self.dir())? == *placement {
+            return Ok(());
+        }
+        let _lock = Roster::lock(self.dir())?;
+        let Some(mut roster) = Roster::load(self.dir())? else { return Ok(()) };
+        roster.placement = placement.clone();
+        roster.save(self.dir())
     }
 
     /// Gives the machines of these peers their present configurations. Over SSH, a machine whose
@@ -92,6 +105,12 @@ impl Network {
 
     fn renew(&self, indices: &[usize], limit: Duration) -> Result<(), LocalnetError> {
         for (name, peers) in self.by_machine(indices) {
+            // After an interrupted `down`, a machine has copies that nobody would collect.
+            let mut names = peers.iter().map(|index| &self.peers()[*index].name);
+            if let Some(peer) = names.find(|it| !archive::is_held_by(&self.dir().join(it), name)) {
+                let reason = format!("it has returned {peer}; run `synod down` and `synod up`");
+                return Err(LocalnetError::machine(name, reason));
+            }
             if let Err(failure) = self.check_machine(peers[0]) {
                 let _lock = Roster::lock(self.dir())?;
                 let Some(mut roster) = Roster::load(self.dir())? else { return Err(failure) };
@@ -108,8 +127,8 @@ impl Network {
         Ok(())
     }
 
-    fn place_here(&mut self, abandoned: &[String]) -> Result<(), LocalnetError> {
-        if !self.spans_machines() && Placement::last(self.dir())?.is_here() {
+    fn place_here(&mut self, abandoned: &[String], last: Placement) -> Result<(), LocalnetError> {
+        if !self.spans_machines() {
             return Ok(());
         }
         let _lock = Roster::lock(self.dir())?;
@@ -121,7 +140,7 @@ impl Network {
         manifest.peers.iter_mut().for_each(|entry| entry.place = None);
         self.change(manifest)?;
         self.replace_used_ports()?;
-        Roster::new(self.dir(), Placement::Here)?.save(self.dir())
+        Roster::new(self.dir(), last)?.save(self.dir())
     }
 
     fn launch(
@@ -244,7 +263,7 @@ impl Network {
     }
 }
 
-/// Starts all hosts at once. If one fails, the others are ended.
+/// Starts the hosts side by side. If one fails, the others are ended.
 fn launch_hosts(
     launcher: &Launcher<'_>,
     hosts: &[Host],
@@ -263,7 +282,11 @@ fn launch_hosts(
         let local = local.into_iter().map(|host| Host { address: host.address.or(own), ..host });
         results.extend(in_parallel(local, launch));
     }
-    if let Some(failed) = results.iter().position(Result::is_err) {
+    // The failure of one host interrupts others.
+    let is_cause = |it: &Result<_, _>| !matches!(it, Ok(_) | Err(LocalnetError::Interrupted));
+    if let Some(failed) =
+        results.iter().position(is_cause).or(results.iter().position(Result::is_err))
+    {
         let error = results.swap_remove(failed);
         in_parallel(results.into_iter().flatten(), |started| started.session.end());
         return error.map(|_| Vec::new());

@@ -1,6 +1,10 @@
 //! Reads a file of hosts. Each line has a destination as `ssh` takes it, and in any order a number
 //! of nodes, a region, `name=NAME`, `address=IP` and `folder=PATH`, all of which are optional.
 
+mod destination;
+pub(super) mod folder;
+mod words;
+
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -9,6 +13,7 @@ use synod_node::config::ConfigError;
 use synod_scenario::input;
 use synod_sim::model::Regions;
 
+pub(super) use self::destination::Destination;
 use crate::error::LocalnetError;
 use crate::files;
 use crate::settings::NODES_MAX;
@@ -27,7 +32,8 @@ pub struct Host {
     pub region: Option<String>,
     /// The address at which its nodes listen. By default, the one at which `ssh` has reached it.
     pub address: Option<IpAddr>,
-    /// The folder on its own disk in which the program and the nodes' files lie.
+    /// The folder on its own disk in which the program and the nodes' files lie. It may have
+    /// variables, such as `$USER`.
     pub folder: Option<String>,
 }
 
@@ -45,19 +51,21 @@ impl Host {
         self.destination.eq_ignore_ascii_case("localhost")
     }
 
-    fn parse(destination: &str, words: &[&str]) -> Result<Self, String> {
-        if !is_word(destination, "@:/%+[]") {
-            return Err(format!(
-                "{destination:?} is not a destination; expected HOST, USER@HOST or \
-                 ssh://USER@HOST:PORT"
-            ));
-        }
+    /// Whether the line asks for nothing but a number of nodes on this machine.
+    pub(super) fn is_plainly_local(&self) -> bool {
+        let plain = Self::parse(&self.destination, &[]);
+        self.is_local() && plain.is_ok_and(|plain| *self == Self { nodes: self.nodes, ..plain })
+    }
+
+    fn parse(destination: &str, words: &[String]) -> Result<Self, String> {
+        let default_name = Destination::parse(destination)?.host;
         let mut host = Self { destination: destination.to_owned(), ..Self::default() };
         let mut name = None;
         for word in words {
             let is_repeated = match word.split_once('=') {
                 Some(("address", text)) => host.address.replace(parse_address(text)?).is_some(),
-                Some(("folder", text)) if text.starts_with('/') => {
+                Some(("folder", text)) => {
+                    folder::split(text)?;
                     host.folder.replace(text.to_owned()).is_some()
                 }
                 Some(("name", text)) => name.replace(text.to_owned()).is_some(),
@@ -75,7 +83,7 @@ impl Host {
                 return Err(format!("{word:?} sets what the line has already set"));
             }
         }
-        host.name = name.unwrap_or(name_in(destination)?);
+        host.name = name.unwrap_or_else(|| default_name.to_owned());
         let is_peer = host.name.strip_prefix("peer").is_some_and(|it| it.parse::<u32>().is_ok());
         if !is_name(&host.name) || is_peer || ["all", "rest"].contains(&&*host.name) {
             return Err(format!("a machine cannot be called {:?}; add name=NAME", host.name));
@@ -92,14 +100,11 @@ pub(super) fn is_name(text: &str) -> bool {
 fn parse(text: &str) -> Result<Vec<Host>, String> {
     let mut hosts: Vec<Host> = Vec::new();
     for (line, number) in text.replace("\r\n", "\n").split(['\n', '\r']).zip(1..) {
-        let content = line.split('#').next().unwrap_or_default();
-        // Commas and semicolons come from spreadsheets, and the rest from editors.
-        let is_gap = |it: char| it.is_whitespace() || ",;\u{1a}\u{200b}\u{feff}".contains(it);
-        let words = content.split(is_gap).map(|word| word.trim_matches('"'));
-        let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+        let in_line = |reason| format!("line {number}: {reason}");
+        let words = words::split(line).map_err(in_line)?;
         let Some((destination, words)) = words.split_first() else { continue };
         let host = Host::parse(destination, words).and_then(|host| check_beside(host, &hosts));
-        hosts.push(host.map_err(|reason| format!("line {number}: {reason}"))?);
+        hosts.push(host.map_err(in_line)?);
     }
     if hosts.is_empty() {
         return Err("it names no host; write one in each line, such as `rack1 10`".to_owned());
@@ -128,22 +133,9 @@ fn is_word(text: &str, extra: &str) -> bool {
     !text.is_empty() && text.chars().all(is_allowed) && text.split(['@', '/']).all(begins_well)
 }
 
-/// The host in a destination, without user and port.
-fn name_in(destination: &str) -> Result<String, String> {
-    let rest = destination.strip_prefix("ssh://");
-    let host = rest.unwrap_or(destination).rsplit('@').next().unwrap_or_default();
-    let host = match host.trim_end_matches('/').rsplit_once(':') {
-        Some((host, port)) if rest.is_some() && port.parse::<u16>().is_ok() => host,
-        Some((host, _)) if !host.contains(':') => {
-            return Err(format!("{destination:?}: a port is written as ssh://HOST:PORT"));
-        }
-        Some(_) | None => host,
-    };
-    Ok(host.trim_matches(['[', ']', '/']).to_owned())
-}
-
 fn parse_address(text: &str) -> Result<IpAddr, String> {
-    let address = text.parse().ok().filter(|address: &IpAddr| !address.is_unspecified());
+    let address =
+        text.parse().ok().filter(|it: &IpAddr| !it.is_unspecified() && !it.is_multicast());
     address.ok_or_else(|| format!("{text:?} is not the IP address of a machine"))
 }
 
@@ -156,7 +148,13 @@ fn parse_region(word: &str) -> Result<String, String> {
     let regions = Regions::builtin("aws").expect("the regions are built in").regions;
     let names: Vec<String> = regions.into_iter().map(|region| region.name).collect();
     let found = names.iter().find(|name| name.eq_ignore_ascii_case(word)).cloned();
-    found.ok_or_else(|| format!("{word:?} is not a region; expected one of: {}", names.join(", ")))
+    found.ok_or_else(|| {
+        format!(
+            "{word:?} is not a region; write one host in each line, and a # before a title or a \
+             header; the regions are: {}",
+            names.join(", ")
+        )
+    })
 }
 
 /// Two kilobytes for each of 500 hosts.
@@ -183,8 +181,24 @@ mod tests {
             "# ours\r\n\r\n rack1\t10  us-east-1 # fast\r\nrack2\u{a0}EU-WEST-1\r\n\u{1a}",
             "rack1 us-east-1 10\rrack2 eu-west-1",
             "\"rack1\";10;us-east-1\n;;\nrack2,,eu-west-1",
+            "\"# ours, all\"\n\"rack1 10 us-east-1\"\nrack2 eu-west-1#slow",
         ] {
             assert_eq!(parse(text).as_ref(), Ok(&clean), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_folder_is_read_whole() {
+        for (text, expected) in [
+            ("rack1 folder=/run#2 3 # fast", "/run#2"),
+            ("rack1 folder=\"/my disk, 2\" 3", "/my disk, 2"),
+            ("rack1,\"folder=/a,b\",3", "/a,b"),
+            ("rack1,folder=/scratch,3", "/scratch"),
+            ("rack1 3 folder=/scratch;;", "/scratch"),
+            ("\"rack1 3 folder=/scratch/$USER\"", "/scratch/$USER"),
+        ] {
+            let host = parse(text).expect(text).remove(0);
+            assert_eq!((host.folder.as_deref(), host.nodes), (Some(expected), Some(3)), "{text}");
         }
     }
 
@@ -198,6 +212,17 @@ mod tests {
             ("$(id)", "line 1: \"$(id)\" is not a destination"),
             ("rack1;id", "line 1: \"id\" is not a region"),
             ("rack1:22", "line 1: \"rack1:22\": a port is written as ssh://HOST:PORT"),
+            ("ssh://rack1:0", "line 1: \"ssh://rack1:0\": a port is written as"),
+            ("rack[1-3]", "line 1: \"rack[1-3]\" is not a destination; expected one HOST"),
+            ("ssh://[-v]", "line 1: \"ssh://[-v]\" is not a destination"),
+            ("ada@ name=a", "line 1: \"ada@\" is not a destination"),
+            ("host,nodes\nrack1,2", "line 1: \"nodes\" is not a region; write one host in each"),
+            ("rack1 folder=/run,2", "line 1: the folder may be \"/run\" or \"/run,2\""),
+            ("rack1 folder=\"/run", "line 1: \"folder=\\\"/run\": expected folder=\"/PATH\""),
+            ("rack1 folder=~/run", "line 1: folder=\"~/run\": it must begin with /"),
+            ("rack1 folder=", "line 1: folder=\"\": it must begin with /"),
+            ("rack1 folder=/$(whoami)", "line 1: folder=\"/$(whoami)\": no command is run"),
+            ("rack1 folder=/${A:-b}", "line 1: folder=\"/${A:-b}\": a variable is written as"),
             ("rack1 0", "line 1: \"0\" is not a number of nodes from 1 to 500"),
             ("rack1 2 3", "line 1: \"3\" sets what the line has already set"),
             ("rack1 address=0.0.0.0", "line 1: \"0.0.0.0\" is not the IP address"),

@@ -3,7 +3,14 @@
 # supervisor. ssh.rs joins the lines, so every command ends with a semicolon.
 fail() { echo "$*" >&2; exit 1; };
 read -r digest bytes system;
-read -r folder;
+# The folder comes as texts and the names of variables in turn.
+folder=;
+while IFS= read -r text && folder="$folder$text" && read -r name && [ -n "$name" ]; do
+    value=$(printenv "$name");
+    [ -n "$value" ] || fail "its folder= has the variable $name, which is not set there";
+    folder="$folder$value";
+done;
+case $folder in "" | /*) ;; *) fail "its folder $folder does not begin with /" ;; esac;
 [ "$(uname -sm)" = "$system" ] || fail "it is $(uname -sm), but this synod is built for $system";
 
 umask 077;
@@ -17,16 +24,20 @@ cd "$base" || exit;
 program="$PWD/program-$digest/synod";
 [ -x "$program" ] || {
     mkdir -p "program-$digest" || exit;
+    draft=$(mktemp "$program.XXXXXX") || exit;
     echo "synod says: missing";
-    head -c "$bytes" >"$program.$$";
-    [ $(($(wc -c <"$program.$$"))) = "$bytes" ] || {
-        rm -f "$program.$$";
+    head -c "$bytes" >"$draft";
+    [ $(($(wc -c <"$draft"))) = "$bytes" ] || {
+        rm -f "$draft";
         fail "synod could not be copied to $base";
     };
-    chmod 700 "$program.$$" && mv -f "$program.$$" "$program";
+    chmod 700 "$draft";
+    # Another login may have been faster, and may run its copy. A link replaces nothing.
+    ln "$draft" "$program" 2>/dev/null || [ -x "$program" ] || mv -f "$draft" "$program";
+    rm -f "$draft";
 };
 "$program" --version </dev/null >/dev/null || {
-    rm -rf "program-$digest";
+    rm -f "$program";
     fail "synod cannot run in $base";
 };
 echo "synod says: ready";

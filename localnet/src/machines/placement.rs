@@ -7,6 +7,7 @@ use synod_experiment::memory::{MemoryBound, MemoryNeed};
 
 use super::{Host, Roster};
 use crate::error::LocalnetError;
+use crate::manifest::Manifest;
 use crate::settings::{Settings, Transport};
 
 /// Where the peers of a network run.
@@ -24,7 +25,7 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// Where the network in `dir` was last asked to run.
+    /// Where the network in `dir` last ran.
     pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
         Ok(Roster::load(dir)?.map(|roster| roster.placement).unwrap_or_default())
     }
@@ -41,19 +42,28 @@ impl Placement {
         if hosts.is_empty() { Self::Here } else { Self::Hosts(hosts) }
     }
 
-    /// The number of nodes that the hosts ask for, if each has a number.
-    pub fn nodes(&self) -> Option<usize> {
-        let Self::Hosts(hosts) = self else { return None };
-        hosts.iter().map(|host| host.nodes).sum()
+    /// The size of a new network: the sum of the hosts' numbers if each has one. Otherwise it is
+    /// `usual`, or more if a host would get less than its number, or no node.
+    pub fn default_nodes(&self, usual: usize) -> usize {
+        let least = self.hosts().iter().map(|host| host.nodes.unwrap_or(1)).sum();
+        self.room().unwrap_or(usual.max(least))
+    }
+
+    /// Says what the hosts ask for, but a network does not give them.
+    pub fn warnings(&self, manifest: &Manifest) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.shortfall(manifest.peers.len()));
+        if self.has_regions() && manifest.layout.is_some() {
+            let text = "the regions of the hosts are not used; a scenario has links of its own";
+            warnings.push(text.to_owned());
+        }
+        warnings
     }
 
     /// Whether the network stays on this machine's loopback.
     pub fn is_here(&self) -> bool {
         match self {
             Self::Here => true,
-            Self::Hosts(hosts) => {
-                matches!(&hosts[..], [it] if it.is_local() && it.address.is_none())
-            }
+            Self::Hosts(hosts) => matches!(&hosts[..], [host] if host.is_plainly_local()),
             Self::Slurm(_) => false,
         }
     }
@@ -61,6 +71,13 @@ impl Placement {
     /// Checks that a network with these settings can run there.
     pub(crate) fn check(&self, settings: &Settings) -> Result<(), LocalnetError> {
         let refuse = |message: &str| Err(LocalnetError::InvalidRequest { message: message.into() });
+        if let Some(room) = self.room().filter(|room| *room < settings.nodes) {
+            return refuse(&format!(
+                "the hosts take {room} nodes, but the network has {}; raise their numbers, or \
+                 leave one out",
+                settings.nodes
+            ));
+        }
         if self.is_here() {
             return check_memory(settings.nodes);
         }
@@ -70,15 +87,7 @@ impl Placement {
                  leave out `--seed` and `--mine`, or run it on this machine",
             );
         }
-        if let Some(room) = self.nodes().filter(|room| *room < settings.nodes) {
-            return refuse(&format!(
-                "the hosts take {room} nodes, but the network has {}; raise their numbers, or \
-                 leave one out",
-                settings.nodes
-            ));
-        }
-        let has_regions =
-            matches!(self, Self::Hosts(hosts) if hosts.iter().any(|it| it.region.is_some()));
+        let has_regions = self.has_regions();
         if has_regions && !settings.regions.is_empty() {
             return refuse("the hosts have regions, and so has the network; use `--regions none`");
         }
@@ -86,6 +95,39 @@ impl Placement {
             return refuse("the regions of the hosts need `--transport tcp`");
         }
         Ok(())
+    }
+
+    pub(super) fn hosts(&self) -> &[Host] {
+        if let Self::Hosts(hosts) = self { hosts } else { &[] }
+    }
+
+    fn has_regions(&self) -> bool {
+        self.hosts().iter().any(|host| host.region.is_some())
+    }
+
+    /// The number of nodes that the hosts take, if each has a number.
+    fn room(&self) -> Option<usize> {
+        let Self::Hosts(hosts) = self else { return None };
+        hosts.iter().map(|host| host.nodes).sum()
+    }
+
+    /// Names the hosts that get less than their number, or no node.
+    fn shortfall(&self, nodes: usize) -> Option<String> {
+        let wanted: Vec<_> = self.hosts().iter().map(|host| host.nodes).collect();
+        let division = divide(nodes, &wanted);
+        let mut short = Vec::new();
+        for (machine, Host { name, nodes, .. }) in self.hosts().iter().enumerate() {
+            let count = division.iter().filter(|it| **it == machine).count();
+            match nodes {
+                Some(wanted) if count < *wanted => {
+                    short.push(format!("{name} gets {count} instead of {wanted}"));
+                }
+                None if count == 0 => short.push(format!("{name} gets none")),
+                Some(_) | None => {}
+            }
+        }
+        let short = (!short.is_empty()).then(|| short.join(", "))?;
+        Some(format!("the hosts ask for more nodes than the network's {nodes}: {short}"))
     }
 }
 
@@ -124,5 +166,37 @@ mod tests {
         assert_eq!(divide(5, &[Some(1), None]), [0, 1, 1, 1, 1]);
         assert_eq!(divide(5, &[None, Some(4)]), [0, 1, 1, 1, 1]);
         assert_eq!(divide(4, &[Some(9), Some(1), None]), [0, 1, 2, 0], "too few for all");
+    }
+
+    fn hosts(numbers: &[Option<usize>]) -> Placement {
+        let host = |(nodes, number): (&Option<usize>, u32)| Host {
+            name: format!("rack{number}"),
+            nodes: *nodes,
+            ..Host::default()
+        };
+        Placement::Hosts(numbers.iter().zip(1..).map(host).collect())
+    }
+
+    #[test]
+    fn a_new_network_has_enough_nodes_for_every_host() {
+        let cases: [(&[Option<usize>], usize); 4] = [
+            (&[Some(1), Some(2)], 3),
+            (&[Some(2), None], 5),
+            (&[Some(6), None], 7),
+            (&[None; 8], 8),
+        ];
+        for (numbers, nodes) in cases {
+            assert_eq!(hosts(numbers).default_nodes(5), nodes, "{numbers:?}");
+            assert_eq!(hosts(numbers).shortfall(nodes), None);
+        }
+        assert_eq!(Placement::Here.default_nodes(5), 5);
+    }
+
+    #[test]
+    fn hosts_that_get_too_few_nodes_are_named() {
+        let begin = "the hosts ask for more nodes than the network's";
+        let shortfall = |nodes| hosts(&[Some(6), None]).shortfall(nodes).expect("too few");
+        assert_eq!(shortfall(5), format!("{begin} 5: rack1 gets 3 instead of 6"));
+        assert_eq!(shortfall(6), format!("{begin} 6: rack2 gets none"));
     }
 }

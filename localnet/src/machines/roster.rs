@@ -23,7 +23,7 @@ pub(super) struct Roster {
     pub(super) key: Key,
     /// The network's directory, by which a copy of it is recognised.
     dir: String,
-    /// Where the network was last asked to run.
+    /// Where the network last ran. A start that fails does not change it.
     pub(super) placement: Placement,
     /// The job that runs the supervisors, until it is cancelled.
     pub(super) job: Option<SlurmJob>,

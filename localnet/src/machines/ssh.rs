@@ -3,22 +3,28 @@
 //! The remote command is always the same script. All that varies, and the key above all, goes over
 //! its standard input. Once the supervisor is held, the connection is no longer needed.
 
+mod login;
+
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Instant;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use sha2::{Digest as _, Sha256};
 use synod_machine::Bytes;
 
+use self::login::{Login, Turn};
+use super::hosts::{Destination, folder};
 use super::patience::Patience;
 use super::roster::{self, Roster};
 use super::supervisor::{Assignment, Greeting, MARK};
-use super::{Host, Session};
+use super::{Host, Session, archive};
 use crate::error::LocalnetError;
 use crate::logs;
 use crate::network::POLL;
@@ -30,6 +36,15 @@ pub(super) struct Launcher<'a> {
     program: Vec<u8>,
     /// The first line that the script reads: the program's digest, size and system.
     description: String,
+    /// Whether a host has failed, so that those which wait for their turn need not try.
+    has_failed: AtomicBool,
+}
+
+/// How a call of `ssh` has ended.
+enum Attempt {
+    /// `ssh` itself has failed, and has printed this.
+    NoLogin(String),
+    Started(Session),
 }
 
 impl<'a> Launcher<'a> {
@@ -49,27 +64,74 @@ impl<'a> Launcher<'a> {
             system.sysname().display(),
             system.machine().display()
         );
-        Ok(Self { dir, roster, program, description })
+        Ok(Self { dir, roster, program, description, has_failed: AtomicBool::new(false) })
     }
 
-    /// Starts a supervisor, which ends with the returned session.
+    /// Starts a supervisor, which ends with the returned session. A host that still waits for its
+    /// turn when another fails is [interrupted](LocalnetError::Interrupted).
     pub(super) fn launch(
         &self,
         host: &Host,
         patience: &Patience<'_>,
     ) -> Result<Session, LocalnetError> {
+        self.log_in(host, patience).inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
+    }
+
+    fn log_in(&self, host: &Host, patience: &Patience<'_>) -> Result<Session, LocalnetError> {
+        // An error must not quote an earlier command's log.
+        self.new_log(host)?;
+        let mut login = Login::new();
+        loop {
+            let Some(turn) = login.turn(Instant::now()) else {
+                if self.has_failed.load(Ordering::Relaxed) {
+                    return Err(LocalnetError::Interrupted);
+                }
+                self.check(host, patience)?;
+                thread::sleep(POLL);
+                continue;
+            };
+            match self.attempt(host, &login, turn, patience)? {
+                Attempt::NoLogin(printed) if login.retry(&printed, Instant::now()) => {}
+                Attempt::NoLogin(printed) => {
+                    let reason =
+                        format!("{printed} (check that `ssh` reaches it, without any prompt)");
+                    return Err(LocalnetError::machine(&host.name, reason));
+                }
+                Attempt::Started(session) => return Ok(session),
+            }
+        }
+    }
+
+    fn attempt(
+        &self,
+        host: &Host,
+        login: &Login,
+        turn: Turn,
+        patience: &Patience<'_>,
+    ) -> Result<Attempt, LocalnetError> {
         let failed = |reason: String| LocalnetError::machine(&host.name, reason);
-        let log = roster::folder(self.dir).join(format!("{}.log", host.name));
-        let errors = File::create(&log).map_err(|error| LocalnetError::io(&log, error))?;
-        let mut child = spawn(host, errors)
+        let folder = host.folder.as_deref().map(folder::split).transpose().map_err(failed)?;
+        let folder = folder.unwrap_or_default().join("\n");
+        let log = self.new_log(host)?;
+        let mut command = command(host, login).map_err(failed)?;
+        let mut child = log
+            .try_clone()
+            .and_then(|errors| command.stderr(errors).spawn())
             .map_err(|error| failed(format!("cannot run ssh: {error}; is OpenSSH installed?")))?;
         let mut input = child.stdin.take().expect("the input is a pipe");
         let output = child.stdout.take().expect("the output is a pipe");
-        let output = BufReader::new(output.take(OUTPUT_BYTES_MAX));
+        let mut output = Output { lines: BufReader::new(output.take(OUTPUT_BYTES_MAX)), log };
         let greeting = thread::scope(|scope| {
-            let talking = scope.spawn(|| self.talk(host, &mut input, output));
+            let talking = scope.spawn(|| {
+                let greeting = self.talk(host, &folder, turn, &mut input, &mut output);
+                // The other side has stopped reading. What it has printed says why.
+                if greeting.as_ref().is_err_and(|it| it.kind() == io::ErrorKind::BrokenPipe) {
+                    return output.next_word().and(greeting);
+                }
+                greeting
+            });
             while !talking.is_finished() {
-                if let Err(error) = patience.check(|| format!("starting machine {}", host.name)) {
+                if let Err(error) = self.check(host, patience) {
                     // That closes the pipes, and so ends the thread.
                     let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
                     return Err(error);
@@ -78,29 +140,42 @@ impl<'a> Launcher<'a> {
             }
             Ok(talking.join().expect("the thread does not panic"))
         });
-        let session = greeting.and_then(|greeting| match greeting {
-            Ok(Ok(address)) => Session::hold(&host.name, address, &self.roster.key).map_err(|it| {
-                failed(format!("{}; open its firewall, or give it another `address=`", it.reason()))
-            }),
+        let attempt = greeting.and_then(|greeting| match greeting {
+            Ok(Ok(address)) => {
+                let session = Session::hold(&host.name, address, &self.roster.key);
+                let advice = "open its firewall, or give it another `address=`";
+                session
+                    .map(Attempt::Started)
+                    .map_err(|it| failed(format!("{}; {advice}", it.reason())))
+            }
             Ok(Err(reason)) => Err(failed(reason)),
-            Err(error) => Err(failed(last_words(&mut child, &log).unwrap_or(error.to_string()))),
+            Err(error) => {
+                // The errors may arrive a moment after the output has ended.
+                let is_ssh = exit_code(&mut child) == Some(SSH_FAILED);
+                let printed = logs::last_words(&self.log_path(host)).unwrap_or(error.to_string());
+                if is_ssh { Ok(Attempt::NoLogin(printed)) } else { Err(failed(printed)) }
+            }
         });
         // It may have ended by itself.
         let _ = child.kill();
         let _ = child.wait();
-        session
+        attempt
     }
 
     fn talk(
         &self,
         host: &Host,
+        folder: &str,
+        turn: Turn,
         input: &mut ChildStdin,
-        mut output: impl BufRead,
+        output: &mut Output<impl BufRead>,
     ) -> io::Result<Greeting> {
-        writeln!(input, "{}\n{}", self.description, host.folder.as_deref().unwrap_or_default())?;
-        if next_word(&mut output)? == "missing" {
+        writeln!(input, "{}\n{folder}\n", self.description)?;
+        let word = output.next_word()?;
+        drop(turn);
+        if word == "missing" {
             input.write_all(&self.program)?;
-            next_word(&mut output)?;
+            output.next_word()?;
         }
         let assignment = Assignment {
             machine: host.name.clone(),
@@ -110,22 +185,60 @@ impl<'a> Launcher<'a> {
             home: None,
         };
         writeln!(input, "{}", serde_json::to_string(&assignment)?)?;
-        Ok(serde_json::from_str(&next_word(&mut output)?)?)
+        Ok(serde_json::from_str(&output.next_word()?)?)
+    }
+
+    fn check(&self, host: &Host, patience: &Patience<'_>) -> Result<(), LocalnetError> {
+        patience.check(|| {
+            format!("starting machine {}{}", host.name, logs::printed(&self.log_path(host)))
+        })
+    }
+
+    /// An empty log, to which `ssh` and this process both append.
+    fn new_log(&self, host: &Host) -> Result<File, LocalnetError> {
+        let path = self.log_path(host);
+        archive::remove(&path)
+            .and_then(|()| File::options().create(true).append(true).open(&path))
+            .map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    fn log_path(&self, host: &Host) -> PathBuf {
+        roster::folder(self.dir).join(format!("{}.log", host.name))
     }
 }
 
-fn spawn(host: &Host, errors: File) -> io::Result<Child> {
+/// The standard output of `ssh`.
+struct Output<R> {
+    lines: R,
+    log: File,
+}
+
+impl<R: BufRead> Output<R> {
+    /// What the script or the supervisor says next. What the login prints goes to the log.
+    fn next_word(&mut self) -> io::Result<String> {
+        for line in (&mut self.lines).split(b'\n') {
+            let line = String::from_utf8_lossy(&line?).into_owned();
+            if let Some((_, word)) = line.split_once(MARK) {
+                return Ok(word.trim().to_owned());
+            }
+            self.log.write_all(format!("{line}\n").as_bytes())?;
+        }
+        Err(io::Error::other("ssh ended without starting synod"))
+    }
+}
+
+fn command(host: &Host, login: &Login) -> Result<Command, String> {
     let mut command = Command::new(if host.is_local() { "sh" } else { "ssh" });
     if host.is_local() {
         command.args(["-c", &script()]);
     } else {
-        // Many hosts at once cannot share a terminal to ask for passwords.
-        command.args(["-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "--"]);
-        command.arg(&host.destination).arg(format!("sh -c '{}'", script()));
+        command.args(login.arguments()).args(Destination::parse(&host.destination)?.arguments());
+        command.arg(format!("sh -c '{}'", script()));
     }
     command.env_remove(crate::wallets::PASSPHRASE_VARIABLE);
     // Ctrl-C must reach only this process, which stops the machines in order.
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(errors).process_group(0).spawn()
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
+    Ok(command)
 }
 
 /// The script in one line, which every login shell passes on unchanged within single quotes.
@@ -134,31 +247,15 @@ fn script() -> String {
     lines.filter(|line| !line.starts_with('#')).collect::<Vec<_>>().join(" ")
 }
 
-/// What the script or the supervisor says next. A login may print other lines.
-fn next_word(output: &mut impl BufRead) -> io::Result<String> {
-    for line in output.split(b'\n') {
-        if let Some((_, word)) = String::from_utf8_lossy(&line?).split_once(MARK) {
-            return Ok(word.trim().to_owned());
-        }
-    }
-    Err(io::Error::other("ssh ended without starting synod"))
-}
-
-/// What `ssh` or the script has said about its failure.
-fn last_words(child: &mut Child, log: &Path) -> Option<String> {
-    // The errors may arrive a moment after the output has ended.
+/// The exit code of a process, if it ends soon.
+fn exit_code(child: &mut Child) -> Option<i32> {
     for _ in 0..EXIT_POLLS_MAX {
-        if matches!(child.try_wait(), Ok(None)) {
-            thread::sleep(POLL);
+        if let Some(status) = child.try_wait().ok()? {
+            return status.code();
         }
+        thread::sleep(POLL);
     }
-    let words = logs::last_words(log)?;
-    let is_ssh = matches!(child.try_wait(), Ok(Some(status)) if status.code() == Some(SSH_FAILED));
-    Some(if is_ssh {
-        format!("{words} (check that `ssh` reaches it, without any prompt)")
-    } else {
-        words
-    })
+    None
 }
 
 /// Enough to tell the builds of one user apart.
@@ -171,7 +268,7 @@ const SSH_FAILED: i32 = 255;
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::AtomicBool;
+    use std::os::unix::fs::MetadataExt as _;
     use std::time::Duration;
 
     use super::*;
@@ -182,30 +279,95 @@ mod tests {
         assert_eq!(script().find(['\'', '\\', '!', '\n']), None);
     }
 
-    #[test]
-    fn a_machine_on_which_the_program_cannot_run_is_refused() {
-        let base = tempfile::tempdir().expect("a directory");
-        let dir = base.path();
-        let _lock = Roster::lock(dir).expect("a writable directory");
-        let program = dir.join("program");
-        fs::write(&program, "#!/bin/sh\necho 'libc is too old' >&2; exit 1").expect("a new file");
-        let roster = Roster::new(dir, Placement::Here).expect("random numbers");
-        let mut launcher = Launcher::new(dir, &roster, &program).expect("a readable program");
+    /// A network's directory, and in it a shell script in the place of the program.
+    struct Site {
+        base: tempfile::TempDir,
+        roster: Roster,
+    }
+
+    impl Site {
+        fn new(script: &str) -> Self {
+            let base = tempfile::tempdir().expect("a directory");
+            Roster::lock(base.path()).expect("a writable directory");
+            let program = base.path().join("program");
+            fs::write(program, format!("#!/bin/sh\n{script}")).expect("a new file");
+            let roster = Roster::new(base.path(), Placement::Here).expect("random numbers");
+            Self { base, roster }
+        }
+
+        fn launcher(&self) -> Launcher<'_> {
+            let dir = self.base.path();
+            Launcher::new(dir, &self.roster, &dir.join("program")).expect("a readable program")
+        }
+    }
+
+    /// Why this machine does not start, with a folder in the network's directory.
+    fn failure(launcher: &Launcher<'_>, folder: &str) -> String {
         let host = Host {
             name: "rack1".to_owned(),
             destination: "localhost".to_owned(),
-            folder: Some(dir.display().to_string()),
+            folder: Some(format!("{}/{folder}", launcher.dir.display())),
             ..Host::default()
         };
         let stop = AtomicBool::new(false);
         let patience = Patience::new(Duration::from_secs(60), &stop);
-        let error = launcher.launch(&host, &patience).expect_err("it fails").to_string();
+        launcher.launch(&host, &patience).expect_err("no supervisor starts").to_string()
+    }
+
+    #[test]
+    fn a_machine_on_which_the_program_cannot_run_is_refused() {
+        let site = Site::new("echo 'libc is too old' >&2; exit 1");
+        let mut launcher = site.launcher();
+        let error = failure(&launcher, "");
         assert!(
             error.starts_with("machine rack1: libc is too old; synod cannot run in"),
             "{error}"
         );
         launcher.description = "0 1 Plan9 mips".to_owned();
-        let error = launcher.launch(&host, &patience).expect_err("it differs").to_string();
+        let error = failure(&launcher, "");
         assert!(error.ends_with("but this synod is built for Plan9 mips"), "{error}");
+    }
+
+    #[test]
+    fn the_error_has_what_the_other_side_printed_on_either_output() {
+        let site = Site::new("[ $1 = machine ] || exit 0; seq 5; echo 'over quota' >&2");
+        let error = failure(&site.launcher(), "");
+        assert!(error.contains("1; ") && error.contains("5") && error.contains("over quota"));
+    }
+
+    #[test]
+    fn a_folder_gets_the_variables_of_its_machine_and_stays_text() {
+        let site = Site::new("echo \"in $SYNOD_MACHINE_DIR\"");
+        let path = std::env::var("PATH").expect("tests have a PATH");
+        let error = failure(&site.launcher(), " a;b#\\*/${PATH}_1");
+        assert!(error.ends_with(&format!("/ a;b#\\*/{path}_1")), "{error}");
+        let error = failure(&site.launcher(), "$NO_SUCH");
+        assert!(error.ends_with("has the variable NO_SUCH, which is not set there"), "{error}");
+    }
+
+    #[test]
+    fn a_copy_of_the_program_never_replaces_one_that_was_faster() {
+        let site = Site::new("");
+        let launcher = site.launcher();
+        let host = Host { destination: "localhost".to_owned(), ..Host::default() };
+        let copying = [(); 2].map(|()| {
+            let mut command = command(&host, &Login::new()).expect("a valid host");
+            let mut child = command.spawn().expect("sh starts");
+            let mut input = child.stdin.take().expect("a pipe");
+            writeln!(input, "{}\n{}\n", launcher.description, launcher.dir.display())
+                .expect("open");
+            let lines = BufReader::new(child.stdout.take().expect("a pipe"));
+            let mut output = Output { lines, log: tempfile::tempfile().expect("a file") };
+            assert_eq!(output.next_word().expect("it answers"), "missing");
+            (child, input, output)
+        });
+        let inodes = copying.map(|(mut child, mut input, _output)| {
+            input.write_all(&launcher.program).expect("the script reads");
+            assert!(child.wait().expect("it ends").success());
+            let digest = &launcher.description[..DIGEST_DIGITS];
+            let copy = format!("synod-{}/program-{digest}/synod", nix::unistd::getuid());
+            launcher.dir.join(copy).metadata().expect("the copy exists").ino()
+        });
+        assert_eq!(inodes[0], inodes[1]);
     }
 }

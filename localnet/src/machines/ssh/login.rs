@@ -1,0 +1,143 @@
+//! How `ssh` logs in: with which options, how many at a time, and when it tries again.
+
+use std::time::{Duration, Instant};
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// The right to begin a login. It is dropped when the other side has answered.
+pub(super) type Turn = SemaphorePermit<'static>;
+
+/// The attempts to log in to one host.
+pub(super) struct Login {
+    options: Vec<&'static str>,
+    first_at: Option<Instant>,
+    next_at: Instant,
+    pause: Duration,
+}
+
+impl Login {
+    pub(super) fn new() -> Self {
+        Self {
+            options: OPTIONS.to_vec(),
+            first_at: None,
+            next_at: Instant::now(),
+            pause: PAUSE_MIN,
+        }
+    }
+
+    /// The first arguments of `ssh`.
+    pub(super) fn arguments(&self) -> impl Iterator<Item = &'static str> {
+        ["-T"].into_iter().chain(self.options.iter().flat_map(|option| ["-o", *option]))
+    }
+
+    /// A turn, if the next attempt is due and few enough logins are under way.
+    pub(super) fn turn(&mut self, now: Instant) -> Option<Turn> {
+        if now < self.next_at {
+            return None;
+        }
+        let turn = TURNS.try_acquire().ok()?;
+        self.first_at.get_or_insert(now);
+        Some(turn)
+    }
+
+    /// Prepares another attempt, and returns whether one can succeed. `ssh` has one exit code for
+    /// all its errors, so only what it has `printed` tells them apart.
+    pub(super) fn retry(&mut self, printed: &str, now: Instant) -> bool {
+        let printed = printed.to_lowercase();
+        // An `ssh` that is too old for an option cannot have it in its configuration either.
+        let is_unknown = |option: &&str| {
+            let name = option.split('=').next().unwrap_or_default().to_lowercase();
+            printed.contains(&format!("bad configuration option: {name}"))
+        };
+        if let Some(unknown) = self.options.iter().position(is_unknown) {
+            self.options.remove(unknown);
+            return true;
+        }
+        let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| printed.contains(phrase));
+        let is_late = self.first_at.is_some_and(|first| now > first + RETRY_TIME_MAX);
+        if !has_any(&DROPPED) || has_any(&LASTING) || is_late {
+            return false;
+        }
+        // Logins that were dropped together must not come back together.
+        let share = f64::from(getrandom::u32().unwrap_or_default()) / f64::from(u32::MAX);
+        self.next_at = now + self.pause.mul_f64(0.5 + share);
+        self.pause = (2 * self.pause).min(PAUSE_MAX);
+        true
+    }
+}
+
+/// These override what a user's configuration has for interactive sessions, much as `scp` does.
+const OPTIONS: [&str; 10] = [
+    // Many hosts at once cannot share a terminal to ask for passwords.
+    "BatchMode=yes",
+    "ClearAllForwardings=yes",
+    "ConnectTimeout=10",
+    // An open master is used. A new one would be ended while other logins still need it.
+    "ControlMaster=no",
+    "ForkAfterAuthentication=no",
+    "LogLevel=INFO",
+    "PermitLocalCommand=no",
+    "RemoteCommand=none",
+    "SessionType=default",
+    "StdinNull=no",
+];
+
+/// All hosts may lie behind one jump host, whose sshd drops connections from ten unfinished logins
+/// on (`MaxStartups`). Two are left for other users.
+static TURNS: Semaphore = Semaphore::const_new(8);
+
+/// What OpenSSH prints if a server drops the connection, or is too busy to greet.
+const DROPPED: [&str; 4] =
+    ["exchange_identification", "banner exchange", "connection closed by", "connection reset by"];
+/// Causes that a jump host's `ssh` prints before those. Servers ban who repeats a refused key.
+const LASTING: [&str; 6] = [
+    "authentication failures",
+    "connect to host",
+    "could not resolve",
+    "host key verification failed",
+    "open failed",
+    "permission denied",
+];
+
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(4);
+/// A quarter of the time for which `up` waits by default.
+const RETRY_TIME_MAX: Duration = Duration::from_secs(30);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLOSED: &str = "kex_exchange_identification: Connection closed by remote host";
+
+    #[test]
+    fn only_a_dropped_connection_is_tried_again() {
+        for (printed, expected) in [
+            (CLOSED.to_owned(), true),
+            ("Connection timed out during banner exchange".to_owned(), true),
+            ("ssh: connect to host rack1 port 22: No route to host".to_owned(), false),
+            (format!("ada@gate: Permission denied (publickey).; {CLOSED}"), false),
+            (format!("channel 0: open failed: connect failed; {CLOSED}"), false),
+        ] {
+            assert_eq!(Login::new().retry(&printed, Instant::now()), expected, "{printed}");
+        }
+    }
+
+    #[test]
+    fn attempts_pause_and_end() {
+        let now = Instant::now();
+        let mut login = Login { first_at: Some(now), ..Login::new() };
+        assert!(login.retry(CLOSED, now + RETRY_TIME_MAX));
+        assert!(login.turn(now + RETRY_TIME_MAX).is_none());
+        assert!(!login.retry(CLOSED, now + RETRY_TIME_MAX + PAUSE_MIN));
+    }
+
+    #[test]
+    fn an_option_that_an_old_ssh_lacks_is_left_out() {
+        let printed = "command-line: line 0: Bad configuration option: sessiontype";
+        let mut login = Login::new();
+        assert!(login.retry(printed, Instant::now()));
+        assert!(login.arguments().all(|it| it != "SessionType=default"));
+        assert!(!login.retry(printed, Instant::now()));
+    }
+}
