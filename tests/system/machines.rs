@@ -1,13 +1,16 @@
 //! Networks that span machines. Here a machine is a folder and an address of loopback, which a
 //! stand-in for `ssh` gives it. `scripts/machines-test` has real SSH and Slurm.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
+use synod_localnet::machines::Host;
 use tempfile::TempDir;
 
 use crate::support::{Running, json, program, wait};
@@ -40,6 +43,7 @@ impl Racks {
         let mut command = Command::new(program());
         command.args(line.split(' ')).arg("--json").current_dir(self.0.path());
         command.env("PATH", path).env("SYNOD_DIR", "net");
+        command.env("SYNOD_MACHINE_DIR", self.0.path().join("localhost"));
         command
     }
 
@@ -76,6 +80,13 @@ impl Racks {
 
     async fn wait_empty(&self, rack: &str) {
         wait("all processes to end", async || self.processes(rack).is_empty()).await;
+    }
+
+    /// The files of this name, in the network's directory and on all machines.
+    fn find(&self, name: &str) -> Vec<PathBuf> {
+        let found = Command::new("find").args([".", "-name", name]).current_dir(&self.0).output();
+        let found = String::from_utf8(found.expect("find starts").stdout).expect("plain names");
+        found.lines().map(PathBuf::from).collect()
     }
 
     fn rename(&self, from: &str, to: &str) {
@@ -189,4 +200,65 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
     racks.run("up --detach");
     assert_eq!(racks.run("down").get("collected"), Some(&json!(["rack1"])));
     assert!(racks.0.path().join("net/peer1/data/store.redb").exists());
+}
+
+#[tokio::test]
+async fn a_store_comes_home_without_its_key_and_a_failed_move_is_forgotten() {
+    let racks = Racks::new("rack1 1\n");
+    racks.run("up --hosts hosts.txt --consensus raft --detach");
+    racks.run(PAY);
+    fs::remove_file(racks.0.path().join(&racks.find("identity.key")[0])).expect("our file");
+    assert_eq!(
+        racks.run("down"),
+        json!({"stopped": ["peer1"], "killed": [], "collected": ["rack1"]})
+    );
+    assert_eq!(racks.find("store.redb"), [PathBuf::from("./net/peer1/data/store.redb")]);
+
+    fs::write(racks.0.path().join("other.txt"), "rack9").expect("a writable folder");
+    racks.assert_fails("up --hosts other.txt --detach", 4, "No route to host");
+    racks.run("up --detach");
+    assert_eq!(racks.peers("/machine"), ["rack1"]);
+    racks.run("block show 1");
+}
+
+#[tokio::test]
+async fn every_field_of_a_host_changes_the_network() {
+    // What follows `localhost` or `rack1` in the line. `DISK` stands for a folder of the test.
+    let values = [
+        ("address", "address=127.0.0.77"),
+        ("folder", "folder=DISK"),
+        ("name", "name=other"),
+        ("nodes", "2"),
+        ("region", "eu-west-1"),
+    ];
+    let host = serde_json::to_value(Host::default()).expect("a host can be written as JSON");
+    let fields = host.as_object().expect("a struct").keys().map(String::as_str);
+    let covered = values.iter().map(|(field, _)| *field).chain(["destination"]);
+    assert_eq!(BTreeSet::from_iter(fields), BTreeSet::from_iter(covered), "a field has no value");
+
+    let observe = |destination: &str, field: &str, value: &str| {
+        let racks = Racks::new("");
+        let value = value.replace("DISK", &format!("{}/disk", racks.0.path().display()));
+        let nodes = if field == "nodes" { "" } else { "1" };
+        let line = format!("{destination} {nodes} {value}");
+        fs::write(racks.0.path().join("hosts.txt"), line).expect("a writable folder");
+        racks.run("up --hosts hosts.txt --hash-rate 0 --detach");
+        let manifest = fs::read_to_string(racks.0.path().join("net/net.toml")).expect("it exists");
+        let manifest: toml::Table = manifest.parse().expect("valid TOML");
+        let peers = manifest["peers"].as_array().expect("a list").iter();
+        let places: Vec<_> = peers.map(|peer| peer.get("place").cloned()).collect();
+        let disk = racks.find("store.redb")[0].iter().nth(1).map(ToOwned::to_owned);
+        (places, disk)
+    };
+    let plain = ["localhost", "rack1"].map(|destination| {
+        let plain = observe(destination, "", "");
+        let mut seen = vec![plain.clone()];
+        for (field, value) in values {
+            let changed = observe(destination, field, value);
+            assert!(!seen.contains(&changed), "`{destination} {value}` has no effect of its own");
+            seen.push(changed);
+        }
+        plain
+    });
+    assert_ne!(plain[0], plain[1], "the destination has no effect");
 }
