@@ -44,6 +44,7 @@ class Network:
             inherited = {name: arguments.pop(name) for name in INHERITED if name in arguments}
         else:
             arguments = {"nodes": 1, "seed": 1, "mine": "on-demand", **arguments}
+        self._pid = os.getpid()
         self._program = os.environ.get("SYNOD", "synod")
         self._folder = Path(tempfile.mkdtemp(prefix="synod-"))
         self.dir = self._folder / "net"
@@ -53,7 +54,10 @@ class Network:
         self._errors = self._folder / "errors"
         try:
             with self._errors.open("wb") as errors:
-                self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors)
+                # A buffer has a lock, which a child of `fork` would inherit while it is held.
+                self._process = subprocess.Popen(
+                    command, bufsize=0, stdout=subprocess.PIPE, stderr=errors
+                )
             started = self._read_start()
             self.nodes = [Node(peer["api"]) for peer in started["peers"]]
             self._seed = _read_seed(self.dir)
@@ -94,7 +98,9 @@ class Network:
         return json.loads(result.stdout)
 
     def close(self) -> None:
-        """Stops all nodes and removes the folder."""
+        """Stops all nodes and removes the folder. In a child of `fork`, it does nothing."""
+        if os.getpid() != self._pid:
+            return
         process: subprocess.Popen[bytes] | None = getattr(self, "_process", None)
         if process:
             process.terminate()
@@ -151,7 +157,7 @@ def _words(name: str, value: Option) -> list[str]:
 
 def _drain(output: IO[bytes]) -> None:
     with output:
-        for _ in output:
+        while output.read(1 << 16):
             pass
 
 

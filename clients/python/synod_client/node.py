@@ -44,7 +44,7 @@ class Block:
 
 
 class Node:
-    """A node, at an address such as `127.0.0.1:8001`. Threads may share it.
+    """A node, at an address such as `127.0.0.1:8001`. Threads and forks may share it.
 
     `timeout` is the limit in seconds for a request with all its attempts. `token` is that
     of the node's API, by default `SYNOD_API_TOKEN`.

@@ -53,7 +53,11 @@ class Request:
 
 
 class Transport:
-    """The connections to a node, one for each thread."""
+    """The connections to a node, one for each thread of each process.
+
+    A child of `fork` inherits its parent's sockets. It closes its copies without using them,
+    because it would read the parent's answers.
+    """
 
     def __init__(self, address: str, timeout: float | None, token: str | None) -> None:
         self.timeout = math.inf if timeout is None else timeout
@@ -98,6 +102,7 @@ class Transport:
     def stream(self, path: str) -> Generator[bytes, None, None]:
         """Yields the bytes of an event stream. Fails if the connection stays silent."""
         deadline = time.monotonic() + min(self.timeout, SILENCE_MAX)
+        pid = os.getpid()
         with closing(self._connect(deadline)) as connection:
             sock = connection.sock
             with self._send(connection, Request("GET", path)) as response:
@@ -107,6 +112,8 @@ class Transport:
                     raise _foreign(response.status)
                 while part := response.read1(PART_BYTES):
                     yield part
+                    if os.getpid() != pid:
+                        raise ConnectionAbortedError("the stream belongs to the parent process")
 
     def _attempt(self, request: Request, deadline: float) -> Any:
         idle: _Idle | None = vars(self._local).pop("idle", None)
@@ -158,13 +165,14 @@ class _Idle:
 
     def __init__(self, connection: http.client.HTTPConnection) -> None:
         self._connection = connection
+        self._pid = os.getpid()
         self._since = time.monotonic()
         self._close = weakref.finalize(self, connection.close)
 
     def take(self) -> http.client.HTTPConnection | None:
-        """The connection, unless it is old or the node has closed it."""
+        """The connection, unless it is old, another process opened it, or the node closed it."""
         sock = self._connection.sock
-        if not sock or time.monotonic() - self._since > IDLE_MAX:
+        if not sock or self._pid != os.getpid() or time.monotonic() - self._since > IDLE_MAX:
             return None
         # Only an open connection has nothing to read. `select` could tell that too, but it takes
         # no file descriptors above 1,023.
