@@ -137,6 +137,10 @@ export class Transport {
       body: body ? JSON.stringify(body) : undefined,
       redirect: "manual",
       signal,
+    }).catch((error) => {
+      // Nothing was sent, and another attempt would fail alike.
+      if (error.cause?.message !== "bad port") throw error;
+      throw new RangeError(`fetch refuses the port of ${this.url}; give the API another port`);
     });
   }
 }

@@ -170,3 +170,12 @@ test("a partial history says so", async (context) => {
   assert.equal((await partial.next()).value, 1);
   assert((await partial.next()).done);
 });
+
+test("a port that fetch refuses is reported at once", async (context) => {
+  const { address } = await serve(context, STATUS);
+  const fetch = context.mock.method(globalThis, "fetch", async () => {
+    throw new TypeError("fetch failed", { cause: new Error("bad port") });
+  });
+  await assert.rejects(new Node(address).status(), /give the API another port/);
+  assert.equal(fetch.mock.callCount(), 1);
+});
