@@ -39,6 +39,8 @@ enum Entry {
     Action { time_unix_ms: u64, action: Action },
     /// All peers but these were connected. In a scenario, that is so after [`START_SPREAD`].
     Connected { time_unix_ms: u64, absent: Vec<usize> },
+    /// The network has begun to run, or was stopped as a whole.
+    Running { is_running: bool },
 }
 
 /// What a peer's files and process tell about faults that were no actions.
@@ -49,6 +51,9 @@ pub(crate) struct Traces {
     changes: Vec<FaultChange>,
     /// If it is dead or paused: the time of its last write, and the action that does that.
     signal: Option<(u64, Action)>,
+    /// Whether it has ended in order, as after SIGTERM.
+    #[serde(default)]
+    has_shut_down: bool,
 }
 
 /// The time in milliseconds since the Unix epoch.
@@ -66,17 +71,23 @@ impl Network {
         let mut scenario = description::of(self)?;
         let mut timed = Vec::new();
         let mut origin = None;
+        let mut never_started = Vec::new();
         for entry in read_lines(&self.episode_path())? {
             match entry {
                 Entry::Action { time_unix_ms, action } => timed.push((time_unix_ms, action)),
                 Entry::Connected { time_unix_ms, absent } => {
                     origin = Some(time_unix_ms);
                     scenario.absent = selection(&absent);
+                    never_started = absent;
                 }
+                Entry::Running { .. } => {}
             }
         }
         let mut signals = Vec::new();
-        for Traces { index, changes, signal } in self.traces(&self.indices())? {
+        let is_running = self.is_episode_open() || self.running_count() > 0;
+        for Traces { index, changes, signal, has_shut_down } in self.traces(&self.indices())? {
+            // To stop the whole network is no fault.
+            let signal = signal.filter(|_| is_running || !has_shut_down);
             let ours = |time: u64| time.saturating_add_signed(-self.clock_ahead_ms(index) as i64);
             for change in changes {
                 let actions = changes::actions(self.peers(), index, &change);
@@ -85,7 +96,7 @@ impl Network {
             signals.extend(signal.map(|(time, action)| (index, (ours(time), action))));
         }
         timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
-        let explained = halted_by(&timed);
+        let explained = halted_by(&timed, never_started);
         signals.retain(|(index, _)| !explained.contains(index));
         timed.extend(signals.into_iter().map(|(_, signal)| signal));
         timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
@@ -128,13 +139,32 @@ impl Network {
     pub(crate) fn note_connected(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut absent = self.indices();
         absent.retain(|index| !indices.contains(index));
-        self.append(&Entry::Connected { time_unix_ms: now_unix_ms(), absent })
+        self.append(&Entry::Connected { time_unix_ms: now_unix_ms(), absent })?;
+        self.append(&Entry::Running { is_running: true })
+    }
+
+    /// Notes that the network is being stopped as a whole.
+    pub(crate) fn end_episode(&self) {
+        if self.is_episode_open() {
+            // A folder that cannot be written must not keep the peers from stopping.
+            let _ = self.append(&Entry::Running { is_running: false });
+        }
+    }
+
+    /// Whether the network has started, and has not been stopped as a whole since.
+    fn is_episode_open(&self) -> bool {
+        let entries = read_lines(&self.episode_path()).unwrap_or_default();
+        let last = entries.into_iter().rev().find_map(|entry| match entry {
+            Entry::Action { .. } | Entry::Connected { .. } => None,
+            Entry::Running { is_running } => Some(is_running),
+        });
+        last == Some(true)
     }
 
     /// When the peers were connected, in milliseconds since the Unix epoch.
     pub(crate) fn connected_unix_ms(&self) -> Result<Option<u64>, LocalnetError> {
         Ok(read_lines(&self.episode_path())?.into_iter().find_map(|entry| match entry {
-            Entry::Action { .. } => None,
+            Entry::Action { .. } | Entry::Running { .. } => None,
             Entry::Connected { time_unix_ms, .. } => Some(time_unix_ms),
         }))
     }
@@ -164,7 +194,9 @@ impl Network {
         let others = self.ask_each::<Vec<Traces>>(&self.within_reach(&away), Request::Traces)?;
         let own = here.into_iter().map(|index| {
             let changes = read_lines(&self.data_path(index).join(CHANGES_FILE))?;
-            Ok(Traces { index, changes, signal: self.last_signal(index) })
+            let has_shut_down = create::run_file(&self.data_path(index)).is_none()
+                && self.state(index) == PeerState::Stopped;
+            Ok(Traces { index, changes, signal: self.last_signal(index), has_shut_down })
         });
         own.chain(others.into_iter().flatten().map(Ok)).collect()
     }
@@ -175,13 +207,8 @@ impl Network {
         let data = self.data_path(index);
         let action = match self.state(index) {
             PeerState::Paused { .. } => Action::Pause { at, peers },
-            // A peer that has stopped in order leaves no run file.
-            PeerState::Stopped if create::run_file(&data).is_some() => {
-                Action::Crash { at, peers, tail: Tail::Kept }
-            }
-            PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => {
-                return None;
-            }
+            PeerState::Stopped => Action::Crash { at, peers, tail: Tail::Kept },
+            PeerState::Ready(_) | PeerState::Starting { .. } => return None,
         };
         let files = fs::read_dir(data).ok()?.flatten();
         let written = files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()?;
@@ -189,9 +216,9 @@ impl Network {
     }
 }
 
-/// The peers that are dead or paused after these actions.
-fn halted_by(timed: &[(u64, Action)]) -> BTreeSet<usize> {
-    let mut halted = BTreeSet::new();
+/// The peers that are dead or paused after these actions, if the `absent` ones were before.
+fn halted_by(timed: &[(u64, Action)], absent: Vec<usize>) -> BTreeSet<usize> {
+    let mut halted = BTreeSet::from_iter(absent);
     for (_, action) in timed {
         match action {
             Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
@@ -243,5 +270,26 @@ mod tests {
         assert_eq!(scenario.actions, expected);
         assert_eq!(scenario.absent, selection(&[4]));
         assert_eq!(scenario.stop.time, Span::from_millis(43_500));
+    }
+
+    #[tokio::test]
+    async fn a_peer_that_has_shut_down_is_a_crash_unless_the_whole_network_was_stopped() {
+        let base = tempfile::tempdir().expect("a directory");
+        let settings = Settings { nodes: 2, ..Settings::default() };
+        let mut network = Network::create(&base.path().join("net"), &settings, "-".as_ref())
+            .expect("the directory is new");
+        let crashed = |network: &Network| -> Vec<usize> {
+            let actions = network.export().expect("a scenario").actions;
+            actions
+                .iter()
+                .filter(|it| matches!(it, Action::Crash { .. }))
+                .flat_map(indices_in)
+                .collect()
+        };
+        assert_eq!(crashed(&network), [0; 0], "it has never run");
+        network.note_connected(&[1]).expect("written");
+        assert_eq!(crashed(&network), [1], "the other peer was absent from the beginning");
+        network.stop_all().await.expect("no peer runs");
+        assert_eq!(crashed(&network), [0; 0]);
     }
 }

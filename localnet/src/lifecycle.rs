@@ -276,6 +276,7 @@ impl Network {
     }
 
     async fn stop_keeping(&mut self, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
+        self.end_episode();
         stop_processes(self.conductor().into_iter().collect()).await?;
         let mut stopped = collect(self.dir(), self.program(), keep).await?;
         let own = self.own(&self.indices());
