@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
 use synod_node::config::{ConfigError, OverlaysConfig, parse_genesis};
@@ -13,7 +14,7 @@ use synod_scenario::input;
 use crate::create::ip_of;
 use crate::error::LocalnetError;
 use crate::files;
-use crate::join::JoinTarget;
+use crate::join::{JoinTarget, endpoint, mistake_in};
 use crate::settings::Gossip;
 
 /// The content of the file.
@@ -31,6 +32,17 @@ pub struct Invitation {
     /// The text of the genesis file.
     genesis: String,
     overlays: OverlaysConfig,
+}
+
+/// An invitation that was read and checked.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Accepted {
+    /// The network to which it invites.
+    pub target: JoinTarget,
+    /// The fields that `synod invite` writes but the file lacks, which have their defaults. They
+    /// come last, so the file may have been cut short.
+    pub missing: Vec<String>,
 }
 
 impl Invitation {
@@ -55,27 +67,86 @@ impl Invitation {
         format!("# An invitation to a network. `synod join THIS-FILE` runs a node in it.\n{text}")
     }
 
-    /// Reads a file, and returns the network to which it invites.
-    pub fn accept(path: &Path) -> Result<JoinTarget, LocalnetError> {
+    /// Reads a file, and checks all of it.
+    pub fn accept(path: &Path) -> Result<Accepted, LocalnetError> {
         let invalid = |reason: String| LocalnetError::Toml { path: path.to_owned(), reason };
         let bytes = input::read(path, input::SETTINGS_BYTES_MAX)
             .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
         let text = files::decode(path, &bytes)?;
         input::check_nesting(&text).map_err(|error| invalid(error.to_string()))?;
-        let parsed = match text.trim_start().starts_with('{') {
-            true => serde_json::from_str(&text).map_err(|error| error.to_string()),
-            false => toml::from_str(&text).map_err(|error| error.to_string()),
-        };
-        let Self { chain_id, bootstrap, gossip, payments, genesis, overlays } = parsed
-            .map_err(|it| invalid(format!("not an output of `synod invite`: {}", it.trim_end())))?;
-        let genesis = parse_genesis(&genesis, path)?;
+        let unreadable =
+            |error: &str| invalid(format!("{}\n{}", diagnose(&text), error.trim_end()));
+        let Self { chain_id, bootstrap, gossip, payments, genesis, overlays } =
+            parse(&text).map_err(|error| unreadable(&error))?;
+        let genesis = parse_genesis(&genesis, Path::new("genesis"))
+            .map_err(|error| unreadable(&error.to_string()))?;
         if genesis.chain_id().to_string() != chain_id {
-            return Err(invalid("its genesis was changed; ask for a new invitation".to_owned()));
+            let reason = "its genesis was changed, or its `chain_id`; ask for a new invitation";
+            return Err(invalid(reason.to_owned()));
         }
-        if bootstrap.is_empty() || bootstrap.iter().any(|address| ip_of(address).is_none()) {
-            return Err(invalid("`bootstrap` must list IP addresses of peers".to_owned()));
+        check_addresses(&bootstrap, &overlays).map_err(invalid)?;
+        let written = toml::to_string(&overlays).expect("overlays can be written as TOML");
+        if let Some(mistake) = mistake_in(&format!("{LEAST_CONFIG}[overlays]\n{written}")) {
+            return Err(invalid(mistake));
         }
+        let given: serde_json::Value = parse(&text).map_err(|error| unreadable(&error))?;
+        let written: toml::Table = written.parse().expect("it was written as TOML");
+        let missing = written.keys().filter(|field| given["overlays"].get(field).is_none());
+        let missing = missing.map(|field| format!("overlays.{field}")).collect();
         let reserved_ports = BTreeSet::new();
-        Ok(JoinTarget { genesis, bootstrap, gossip, payments, overlays, reserved_ports })
+        let target = JoinTarget { genesis, bootstrap, gossip, payments, overlays, reserved_ports };
+        target.check()?;
+        Ok(Accepted { target, missing })
     }
 }
+
+/// The fields that a node's configuration requires.
+const LEAST_CONFIG: &str = "name = 'guest'\ngenesis = 'genesis.toml'\n";
+
+/// Parses what `synod invite` prints, with or without `--json`.
+fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+    if text.trim_start().starts_with('{') {
+        serde_json::from_str(text).map_err(|error| error.to_string())
+    } else {
+        toml::from_str(text).map_err(|error| error.to_string())
+    }
+}
+
+fn check_addresses(bootstrap: &[Multiaddr], overlays: &OverlaysConfig) -> Result<(), String> {
+    if bootstrap.is_empty() {
+        return Err("`bootstrap` must list IP addresses of peers".to_owned());
+    }
+    for (field, addresses) in [("bootstrap", bootstrap), ("overlays.index", &overlays.index)] {
+        if let Some(address) = addresses.iter().find(|address| endpoint(address).is_none()) {
+            return Err(format!(
+                "`{field}` must list IP addresses of peers, but has {address}; write \
+                 /ip4/ADDRESS/tcp/PORT/p2p/PEER or /ip4/ADDRESS/udp/PORT/quic-v1/p2p/PEER"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// What has probably happened to an invitation that cannot be parsed, and what to do.
+fn diagnose(text: &str) -> String {
+    let start = text.trim_start();
+    let cause = if start.is_empty() {
+        "the file is empty"
+    } else if start.starts_with('<') || start.starts_with("{\\rtf") {
+        "it was saved as formatted text, such as HTML"
+    } else if text.contains("=3D") {
+        "it is the source of a mail, in the encoding quoted-printable"
+    } else if text.lines().any(|line| line.starts_with('>')) {
+        "its lines are quoted with `>`, as in a reply"
+    } else if text.contains(['\u{201c}', '\u{201d}', '\u{201e}']) {
+        "its quotation marks were replaced by typographic ones"
+    } else if text.contains('\u{a0}') {
+        "its spaces were replaced by no-break spaces"
+    } else {
+        "text may have been added, wrapped, changed or cut off"
+    };
+    format!("not an output of `synod invite`: {cause}; have the file sent as an attachment")
+}
+
+#[cfg(test)]
+mod tests;

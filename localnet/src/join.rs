@@ -1,12 +1,15 @@
 //! Creates the files of a new peer that joins an existing network.
 
+mod contact;
+
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use synod_consensus::{Chain, light};
 use synod_ledger::{ChainId, VersionedGenesis};
 use synod_node::config::{
-    Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, load_genesis,
+    Config, ConfigError, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, load_genesis,
 };
 use synod_node::net::Multiaddr;
 
@@ -19,6 +22,9 @@ use crate::machines::own_address_towards;
 use crate::network::Network;
 use crate::settings::{Gossip, Transport};
 use crate::{files, ports};
+
+pub(crate) use self::contact::endpoint;
+pub use self::contact::{CONTACT_TIME, wait_for_contact};
 
 /// A network that a peer can join.
 #[derive(Clone, Debug)]
@@ -71,11 +77,10 @@ impl JoinTarget {
     pub fn open(dir: &Path) -> Result<Self, LocalnetError> {
         let network = Network::open(dir, Path::new("synod"))?;
         let settings = &network.manifest().settings;
-        let bootstrap = network
-            .peers()
-            .iter()
-            .take(BOOTSTRAP_PEERS)
-            .flat_map(|entry| entry.addresses(settings.transport));
+        let mut indices = network.indices();
+        indices.sort_by_cached_key(|index| !network.state(*index).is_active());
+        let bootstrap = (indices.iter().take(BOOTSTRAP_PEERS))
+            .flat_map(|index| network.peers()[*index].addresses(settings.transport));
         Ok(Self {
             genesis: load_genesis(&network.genesis_path())?,
             bootstrap: bootstrap.collect(),
@@ -130,6 +135,7 @@ pub fn create_or_update_peer(
         let message = format!("{} has a node of another chain; use another `--out`", dir.display());
         return Err(LocalnetError::InvalidRequest { message });
     }
+    target.check()?;
     let mut config = read_config(&path)?;
     if !config.listen.iter().filter_map(ip_of).any(|ip| ip == peer.ip || ip.is_unspecified()) {
         config.listen = listen_addresses(peer.transport, peer.ip, 0);
@@ -141,6 +147,7 @@ pub fn create_or_update_peer(
     config.network.gossip = target.gossip;
     config.network.payments = target.payments;
     config.overlays = target.overlays;
+    check_config(&config, &target.genesis)?;
     save_config(&path, &config).map(|()| path)
 }
 
@@ -164,12 +171,6 @@ pub fn create_peer(
     {
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });
     }
-    let data = dir.join(DATA);
-    files::create_dir(&data)?;
-    if !genesis_path.exists() {
-        files::write(&genesis_path, genesis.as_bytes())?;
-    }
-    let peer_id = load_identity(&data)?.peer().to_string();
     let ports = ports::free(2, &target.reserved_ports)?;
     let directory_name = dir.file_name().map(|name| name.to_string_lossy().into_owned());
     let config = Config {
@@ -193,12 +194,45 @@ pub fn create_peer(
         },
         overlays: target.overlays,
     };
+    check_config(&config, &target.genesis)?;
+    let data = dir.join(DATA);
+    files::create_dir(&data)?;
+    if !genesis_path.exists() {
+        files::write(&genesis_path, genesis.as_bytes())?;
+    }
+    let peer_id = load_identity(&data)?.peer().to_string();
     save_config(&path, &config)?;
     Ok(JoinedPeer { path, config, peer_id, chain_id })
 }
 
-/// The number of bootstrap peers. One of them must answer, so the new peer can join while the other
-/// two are offline.
+/// Refuses a configuration with which the node would not start.
+fn check_config(config: &Config, genesis: &VersionedGenesis) -> Result<(), LocalnetError> {
+    let refusal = |reason| LocalnetError::Toml { path: CONFIG.into(), reason };
+    let text = toml::to_string(config).expect("a configuration can be written as TOML");
+    if let Some(mistake) = mistake_in(&text) {
+        return Err(refusal(format!("not written, because of {mistake}")));
+    }
+    if config.light {
+        let chain = Chain::real(genesis.clone())
+            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        light::Params::new(chain, light::Limits::default())
+            .map_err(|error| refusal(format!("not written, because of `--light`: {error}")))?;
+    }
+    Ok(())
+}
+
+/// The first line that a node would refuse in a configuration, and the reason.
+pub(crate) fn mistake_in(config: &str) -> Option<String> {
+    match Config::parse(config, Path::new(CONFIG)).err()? {
+        ConfigError::Invalid { line, message, .. } => {
+            Some(format!("`{}`: {message}", config.lines().nth(line - 1).unwrap_or_default()))
+        }
+        other => Some(other.to_string()),
+    }
+}
+
+/// The number of bootstrap peers, for which those that run come first. One of them must answer, so
+/// the new peer can join while the other two are offline.
 const BOOTSTRAP_PEERS: usize = 3;
 
 #[cfg(test)]

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use synod_localnet::invitation::Invitation;
+use synod_localnet::invitation::{Accepted, Invitation};
 use synod_localnet::join::{NewPeer, create_or_update_peer};
 
 use super::context::Context;
-use super::node::{self, RoleArgs};
+use super::node::{self, Origin, RoleArgs};
 use crate::error::CommandError;
 use crate::shell::write_remark;
 
@@ -19,7 +19,8 @@ Example:
   synod join invitation.toml --out carl --light
 
 The node keeps its key and its chain in its directory. The same command continues there, also with
-a newer invitation to the same network. Its API listens on loopback.")]
+a newer invitation to the same network. Its API listens on loopback. It is ready when it has
+reached a peer. If it reaches none, it says why, and keeps trying.")]
 pub(super) struct JoinArgs {
     /// The file that `synod invite` has printed
     #[arg(value_name = "FILE")]
@@ -42,8 +43,14 @@ pub(super) fn invite(context: &Context) -> Result<(), CommandError> {
 }
 
 pub(super) fn join(context: &Context, args: &JoinArgs) -> Result<(), CommandError> {
-    let target = Invitation::accept(&args.invitation)?;
+    let Accepted { target, missing, .. } = Invitation::accept(&args.invitation)?;
+    if !missing.is_empty() {
+        let missing = missing.join(", ");
+        let text = format!("the invitation lacks {missing}; was it cut short? Defaults are used");
+        write_remark("warning", &text);
+    }
     let peer =
         NewPeer { ip: target.own_address()?, ..args.role.peer(context, target.transport())? };
-    node::serve(context, &create_or_update_peer(&args.out, target, peer)?, false, None)
+    let config = create_or_update_peer(&args.out, target, peer)?;
+    node::serve(context, &config, false, None, Origin::Invitation)
 }

@@ -9,11 +9,14 @@ use serde_json::json;
 use synod_experiment::escape;
 use synod_localnet::LocalnetError;
 use synod_localnet::create::LOOPBACK;
-use synod_localnet::join::{JoinTarget, NewPeer, create_peer};
+use synod_localnet::join::{CONTACT_TIME, JoinTarget, NewPeer, create_peer, wait_for_contact};
 use synod_localnet::process;
 use synod_localnet::settings::{Gossip, Transport};
 use synod_node::StartError;
-use synod_node::config::{Config, MiningConfig, OverlaysConfig, load_genesis, parse_hash_rate};
+use synod_node::api::client::Client;
+use synod_node::config::{
+    Config, MiningConfig, OverlaysConfig, RunFile, load_genesis, parse_hash_rate,
+};
 use synod_node::net::Multiaddr;
 use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -25,6 +28,7 @@ use super::choices;
 use super::context::Context;
 use crate::error::CommandError;
 use crate::quote::quote_path;
+use crate::shell::{Shell, write_remark};
 
 /// `synod node`.
 #[derive(Debug, Args)]
@@ -192,7 +196,7 @@ impl RoleArgs {
 pub(super) fn run(context: &Context, args: NodeArgs) -> Result<(), CommandError> {
     match (args.command, args.config) {
         (Some(NodeCommand::Init(init)), _) => self::init(context, &init),
-        (None, Some(config)) => serve(context, &config, args.light, args.attached),
+        (None, Some(config)) => serve(context, &config, args.light, args.attached, Origin::File),
         (None, None) => Err(CommandError::usage("missing option: --config FILE")),
     }
 }
@@ -205,11 +209,21 @@ fn log_levels() -> Targets {
     levels.unwrap_or_else(|| Targets::new().with_default(LevelFilter::INFO))
 }
 
+/// Where a node's configuration comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// The node is ready when its API answers. It may be the first of its network.
+    File,
+    /// The node is ready when it has reached the network.
+    Invitation,
+}
+
 pub(super) fn serve(
     context: &Context,
     config: &Path,
     light: bool,
     attached: Option<u32>,
+    origin: Origin,
 ) -> Result<(), CommandError> {
     if let Some(supervisor) = attached {
         process::end_with(supervisor).map_err(StartError::System)?;
@@ -240,18 +254,48 @@ pub(super) fn serve(
         config.light = true;
         config.mining = None;
     }
+    let bootstrap = config.bootstrap.clone();
     synod_node::run(config, synod_localnet::scenario::emulation(path)?, &mut |run| {
         if context.shell.json {
             context.shell.json_line(run);
-        } else {
-            let listen = run.listen.join(", ");
-            context.shell.print(&format!(
-                "{} is ready: API on http://{}, peers on {listen}",
-                run.name, run.api
-            ));
+        } else if origin == Origin::File {
+            context.shell.print(&ready_line(run));
+        }
+        if !bootstrap.is_empty() {
+            // The node calls this on its runtime.
+            tokio::spawn(report_contact(context.shell, run.clone(), bootstrap.clone(), origin));
         }
     })?;
     Ok(())
+}
+
+fn ready_line(run: &RunFile) -> String {
+    format!("{} is ready: API on http://{}, peers on {}", run.name, run.api, run.listen.join(", "))
+}
+
+/// Warns if a node reaches no peer, and says when an invited one has.
+async fn report_contact(shell: Shell, run: RunFile, bootstrap: Vec<Multiaddr>, origin: Origin) {
+    let advice = match origin {
+        Origin::File => "Check that these peers run, and `bootstrap` in the configuration.",
+        Origin::Invitation => {
+            "If the network was created anew or has moved, ask for a new invitation."
+        }
+    };
+    let warn = |reasons: Vec<String>| {
+        let text = format!(
+            "{} has reached no peer in {} s. It keeps trying, with its API on \
+             http://{}\n{}\n{advice}",
+            run.name,
+            CONTACT_TIME.as_secs(),
+            run.api,
+            reasons.join("\n"),
+        );
+        write_remark("warning", &text);
+    };
+    wait_for_contact(&Client::new(&run.api.to_string()), &bootstrap, warn).await;
+    if origin == Origin::Invitation {
+        shell.print_text(&ready_line(&run));
+    }
 }
 
 fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
