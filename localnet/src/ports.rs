@@ -6,6 +6,8 @@
 //! A port stays free from its choice until the peer has started. So that networks that are created
 //! at the same time do not choose the same, all processes of a user take ports in turn from one
 //! counter.
+//!
+//! Ports that browsers refuse are left out.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -33,7 +35,7 @@ pub fn free(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<u16>, Localnet
         }
         let port = range.start + (next % u32::from(range.end - range.start)) as u16;
         next = next.wrapping_add(1);
-        if found.contains(&port) || reserved.contains(&port) {
+        if found.contains(&port) || reserved.contains(&port) || is_blocked(port) {
             continue;
         }
         match check_free(LOOPBACK, port, Transport::Both) {
@@ -51,6 +53,20 @@ pub fn free(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<u16>, Localnet
     }
     Ok(found)
 }
+
+/// Whether browsers and `fetch` refuse to connect to a port.
+pub fn is_blocked(port: u16) -> bool {
+    BLOCKED.contains(&port)
+}
+
+/// The "bad ports" of the Fetch standard, section "Port blocking".
+const BLOCKED: [u16; 82] = [
+    1, 7, 9, 11, 13, 15, 17, 19, 20, 21, 22, 23, 25, 37, 42, 43, 53, 69, 77, 79, 87, 95, 101, 102,
+    103, 104, 109, 110, 111, 113, 115, 117, 119, 123, 135, 137, 139, 143, 161, 179, 389, 427, 465,
+    512, 513, 514, 515, 526, 530, 531, 532, 540, 548, 554, 556, 563, 587, 601, 636, 989, 990, 993,
+    995, 1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668,
+    6669, 6679, 6697, 10080,
+];
 
 /// Opens the file with the counter, and waits for its lock. `None` if there is no usable temporary
 /// directory.
@@ -124,6 +140,12 @@ mod tests {
             .into_iter()
             .flat_map(|thread| thread.join().expect("no panic").expect("free ports"));
         assert_eq!(ports.collect::<BTreeSet<_>>().len(), 800);
+    }
+
+    #[test]
+    fn a_port_that_browsers_refuse_is_not_taken_even_if_it_is_the_last() {
+        let others = (PORT_MIN..=u16::MAX).filter(|port| *port != 10_080).collect();
+        assert!(matches!(free(1, &others), Err(LocalnetError::NoPorts { got: 0, .. })));
     }
 
     #[test]

@@ -18,6 +18,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures::stream;
 use serde_json::json;
+use synod_localnet::ports;
 use synod_machine::Bytes;
 use tokio::net::TcpListener;
 
@@ -65,11 +66,19 @@ impl Source {
 }
 
 impl Server {
-    /// Listens on a port of 127.0.0.1, or on any if `port` is 0.
+    /// Listens on a port of 127.0.0.1, or on any that browsers accept if `port` is 0.
     pub async fn bind(source: Source, port: u16) -> Result<Self, ViewError> {
         let error = |source| ViewError::Listen { port, source };
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(error)?;
-        let address = listener.local_addr().map_err(error)?;
+        // They stay open, so that the system offers another port.
+        let mut blocked = Vec::new();
+        let (listener, address) = loop {
+            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(error)?;
+            let address = listener.local_addr().map_err(error)?;
+            if port != 0 || !ports::is_blocked(address.port()) {
+                break (listener, address);
+            }
+            blocked.push(listener);
+        };
         Ok(Self {
             listener,
             shared: Arc::new(Shared {

@@ -116,6 +116,7 @@ pub(super) async fn show(
 ) -> Result<(), CommandError> {
     record.map(|(path, _)| check_writable(path)).transpose()?;
     let server = Server::bind(source, args.port.unwrap_or(0)).await?;
+    warn_if_blocked(args.port.unwrap_or(0), "the page", "with `--port`");
     let url = server.url();
     let announce = async {
         shell.progress(&json!({ "page": url }), || format!("The page is at {url} until Ctrl-C."));
@@ -130,6 +131,15 @@ pub(super) async fn show(
         never = announce => match never {},
     }
     record.map_or(Ok(()), |(path, feed)| save(shell, path, feed))
+}
+
+/// Warns if browsers refuse the port of `server`. Other programs, or a tunnel, can still use it.
+/// `setting` says where to change it.
+pub(super) fn warn_if_blocked(port: u16, server: &str, setting: &str) {
+    if synod_localnet::ports::is_blocked(port) {
+        let refusal = format!("browsers and `fetch` refuse port {port}, which {server} has");
+        crate::shell::write_remark("warning", &format!("{refusal}; choose another {setting}"));
+    }
 }
 
 /// Reports a file that cannot be written before there is anything to lose. What the file holds
