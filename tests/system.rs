@@ -79,6 +79,8 @@ mod payments;
 mod play;
 #[path = "system/play_with_faults.rs"]
 mod play_with_faults;
+#[path = "system/readiness.rs"]
+mod readiness;
 #[path = "system/reading.rs"]
 mod reading;
 #[path = "system/readme.rs"]
@@ -103,3 +105,5 @@ mod supervisor;
 mod support;
 #[path = "system/text_files.rs"]
 mod text_files;
+#[path = "system/witness.rs"]
+mod witness;

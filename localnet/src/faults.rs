@@ -317,19 +317,31 @@ pub(crate) fn linked<'a>(
 /// Groups the peers in `faults` by who can reach whom, directly or over others of them. The sides
 /// and their peers are in the order of `peers`.
 pub(crate) fn sides(peers: &[PeerEntry], faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
-    let mut rest: BTreeSet<usize> = faults.keys().copied().collect();
-    let mut sides = Vec::new();
+    let cuts = |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
+    groups(faults.keys().copied(), |one, other| !cuts(one, other) && !cuts(other, one))
+}
+
+/// The connected components of a graph, in ascending order.
+pub(crate) fn groups(
+    members: impl Iterator<Item = usize>,
+    are_linked: impl Fn(usize, usize) -> bool,
+) -> Vec<Vec<usize>> {
+    let mut rest: BTreeSet<usize> = members.collect();
+    let mut groups = Vec::new();
     while let Some(first) = rest.pop_first() {
-        let mut side = vec![first];
+        let mut group = vec![first];
         let mut visited = 0;
-        while let Some(&index) = side.get(visited).filter(|_| !rest.is_empty()) {
-            side.extend(linked(peers, faults, index).filter(|other| rest.remove(other)));
+        while let Some(&index) = group.get(visited) {
+            let (linked, others): (BTreeSet<usize>, _) =
+                rest.into_iter().partition(|other| are_linked(index, *other));
+            group.extend(linked);
+            rest = others;
             visited += 1;
         }
-        side.sort_unstable();
-        sides.push(side);
+        group.sort_unstable();
+        groups.push(group);
     }
-    sides
+    groups
 }
 
 #[cfg(test)]

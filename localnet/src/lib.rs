@@ -51,5 +51,6 @@ pub mod transaction_proof;
 pub mod transactions;
 pub mod waiting;
 pub mod wallets;
+pub mod witness;
 
 pub use error::LocalnetError;

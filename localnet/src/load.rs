@@ -42,6 +42,7 @@ use crate::network::Network;
 use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
 use crate::wallets::UnlockedWallet;
+use crate::witness::{self, Candidate};
 
 pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
@@ -112,6 +113,8 @@ pub struct Target {
     pub name: String,
     /// Its API.
     pub client: Client,
+    /// See [`Candidate::is_producer`].
+    is_producer: bool,
     site: Option<Site>,
 }
 
@@ -121,6 +124,7 @@ impl Target {
         Self {
             name: name.to_owned(),
             client: Client::with_timeout(address, REQUEST_TIMEOUT),
+            is_producer: false,
             site: None,
         }
     }
@@ -132,8 +136,9 @@ impl Target {
             machine: machine.to_owned(),
             peer: index,
         });
-        let name = network.peers()[index].name.clone();
-        Self { name, client: network.client_with_timeout(index, REQUEST_TIMEOUT), site }
+        let Candidate { name, is_producer, .. } = network.candidate(index);
+        let client = network.client_with_timeout(index, REQUEST_TIMEOUT);
+        Self { name, client, is_producer, site }
     }
 
     /// All full peers of a network, but for those on failed machines. Light peers have no UTXO set
@@ -200,7 +205,7 @@ pub async fn run(
         let message = "`--amount 0`: a payment must be more than 0".to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
-    let peer = unless_stopped(reach_any(&targets), stop.clone()).await??;
+    let peer = unless_stopped(witness_of(&targets), stop.clone()).await??;
     let mut workers = machines::workers(&targets);
     plan.clients = plan.clients.next_multiple_of(workers.len().max(1));
     let reserving =
@@ -210,7 +215,7 @@ pub async fn run(
     let clients = ClientCoins::new(distribute(groups, plan.clients), &payers);
     let running = async {
         if workers.is_empty() {
-            let ready = ReadyPart::sign(plan.clone(), clients, peer.status, &stop).await;
+            let ready = ReadyPart::sign(plan.clone(), clients, peer, &stop).await;
             let preferred = targets.len();
             return Ok((ready.run(targets, preferred, out, stop, on_progress).await?, Vec::new()));
         }
@@ -264,19 +269,13 @@ async fn unless_stopped<T>(
     }
 }
 
-/// The first peer that answers and has read its chain, or else the last one that answers.
-async fn reach_any(targets: &[Target]) -> Result<ReachablePeer, LocalnetError> {
-    let mut last_error = String::from("there are no peers");
-    let mut loading = None;
-    for Target { name, client, .. } in targets {
-        let reached = |status| ReachablePeer { name: name.clone(), client: client.clone(), status };
-        match client.status().await {
-            Ok(status) if status.settled => return Ok(reached(status)),
-            Ok(status) => loading = Some(reached(status)),
-            Err(error) => last_error = error.to_string(),
-        }
+/// The target whose chain the load follows at first.
+async fn witness_of(targets: &[Target]) -> Result<ReachablePeer, LocalnetError> {
+    let mut candidates = Vec::new();
+    for Target { name, client, is_producer, .. } in targets.iter().cloned() {
+        candidates.push(Candidate { name, client, is_producer });
     }
-    loading.ok_or(LocalnetError::NoPeerAnswers { last: last_error })
+    witness::choose(candidates).await
 }
 
 /// Whether a new payment can spend the coin at every peer.

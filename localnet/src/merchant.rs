@@ -57,6 +57,13 @@ impl Merchant {
         Ok(merchant)
     }
 
+    /// Uses another peer from now on. It gets the time to hear of unconfirmed payments.
+    pub fn change_peer(&mut self, client: Client, peer: &str) {
+        self.client = client;
+        peer.clone_into(&mut self.peer);
+        self.away_at = Some(Instant::now());
+    }
+
     /// The payments to the address, confirmed or not, with their amounts.
     async fn paid(&self) -> Result<BTreeMap<TxId, Amount>, LocalnetError> {
         let info = self.client.address(self.address, AddressQuery { coins: Some(LIST_MAX) }).await;

@@ -1,17 +1,18 @@
 //! The overlays of a running network: when they are ready, which of their messages belong to
 //! searches, and their graph.
 
+mod forming;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use serde::Serialize;
 use synod_node::api::client::Client;
-use synod_node::api::types::{ChordInfo, FindMode, NodeRef, OverlaysInfo};
+use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 
 use crate::connectivity::POLL_PER_PEER;
 use crate::error::LocalnetError;
-use crate::reach::ReachablePeer;
 
 /// The kinds of the messages that only searches send. Those of Chord also take steps, which their
 /// peers count as [`OverlaysInfo::chord_search_steps`].
@@ -62,29 +63,6 @@ pub async fn wait_published(clients: &[Client]) -> Result<(), LocalnetError> {
     }
 }
 
-/// Waits until peers that have just started form one ring of Chord, and have published their
-/// records. Until then, a record may go to a node at which nobody will look. It gives up when no
-/// peer is new any more, because a partition may keep them apart for good.
-pub async fn wait_formed(peers: &[ReachablePeer]) {
-    let youngest_ms = peers.iter().map(|peer| peer.status.uptime_ms).min().unwrap_or(u64::MAX);
-    let deadline = Instant::now() + FORMING_TIME.saturating_sub(Duration::from_millis(youngest_ms));
-    while Instant::now() < deadline {
-        let answers = join_all(peers.iter().map(|peer| peer.client.overlays())).await;
-        let mut members: Vec<OverlaysInfo> = answers.into_iter().flatten().collect();
-        members.sort_by_key(|overlays| overlays.own.id);
-        let knows_next = |(overlays, next): (&OverlaysInfo, &OverlaysInfo)| {
-            let is_in = |chord: &ChordInfo| chord.successors.contains(&next.own);
-            overlays.unpublished == 0 && overlays.chord.as_ref().is_none_or(is_in)
-        };
-        if members.len() < 2 || members.iter().zip(members.iter().cycle().skip(1)).all(knows_next) {
-            return;
-        }
-        tokio::time::sleep(POLL.max(POLL_PER_PEER * peers.len() as u32)).await;
-    }
-}
-
-/// The time after a start in which the overlays of a local network form, on a busy machine.
-const FORMING_TIME: Duration = Duration::from_secs(20);
 /// The length of a peer's successor list in Chord if there are enough peers: `successors` in
 /// `synod_dht::chord::Params::new`.
 const SUCCESSORS: usize = 8;

@@ -15,6 +15,7 @@ use crate::reservations::Reservations;
 use crate::spending::{Spender, is_spendable, outpoint, take_until, to_coin};
 use crate::waiting;
 use crate::wallets::UnlockedWallet;
+use crate::witness::CATCH_UP_TIME;
 
 /// A requested payment.
 #[derive(Clone, Copy, Debug)]
@@ -167,6 +168,7 @@ pub(crate) async fn wait_unless_interrupted(
     }
 }
 
+/// Waits at `peer`, and at its successors if it is a witness that falls behind.
 async fn wait_confirmed(
     peer: &ReachablePeer,
     id: TxId,
@@ -174,6 +176,22 @@ async fn wait_confirmed(
     mut on_confirmations: impl FnMut(u64),
 ) -> Result<TransactionInfo, LocalnetError> {
     let deadline = Instant::now() + wait.timeout;
+    let mut peer = peer.clone();
+    loop {
+        peer = tokio::select! {
+            result = wait_at(&peer, id, wait, deadline, &mut on_confirmations) => return result,
+            successor = peer.successor(CATCH_UP_TIME) => successor,
+        };
+    }
+}
+
+async fn wait_at(
+    peer: &ReachablePeer,
+    id: TxId,
+    wait: ConfirmationWait,
+    deadline: Instant,
+    on_confirmations: &mut impl FnMut(u64),
+) -> Result<TransactionInfo, LocalnetError> {
     loop {
         let reason = match peer.client.transaction(id).await {
             Ok(info) if info.status == TransactionStatus::Conflicted => {
@@ -193,8 +211,8 @@ async fn wait_confirmed(
                     info.confirmations, wait.confirmations
                 )
             }
-            // The peer may be restarting. It still has the payment, which is on its disk.
-            Err(error) => error.to_string(),
+            // The peer may be restarting, or not have heard of the payment yet.
+            Err(error) => peer.error(error).to_string(),
         };
         if Instant::now() >= deadline {
             let waiting = peer.client.status().await.ok().and_then(|status| status.waiting);

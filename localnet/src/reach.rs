@@ -1,5 +1,7 @@
 //! Peers of a network whose HTTP API answers.
 
+use std::sync::Arc;
+
 use futures::future::join_all;
 use serde::Serialize;
 use synod_ledger::BlockId;
@@ -8,6 +10,7 @@ use synod_node::api::types::{BlockRef, Status};
 
 use crate::error::LocalnetError;
 use crate::network::{Network, PeerState};
+use crate::witness::Choice;
 
 /// A peer whose API answered.
 #[derive(Clone, Debug)]
@@ -18,6 +21,8 @@ pub struct ReachablePeer {
     pub client: Client,
     /// The status that the peer reported when it was reached.
     pub status: Status,
+    /// Present if it is a [witness](crate::witness).
+    pub(crate) choice: Option<Arc<Choice>>,
 }
 
 /// A peer whose API did not answer.
@@ -54,9 +59,9 @@ impl ReachablePeer {
         }
     }
 
-    async fn reach(name: String, client: Client) -> Result<Self, LocalnetError> {
+    pub(crate) async fn reach(name: String, client: Client) -> Result<Self, LocalnetError> {
         match client.status().await {
-            Ok(status) => Ok(Self { name, client, status }),
+            Ok(status) => Ok(Self { name, client, status, choice: None }),
             Err(error) => Err(LocalnetError::api(&name, error)),
         }
     }
@@ -68,18 +73,6 @@ impl Network {
         self.check_machine(index)?;
         self.check_not_paused(index)?;
         ReachablePeer::reach(self.peers()[index].name.clone(), self.client(index)).await
-    }
-
-    /// Reaches the first peer that answers.
-    pub async fn reach_any(&self) -> Result<ReachablePeer, LocalnetError> {
-        let mut last = NO_PEERS.to_owned();
-        for index in 0..self.peers().len() {
-            match self.reach(index).await {
-                Ok(peer) => return Ok(peer),
-                Err(error) => last = error.to_string(),
-            }
-        }
-        Err(LocalnetError::NoPeerAnswers { last })
     }
 
     /// Reaches all peers concurrently. It is an error if none of them answers.
@@ -116,4 +109,4 @@ impl Network {
 }
 
 /// The error if the network has no peers.
-const NO_PEERS: &str = "the network has no peers";
+pub(crate) const NO_PEERS: &str = "the network has no peers";

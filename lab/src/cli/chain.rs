@@ -118,7 +118,7 @@ pub(super) async fn chain(context: &Context, args: ChainArgs) -> Result<Exit, Co
             note = format!("\na peer lists no more blocks at once; go on with --before {last}");
         }
     }
-    let violation = SafetyViolation::find(std::iter::once(&peer.status));
+    let violation = peer.violation();
     Ok(show(context, value, violation.as_ref(), || chain_table(context, &blocks) + &note))
 }
 

@@ -24,8 +24,8 @@ pub(super) struct Context {
 /// The option that selects a peer.
 #[derive(Debug, clap::Args)]
 pub(super) struct PeerArg {
-    /// The peer to query, by name or by API address such as 127.0.0.1:8001 [default: the first that
-    /// answers]
+    /// The peer to query, by name or by API address such as 127.0.0.1:8001 [default: one with the
+    /// best chain]
     #[arg(long, value_name = "PEER")]
     pub(super) peer: Option<String>,
 }
@@ -77,7 +77,7 @@ impl Context {
         PeerArg { peer: name.or_else(|| selected.peer.clone()) }
     }
 
-    /// Connects to the API of the selected peer, or of the first peer that answers.
+    /// Connects to the API of the selected peer, or else of the witness.
     pub(super) async fn reach(&self, selected: &PeerArg) -> Result<ReachablePeer, CommandError> {
         let selected = &self.by_name(selected);
         if let Some(address) = selected.address() {
@@ -86,7 +86,7 @@ impl Context {
         let network = self.network()?;
         Ok(match &selected.peer {
             Some(name) => network.reach(network.find(name)?).await?,
-            None => network.reach_any().await?,
+            None => network.witness().await?,
         })
     }
 

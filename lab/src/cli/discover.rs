@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
@@ -15,7 +16,6 @@ use synod_localnet::content::{
 };
 use synod_localnet::files;
 use synod_localnet::ids::{question_about, shared_item};
-use synod_localnet::overlays::wait_formed;
 use synod_localnet::reach::ReachablePeer;
 use synod_node::api::types::{
     FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
@@ -72,8 +72,8 @@ Example:
   synod find block 12 --mode chord           # the block at height 12
 
 A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or payment, or
-the beginning of one; any other query is a list of keywords. Without --peer, the first peer that
-has no such item searches. The first result is fetched and checked against its hash. Messages
+the beginning of one; any other query is a list of keywords. Without --peer, a peer that has no
+such item searches. The first result is fetched and checked against its hash. Messages
 and bytes are totals of all peers, without maintenance traffic. Hops and queried peers are counted
 by the querying peer. With libp2p's Kademlia, hops and bytes are unknown, and messages are the
 requests that it reports.")]
@@ -161,10 +161,9 @@ pub(super) async fn put(context: &Context, args: PutArgs) -> Result<(), CommandE
     let new = NewItem { name, keywords: args.keywords.clone() };
     let first = context.reach(&args.peer).await?;
     let peers = peers_from(context, first, usize::from(args.copies)).await?;
-    let all = context.reachable().await.unwrap_or_default();
-    wait_formed(&all).await;
+    wait_formed(context).await;
     let item = share(&peers, &new, &content).await?;
-    wait_formed(&all).await;
+    wait_formed(context).await;
     let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
     context.shell.result(&json!({ "item": item, "peers": names }), || {
         format!(
@@ -178,7 +177,16 @@ pub(super) async fn put(context: &Context, args: PutArgs) -> Result<(), CommandE
     Ok(())
 }
 
-/// Returns `copies` peers: `first` and its successors in the network's list.
+/// Waits for the overlays of peers that have just started.
+async fn wait_formed(context: &Context) {
+    // A peer given by its address can be used without a network directory.
+    if let Ok(network) = context.network() {
+        network.wait_formed(Duration::MAX).await;
+    }
+}
+
+/// Returns `copies` peers: `first` and its successors in the network's list. Those beyond a
+/// partition come last.
 async fn peers_from(
     context: &Context,
     first: ReachablePeer,
@@ -194,8 +202,9 @@ async fn peers_from(
     match index {
         Some(index) => peers.rotate_left(index),
         // `first` may also be a peer outside this network's directory.
-        None => peers.insert(0, first),
+        None => peers.insert(0, first.clone()),
     }
+    peers.sort_by_key(|peer| first.is_apart_from(&peer.name));
     if peers.len() < copies {
         return Err(LocalnetError::TooFewPeers { wanted: copies, running: peers.len() }.into());
     }
@@ -230,8 +239,9 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
     let peer_names: BTreeMap<String, String> =
         all.iter().map(|peer| (peer.status.peer_id.clone(), peer.name.clone())).collect();
     let question = question(&args, &all).await?;
-    let candidates = if args.peer.peer.is_none() { &all[..] } else { &[] };
-    let peer = peer_without(candidates, &question).await.unwrap_or(&chosen);
+    let mut candidates = all.clone();
+    candidates.retain(|peer| args.peer.peer.is_none() && !chosen.is_apart_from(&peer.name));
+    let peer = peer_without(&candidates, &question).await.unwrap_or(&chosen);
     let overlays = peer.client.overlays().await.map_err(|error| peer.error(error))?;
     let modes = args.mode.0.map_or_else(|| search_modes(&overlays), |mode| vec![mode]);
     let mut rows = Vec::new();

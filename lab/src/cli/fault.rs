@@ -333,6 +333,7 @@ async fn restart(
     let indices = network.parse_peers(peers)?;
     let bar = context.shell.spinner("restarting");
     network.restart(&indices, timeout).await?;
+    super::overlay::wait_formed(network, timeout).await;
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
     Ok(())

@@ -11,9 +11,11 @@ use synod_scenario::private_mining::Wait;
 use super::context::{Context, PeerArg};
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
-use crate::shell::{Shell, short};
+use crate::shell::{Shell, short, write_remark};
 use crate::units::{self, counted};
 use synod_localnet::merchant::{Merchant, MerchantEvent, is_peer_away};
+use synod_localnet::reach::ReachablePeer;
+use synod_localnet::witness::CATCH_UP_TIME;
 
 /// `synod merchant`.
 #[derive(Debug, Args)]
@@ -23,8 +25,9 @@ Example:
   synod merchant --address bob --confirmations 0 --peer peer5 --json
   synod merchant --address bob --confirmations auto --attacker-share 0.2 --risk 0.001
 
-While the peer is away, for example because it restarts, the merchant waits for it. With --json
-each line is a JSON value: first the events, then the totals.")]
+While the peer is away, for example because it restarts, the merchant waits for it. Without
+--peer, it changes to another peer if that has a better chain. With --json each line is a JSON
+value: first the events, then the totals.")]
 pub(super) struct MerchantArgs {
     /// The merchant's wallet or address
     #[arg(long, value_name = "WALLET|ADDRESS")]
@@ -100,7 +103,7 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
             None => std::future::pending().await,
         }
     };
-    let trading = trade(context.shell, &peer.name, &mut merchant);
+    let trading = trade(context.shell, peer, &mut merchant);
     let done: Result<(), CommandError> = tokio::select! {
         done = trading => done,
         () = closing => Ok(()),
@@ -119,10 +122,33 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     done
 }
 
-/// Prints the merchant's events until an error occurs. Waits while the peer is away.
-async fn trade(shell: Shell, peer: &str, merchant: &mut Merchant) -> Result<(), CommandError> {
-    let mut is_away = false;
+/// Prints the merchant's events until an error occurs. Leaves a witness that falls behind.
+async fn trade(
+    shell: Shell,
+    mut peer: ReachablePeer,
+    merchant: &mut Merchant,
+) -> Result<(), CommandError> {
     loop {
+        let witness = peer.clone();
+        // It runs beside the polls, because a poll that is cut short would lose its events.
+        let successor = tokio::spawn(async move { witness.successor(CATCH_UP_TIME).await });
+        trade_at(shell, &peer.name, merchant, || successor.is_finished()).await?;
+        let next = successor.await.expect("the task neither panics nor is aborted");
+        write_remark("note", &format!("{} is behind; watching at {}", peer.name, next.name));
+        merchant.change_peer(next.client.clone(), &next.name);
+        peer = next;
+    }
+}
+
+/// Prints the events at one peer until it is replaced. Waits while the peer is away.
+async fn trade_at(
+    shell: Shell,
+    peer: &str,
+    merchant: &mut Merchant,
+    is_replaced: impl Fn() -> bool,
+) -> Result<(), CommandError> {
+    let mut is_away = false;
+    while !is_replaced() {
         let events = match merchant.poll().await {
             Ok(events) => events,
             Err(error) if is_peer_away(&error) => {
@@ -155,6 +181,7 @@ async fn trade(shell: Shell, peer: &str, merchant: &mut Merchant) -> Result<(), 
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+    Ok(())
 }
 
 fn text(event: &MerchantEvent) -> String {

@@ -2,18 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use clap::Args;
 use comfy_table::Cell;
 use serde_json::json;
 use synod_experiment::escape;
+use synod_localnet::network::Network;
 use synod_localnet::overlays::{OverlayEdge, TableEntry, edges, table_entries};
 use synod_node::api::types::{ConnectedPeer, FindMode, OverlaysInfo};
 
 use super::context::{Context, PeerArg};
 use super::layout;
 use crate::error::CommandError;
-use crate::shell::render;
+use crate::shell::{render, write_remark};
 
 /// `synod peers`.
 #[derive(Debug, Args)]
@@ -48,6 +50,16 @@ fn parse_mode(text: &str) -> Result<FindMode, String> {
     let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
     let mode = modes.into_iter().find(|mode| mode.name() == text);
     mode.ok_or_else(|| format!("expected one of: {}", names.join(", ")))
+}
+
+/// Waits until the overlays of peers that have just started have formed, or warns that they have
+/// not.
+pub(super) async fn wait_formed(network: &Network, limit: Duration) {
+    let lacking = Vec::from_iter(network.wait_formed(limit).await).join(", ");
+    if !lacking.is_empty() {
+        let text = format!("these overlays have not formed yet, so searches may fail: {lacking}");
+        write_remark("warning", &text);
+    }
 }
 
 pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), CommandError> {

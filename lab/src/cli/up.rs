@@ -34,7 +34,7 @@ use super::context::{Context, program};
 use super::machines::{self, PlacementArgs};
 use super::signals::{stop_flag, unless_interrupted, wait_for_signal, workers};
 use super::view;
-use super::{choices, layout, sim, status, violation};
+use super::{choices, layout, overlay, sim, status, violation};
 use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::shell::{Shell, path_text, short, write_remark};
@@ -232,6 +232,9 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
             return Err(error.into());
         }
     };
+    for peer in network.peers() {
+        view::warn_if_blocked(peer.api_port, &format!("the API of {}", peer.name), "in net.toml");
+    }
     // The network is of use without its page.
     let source =
         (!args.detach).then(|| view::real_network(context).ok()).flatten().map(Source::Network);
@@ -465,6 +468,11 @@ async fn start(
         Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
         Err(error) => return Err(error),
     };
+    // A scenario's clock runs already, and an overlay may wait for a damaged peer in vain.
+    if blueprint.is_none() && damage.is_none() {
+        bar.set_message("the overlays are forming");
+        overlay::wait_formed(network, args.timeout).await;
+    }
     bar.finish_and_clear();
     network.note_placement(placement)?;
     if args.detach {
@@ -481,7 +489,7 @@ async fn start(
 /// The option that suggested commands need to find the network, after a space; nothing for the
 /// default.
 pub(super) fn dir_option(context: &Context) -> String {
-    if context.dir.as_os_str() == DEFAULT_DIR {
+    if context.dir.as_os_str() == DEFAULT_DIR && std::env::var_os("SYNOD_DIR").is_none() {
         String::new()
     } else {
         format!(" --dir {}", quote_path(&context.dir))
@@ -530,10 +538,12 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
             .map_or_else(|| miner_wallet(&network.peers()[0].name), |wallet| wallet.name.clone());
         let amount = Amount(payer.amount.0 / 10).min(Amount(Amount::COIN * 25 / 2));
         if settings.play.is_some() {
-            text += &format!(
-                "  synod fund {payee} {amount}{dir}\n  synod mine 6 --to {payee}{dir}\n  synod \
-                 snapshot save start{dir}\n"
-            );
+            text +=
+                &format!("  synod fund {payee} {amount}{dir}\n  synod mine 6 --to {payee}{dir}\n");
+            // A network that has run before may have this snapshot.
+            if started.created {
+                text += &format!("  synod snapshot save start{dir}\n");
+            }
         } else {
             // Where one confirmation is final, there are no blocks without payments.
             let confirmations = if settings.consensus.about().is_final() { 1 } else { 3 };
@@ -547,7 +557,7 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
     }
     if network.peers().len() > 2 && settings.play.is_none() {
         text += &format!(
-            "  synod fault partition peer1,peer2{dir}, synod chain --tree{dir}, synod fault \
+            "  synod fault partition peer1,peer2{dir}\n  synod chain --tree{dir}\n  synod fault \
              heal{dir}\n"
         );
     }

@@ -85,7 +85,7 @@ impl AttackedNetwork {
                 .faults()
                 .await
                 .map_err(|error| LocalnetError::api(&peer, error))?;
-            if !faults.cut.is_empty() {
+            if [&faults.cut, &faults.lost_to, &faults.lost_from].iter().any(|it| !it.is_empty()) {
                 let message =
                     format!("{peer} is partitioned from other peers; run `synod fault heal` first");
                 return Err(LocalnetError::InvalidRequest { message });

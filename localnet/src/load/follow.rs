@@ -10,9 +10,12 @@ use synod_ledger::{BlockId, TxId};
 use synod_node::api::client::{Client, ClientError, Events};
 use synod_node::api::types::{ApiEvent, BlockIds, BlockInfo, BlockRef, Status};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::{LoadContext, LoadPlan};
+use crate::reach::ReachablePeer;
+use crate::witness::ChainRank;
 
 /// A change of the active chain by one block.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,60 +41,52 @@ struct FollowedChain {
     base: BlockId,
     /// The blocks on top of `base` with their payments, in ascending order.
     blocks: Vec<(BlockId, Vec<TxId>)>,
+    /// The rank of this chain.
+    rank: ChainRank,
 }
 
 /// When the peer's events named each block as its tip.
 type AnnouncedTips = BTreeMap<BlockId, Instant>;
 
 /// The last block of a peer whose payments count as confirmed.
-pub(super) fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
+fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
     status.last_final.filter(|_| plan.waits_for_finality).map_or(status.tip, |last| last.id)
 }
 
-/// Sends every step to `listeners` until the task is aborted. Switches to the next peer when one
-/// does not answer.
+/// Sends every step to `listeners` until the task is aborted. Changes to another peer whenever the
+/// witness falls behind it.
 pub(super) async fn run(
     common: Arc<LoadContext>,
-    base: BlockId,
+    mut witness: ReachablePeer,
     listeners: Vec<mpsc::UnboundedSender<Arc<ChainStep>>>,
 ) {
-    let mut followed = FollowedChain { base, blocks: Vec::new() };
-    let mut peer = 0;
-    let mut events = None;
+    let base = followed_tip(&common.plan, &witness.status);
+    let rank = ChainRank::of(&witness.status);
+    let mut followed = FollowedChain { base, blocks: Vec::new(), rank };
     let mut tips = AnnouncedTips::new();
     loop {
-        // Subscribe before requesting the tip, so that no change is missed.
-        if events.is_none() {
-            let subscribing = common.targets[peer].client.events_without_transactions();
-            let subscription = tokio::time::timeout(SUBSCRIBE_TIMEOUT, subscribing).await;
-            events = subscription.ok().and_then(Result::ok);
-        }
-        // Reading the blocks of a busy peer takes longer than making the next ones. That time is no
-        // part of their latency, so their events are timed meanwhile.
-        let earlier = std::mem::take(&mut tips);
-        let client = &common.targets[peer].client;
-        let steps = tokio::select! {
-            steps = followed.catch_up(&common.plan, client, &earlier) => steps,
-            never = note_tips(&mut events, &mut tips) => match never {},
-        };
-        match steps {
-            Some(steps) => {
-                for step in steps.into_iter().map(Arc::new) {
-                    for listener in &listeners {
-                        // A finished client has dropped its receiver.
-                        let _ = listener.send(Arc::clone(&step));
-                    }
-                }
-            }
-            None => {
-                peer = (peer + 1) % common.targets.len();
-                events = None;
-            }
-        }
-        if tips.is_empty() {
-            // After the timeout, the peer is asked for its tip anyway.
-            let _ = tokio::time::timeout(POLL, note_next_tip(&mut events, &mut tips)).await;
-        }
+        witness = followed.follow(&common.plan, witness, &mut tips, &listeners).await;
+    }
+}
+
+/// How long the witness may lag. Its lag counts as latency, so this is short.
+const LAG_MAX: Duration = Duration::from_millis(100);
+
+/// Subscribes to a peer's events unless that is done, and then requests its status, so that no
+/// change is missed. `None` if the peer does not answer, or is still connecting its stored blocks.
+async fn next_status(
+    client: &Client,
+    events: &mut Option<Events>,
+    tips: &mut AnnouncedTips,
+) -> Option<Status> {
+    if events.is_none() {
+        let subscribing = client.events_without_transactions();
+        let subscription = tokio::time::timeout(SUBSCRIBE_TIMEOUT, subscribing).await;
+        *events = subscription.ok().and_then(Result::ok);
+    }
+    tokio::select! {
+        status = client.status() => status.ok().filter(|status| status.settled),
+        never = note_tips(events, tips) => match never {},
     }
 }
 
@@ -155,6 +150,58 @@ const POLL: Duration = Duration::from_millis(100);
 const BELOW_BASE_MAX: usize = 1_000;
 
 impl FollowedChain {
+    /// Follows one witness, and returns its successor.
+    async fn follow(
+        &mut self,
+        plan: &LoadPlan,
+        witness: ReachablePeer,
+        tips: &mut AnnouncedTips,
+        listeners: &[mpsc::UnboundedSender<Arc<ChainStep>>],
+    ) -> ReachablePeer {
+        let client = witness.client.clone();
+        let mut first_status = Some(witness.status.clone());
+        // The task ends when the set is dropped.
+        let mut successor = JoinSet::new();
+        successor.spawn(async move { witness.successor(LAG_MAX).await });
+        let mut events = None;
+        // The last witness may have moved on while this one was chosen.
+        let mut has_caught_up = false;
+        loop {
+            // Reading the blocks of a busy peer takes longer than making the next ones. That time
+            // is no part of their latency, so their events are timed meanwhile.
+            let earlier = std::mem::take(tips);
+            let is_first = first_status.is_some();
+            let status = match first_status.take() {
+                Some(status) => Some(status).filter(|status| status.settled),
+                None => tokio::select! {
+                    biased;
+                    Some(Ok(next)) = successor.join_next() => {
+                        tips.extend(earlier);
+                        return next;
+                    }
+                    status = next_status(&client, &mut events, tips) => status,
+                },
+            };
+            has_caught_up |= status.as_ref().is_some_and(|it| ChainRank::of(it) >= self.rank);
+            if let Some(status) = status.filter(|_| has_caught_up) {
+                let steps = tokio::select! {
+                    steps = self.catch_up(plan, &client, &status, &earlier) => steps,
+                    never = note_tips(&mut events, tips) => match never {},
+                };
+                for step in steps.into_iter().flatten().map(Arc::new) {
+                    for listener in listeners {
+                        // A finished client has dropped its receiver.
+                        let _ = listener.send(Arc::clone(&step));
+                    }
+                }
+            }
+            if tips.is_empty() && !is_first {
+                // After the timeout, the peer is asked for its tip anyway.
+                let _ = tokio::time::timeout(POLL, note_next_tip(&mut events, tips)).await;
+            }
+        }
+    }
+
     fn tip(&self) -> BlockId {
         self.blocks.last().map_or(self.base, |(id, _)| *id)
     }
@@ -167,17 +214,17 @@ impl FollowedChain {
         self.blocks.iter().rposition(|(known, _)| known == id).map(|index| index + 1)
     }
 
-    /// Updates the chain to the peer's tip. Returns the steps that lead there, or `None` if the
-    /// peer does not answer or is still connecting the blocks that it has stored.
+    /// Updates the chain to the tip in the peer's status. Returns the steps that lead there, or
+    /// `None` if the peer does not answer.
     async fn catch_up(
         &mut self,
         plan: &LoadPlan,
         client: &Client,
+        status: &Status,
         tips: &AnnouncedTips,
     ) -> Option<Vec<ChainStep>> {
-        let status = client.status().await.ok().filter(|status| status.settled)?;
         let seen_at = Instant::now();
-        let mut next = followed_tip(plan, &status);
+        let mut next = followed_tip(plan, status);
         // A block that becomes final later was not confirmed when it was the tip.
         let tips = if next == status.tip { tips } else { &AnnouncedTips::new() };
         if next == self.tip() {
@@ -199,6 +246,7 @@ impl FollowedChain {
                 break 0;
             }
         };
+        self.rank = ChainRank::of(status);
         let mut steps: Vec<ChainStep> = Vec::new();
         for (_, ids) in self.blocks.drain(kept..).rev() {
             steps.push(ChainStep::Disconnected { ids });

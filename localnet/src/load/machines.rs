@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 use super::part::{ClientCoins, ReadyPart};
 use super::report::{Counts, MachineLoad};
-use super::{LoadPlan, LoadProgress, TICK, Target, reach_any};
+use super::{LoadPlan, LoadProgress, TICK, Target, witness_of};
 use crate::error::LocalnetError;
 use crate::machines::{Channel, Machines, Request, Session, in_parallel};
 use crate::network::Network;
@@ -186,8 +186,8 @@ pub(crate) fn serve(
     let (telling, progress) = watch::channel(None);
     let (lines, acknowledged) = mpsc::channel();
     let mut task = runtime.spawn(async move {
-        let status = reach_any(&targets).await?.status;
-        let ready = ReadyPart::sign(plan, clients, status, &stop).await;
+        let witness = witness_of(&targets).await?;
+        let ready = ReadyPart::sign(plan, clients, witness, &stop).await;
         telling.send_replace(Some(LoadProgress::default()));
         start.wait_for(|start| *start).await.map_err(|_| LocalnetError::Interrupted)?;
         let mut lines = Lines(lines);

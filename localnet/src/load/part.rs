@@ -9,8 +9,7 @@ use std::time::Duration;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 use serde::{Deserialize, Serialize};
-use synod_ledger::{BlockId, SecretKey};
-use synod_node::api::types::Status;
+use synod_ledger::SecretKey;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -23,6 +22,7 @@ use super::{
     batches, client, follow, tally,
 };
 use crate::error::LocalnetError;
+use crate::reach::ReachablePeer;
 use crate::wallets::UnlockedWallet;
 
 /// The coins of some clients, and the secret keys of all wallets of the load.
@@ -60,8 +60,8 @@ pub(super) struct ReadyPart {
     clients: Range<usize>,
     pools: Vec<(CoinPool, SignedAhead)>,
     payers: Arc<Payers>,
-    /// The status of a peer before the load.
-    status: Status,
+    /// The witness before the load.
+    witness: ReachablePeer,
 }
 
 impl ReadyPart {
@@ -69,7 +69,7 @@ impl ReadyPart {
     pub(super) async fn sign(
         plan: LoadPlan,
         own: ClientCoins,
-        status: Status,
+        witness: ReachablePeer,
         stop: &watch::Receiver<bool>,
     ) -> Self {
         let mut pools: Vec<CoinPool> = own.coins.iter().cloned().map(CoinPool::new).collect();
@@ -77,7 +77,7 @@ impl ReadyPart {
             pools.iter_mut().for_each(CoinPool::spare_small_coins);
         }
         let keys = own.keys.iter().map(|key| SecretKey::from_bytes(*key)).collect();
-        let payers = Arc::new(Payers::new(status.chain.id, keys, &plan));
+        let payers = Arc::new(Payers::new(witness.status.chain.id, keys, &plan));
         let clients = own.clients.clone();
         let share = clients.len() as f64 / plan.clients as f64;
         let own_plan = LoadPlan { rate: plan.rate.map(|rate| share * rate), ..plan.clone() };
@@ -86,7 +86,7 @@ impl ReadyPart {
             move || payers.sign_ahead(&own.coins, &own_plan, &stop)
         });
         let pools = pools.into_iter().zip(signing.await.expect("signing does not panic")).collect();
-        Self { plan, clients, pools, payers, status }
+        Self { plan, clients, pools, payers, witness }
     }
 
     /// Sends the payments to the first `preferred` targets, or to others while those are down.
@@ -98,12 +98,12 @@ impl ReadyPart {
         stop: watch::Receiver<bool>,
         on_progress: impl FnMut(LoadProgress),
     ) -> Result<Counts, LocalnetError> {
-        let Self { plan, clients, pools, payers, status } = self;
+        let Self { plan, clients, pools, payers, witness } = self;
         let (queues, queued): (_, Vec<_>) =
             targets.iter().map(|_| mpsc::unbounded_channel()).unzip();
         let common = Arc::new(LoadContext {
             schedule: plan.schedule(),
-            backlog_max: backlog_max(&status),
+            backlog_max: backlog_max(&witness.status),
             queues,
             // Start slightly later, so that the first payment is not late.
             start: Instant::now() + START_DELAY,
@@ -119,14 +119,13 @@ impl ReadyPart {
         for (peer, queue) in queued.into_iter().enumerate() {
             senders.spawn(batches::run(Arc::clone(&common), peer, queue));
         }
-        let tip = follow::followed_tip(&common.plan, &status);
-        run_clients(common, tip, pools, out, stop, on_progress).await
+        run_clients(common, witness, pools, out, stop, on_progress).await
     }
 }
 
 async fn run_clients(
     common: Arc<LoadContext>,
-    tip: BlockId,
+    witness: ReachablePeer,
     pools: Vec<(CoinPool, SignedAhead)>,
     mut out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
@@ -152,7 +151,7 @@ async fn run_clients(
     }
     // Only the clients keep senders, so that the channel closes when the last client ends.
     drop(outcome_sender);
-    let follower = tokio::spawn(follow::run(Arc::clone(&common), tip, listeners));
+    let follower = tokio::spawn(follow::run(Arc::clone(&common), witness, listeners));
     let mut tally = tally::LoadTally::new(common.start);
     let processor_time = processor_time_used();
     let mut tick = tokio::time::interval(TICK);

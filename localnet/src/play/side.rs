@@ -90,6 +90,11 @@ impl Side {
         &self.left_out
     }
 
+    /// Whether the peer called `name` is on it.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.peers.iter().any(|peer| peer.name == name)
+    }
+
     pub(super) fn peers(&self) -> &[ReachablePeer] {
         &self.peers
     }

@@ -1,0 +1,125 @@
+//! No figure of a command depends on which peer is the first.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use crate::outside::{NetDir, get, text};
+use crate::support::{Running, program, synod_in, wait};
+
+/// Each command that asks a peer, and the JSON pointer to that peer's name. `TX` is a transaction
+/// that the first peer lacks, `BLOCK` its block, and `FILE` a file.
+const NAMING_THE_PEER: [(&str, &str); 12] = [
+    ("chain", "/peer"),
+    ("mempool", "/peer"),
+    ("peers", "/peer"),
+    ("put FILE --name drawing", "/peers/0"),
+    ("find drawing", "/peer"),
+    ("stake lock --wallet alice --amount 5 --wait 1", "/peer"),
+    ("stake show alice", "/peer"),
+    ("stake unlock --wallet miner-peer2 --amount 5", "/peer"),
+    ("tx list", "/peer"),
+    ("tx send --from bob --to carol --amount 1 --wait 1", "/peer"),
+    ("tx show TX", "/peer"),
+    ("wallet balance bob", "/peers/0/peer"),
+];
+const BLOCK: &str = "block show BLOCK";
+const LOAD: &str = "load --rate 9 --duration 1s --clients 1 --settle 3s";
+const MERCHANT: &str = "merchant --address bob --for 1ms";
+/// These refuse a partitioned network.
+const ATTACKS: [&str; 6] = [
+    "attack double-spend",
+    "attack equivocation",
+    "attack flood",
+    "attack grinding",
+    "attack nothing-at-stake",
+    "attack selfish-mining",
+];
+
+#[tokio::test]
+async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behind() {
+    let net = NetDir::new();
+    let lines = NAMING_THE_PEER.iter().map(|(line, _)| *line).chain([BLOCK, LOAD, MERCHANT]);
+    let lines: Vec<String> = lines.chain(ATTACKS).map(|it| it.replace(' ', "-") + "-").collect();
+    let mut commands = commands_with_peer_option(&net.path.with_file_name("pages"));
+    assert!(commands.len() > 15, "{commands:?}");
+    commands.retain(|name| !lines.iter().any(|line| line.starts_with(&format!("{name}-"))));
+    assert!(commands.is_empty(), "give these a line: {commands:?}");
+
+    net.up("--nodes 3 --consensus pos --block-time 500ms --search flood");
+    net.run("fault rest peer1");
+    net.run("fault partition peer1");
+    let paid = net.run("tx send --from alice --to bob --amount 1 --wait 2 --peer peer2");
+    let file = net.path.with_file_name("file");
+    fs::write(&file, "a drawing").expect("the folder is writable");
+    let run = |line: &str| {
+        let line = line.replace("TX", text(&paid["id"])).replace("BLOCK", text(&paid["block"]));
+        net.run(&line.replace("FILE", &file.to_string_lossy()))
+    };
+    for (line, pointer) in NAMING_THE_PEER {
+        let answer = run(line);
+        let peer = answer.pointer(pointer).and_then(Value::as_str);
+        assert!(matches!(peer, Some("peer2" | "peer3")), "`{line}`: {answer}");
+    }
+    assert_eq!(run(BLOCK)["height"], paid["height"]);
+    let merchant = synod_in(&net.path, &Vec::from_iter(MERCHANT.split(' '))).stdout;
+    assert!(!String::from_utf8_lossy(&merchant).contains("peer1"), "{merchant:?}");
+    wait("a load with confirmations", async || run(LOAD)["confirmed"].as_u64() > Some(0)).await;
+    for line in ATTACKS {
+        assert!(net.refuse(line).contains("is partitioned"), "{line}");
+    }
+}
+
+/// The commands whose man pages list `--peer`, such as `tx-send`.
+fn commands_with_peer_option(folder: &Path) -> BTreeSet<String> {
+    fs::create_dir(folder).expect("the folder is new");
+    let written = Command::new(program()).arg("man-pages").arg(folder).status();
+    assert!(written.expect("the program runs").success());
+    let pages = fs::read_dir(folder).expect("the folder exists").flatten();
+    let asking = pages.filter(|page| {
+        fs::read_to_string(page.path()).expect("a text").contains(r"\fB\-\-peer\fR")
+    });
+    asking
+        .map(|it| it.file_name().to_string_lossy().replace("synod-", "").replace(".1", ""))
+        .collect()
+}
+
+#[tokio::test]
+async fn commands_that_run_follow_the_majority_when_their_peer_is_cut_off() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 3 --consensus raft");
+    let output = |name: &str| fs::read_to_string(net.path.join(name)).unwrap_or_default();
+    let start = |name: &str, line: &str| {
+        let mut command = Command::new(program());
+        command.args(line.split(' ')).env("SYNOD_DIR", &net.path).current_dir(&net.path);
+        command.stdout(File::create(net.path.join(name)).expect("the folder is writable"));
+        Running(command.stderr(Stdio::null()).spawn().expect("the program starts"))
+    };
+    let _merchant = start("merchant", "merchant --address miner-peer3 --confirmations 1");
+    let line = "load --rate 10 --duration 1h --clients 1 --wallets bob --out acknowledged --json";
+    let mut load = start("load", line);
+    wait("the merchant to open", async || output("merchant").contains("at peer1")).await;
+    wait("the load to begin", async || !output("acknowledged").is_empty()).await;
+
+    net.run("fault partition peer1");
+    let confirmed_at = |peer: usize| {
+        let acknowledged = output("acknowledged");
+        let lines = acknowledged.lines().filter_map(|it| serde_json::from_str::<Value>(it).ok());
+        let path = |line: Value| format!("/v1/transactions/{}", text(&line["id"]));
+        lines.map(path).filter(|path| get(&apis[peer], path)["status"] == "confirmed").count()
+    };
+    wait("the majority to go on", async || confirmed_at(1) > confirmed_at(0)).await;
+    net.run("tx send --from alice --to miner-peer3 --amount 1 --wait 1");
+    wait("a delivery", async || output("merchant").contains("delivered")).await;
+    let at_first_peer = confirmed_at(0);
+    wait("more confirmations", async || confirmed_at(1) > at_first_peer + 20).await;
+
+    let pid = nix::unistd::Pid::from_raw(load.0.id().cast_signed());
+    nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM).expect("the load runs");
+    load.0.wait().expect("the load ends");
+    let report: Value = serde_json::from_str(&output("load")).expect("a report");
+    assert!(report["confirmed"].as_u64() > Some(at_first_peer as u64), "{report}");
+}
