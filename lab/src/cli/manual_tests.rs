@@ -11,6 +11,7 @@ mod markdown;
 #[path = "../main.rs"]
 pub(super) mod program;
 mod shell;
+mod suggestions;
 
 use std::collections::BTreeMap;
 use std::fs;
