@@ -193,6 +193,10 @@ impl Scenario {
         self.check_chainless()?;
         self.stop.check().map_err(|error| error.within("stop"))?;
         self.limits.limits().map_err(|error| error.within("limits"))?;
+        // The replica of every engine asserts that a block and its parent fit into its memory.
+        if self.chain.enabled && self.limits.bodies < 2 {
+            return Err(ScenarioError::field("limits.bodies", "at least 2", self.limits.bodies));
+        }
         // Groups of peers are drawn with a seed, but whether that succeeds does not depend on the
         // seed.
         self.draw(self.seed).map(|_| ())

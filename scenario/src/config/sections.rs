@@ -181,14 +181,11 @@ impl Default for LimitsConfig {
 
 impl LimitsConfig {
     pub(super) fn limits(&self) -> Result<Limits, ScenarioError> {
-        // To disconnect a block, a replica needs it and its parent in memory.
-        for (field, got, min) in [
-            ("bodies", self.bodies, 2),
-            ("orphans", self.orphans, 1),
-            ("payments", self.payments, 1),
-        ] {
-            if got < min {
-                return Err(ScenarioError::field(field, format!("at least {min}"), got));
+        for (field, got) in
+            [("bodies", self.bodies), ("orphans", self.orphans), ("payments", self.payments)]
+        {
+            if got == 0 {
+                return Err(ScenarioError::field(field, "at least 1", got));
             }
         }
         let bodies_max = self.bodies as usize;

@@ -11,7 +11,7 @@ use crate::units;
 pub(super) struct Changed {
     /// Its text, which is not checked yet.
     pub(super) text: String,
-    /// What the user should know: the fields of the file that a new kind does not have.
+    /// What the user should know: the fields of the file that a new kind leaves out.
     pub(super) notes: Vec<String>,
 }
 
@@ -38,12 +38,15 @@ pub(super) fn set(
         put(&mut written, field, &value).map_err(refusal)?;
         let Some(table) = with_new_kind else { continue };
         // The new kind gets what the user wrote, and not the defaults of the old one.
-        let after = get(&written, table).cloned().unwrap_or_else(|| Value::from(Table::new()));
+        // Only the fields of engines mean the same in all kinds: `most` differs by distribution.
+        let mut after = get(&written, table).and_then(Value::as_table).cloned().unwrap_or_default();
+        after.retain(|name, _| table == "chain.engine" || *field == format!("{table}.{name}"));
+        let after = Value::from(after);
         put(&mut whole, table, &after).map_err(refusal)?;
         let lost = before.iter().flat_map(Table::keys).filter(|name| after.get(name).is_none());
         let lost = Vec::from_iter(lost.map(|name| format!("`{table}.{name}`"))).join(", ");
         if !lost.is_empty() {
-            notes.push(format!("{text} runs without {lost}, which it does not have"));
+            notes.push(format!("`--set {field}={text}` leaves out {lost}"));
         }
     }
     Ok(Changed { text: whole.to_string(), notes })
@@ -92,7 +95,20 @@ mod tests {
             &["chain.engine.kind=jolteon"],
             "kind = 'jolteon', timeout-ms = 70",
         );
-        assert_eq!(notes, ["jolteon runs without `chain.engine.beta`, which it does not have"]);
+        assert_eq!(notes, ["`--set chain.engine.kind=jolteon` leaves out `chain.engine.beta`"]);
+    }
+
+    #[test]
+    fn another_distribution_takes_no_bound_from_the_old_one() {
+        let with = |delay: &str| text("kind = 'pow'").replace("'1 ms'", delay);
+        let before = with("{ kind = 'uniform', least = '1 ms', most = '9 ms' }");
+        let scenario = Scenario::parse(&before).expect("a valid scenario");
+        let options = [("kind", "pareto"), ("scale", "2ms"), ("shape", "3")]
+            .map(|(name, value)| (format!("links.delay.{name}"), value.to_owned()));
+        let changed = set(&scenario, Some(&before), &options).expect("valid paths");
+        let after = Scenario::parse(&with("{ kind = 'pareto', scale = '2 ms', shape = 3 }"));
+        assert_eq!(Scenario::parse(&changed.text), Ok(after.expect("a valid scenario")));
+        assert!(changed.notes[0].ends_with("`links.delay.least`, `links.delay.most`"));
     }
 
     #[test]
