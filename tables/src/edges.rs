@@ -48,6 +48,10 @@ pub fn read(text: &str, peers: u32, links_max: usize) -> Result<Edges, TableErro
             compact_at = compact_at.max(links.len() + links.len() / 2);
         }
     }
+    if links.is_empty() && peers > 1 {
+        let reason = "no link; expected lines with the numbers of two peers".to_owned();
+        return Err(TableError { line, reason });
+    }
     compact(&mut links, links_max, line)?;
     Ok(Edges {
         links,

@@ -104,6 +104,7 @@ pub fn read(text: &str, calls_max: usize) -> Result<Calls, TableError> {
     all.origin = times::assign(&mut all.calls, &spans);
     match_values(&mut all.calls)?;
     check_hashes(&all.calls)?;
+    check_empty_names(&all.calls)?;
     all.warnings.extend(table.title_warning().into_iter().chain(unused.warning()));
     Ok(all)
 }
@@ -278,6 +279,21 @@ fn match_values(calls: &mut [Call]) -> Result<(), TableError> {
         }
     }
     gaps.into_iter().for_each(|index| calls[index].value = None);
+    Ok(())
+}
+
+/// Refuses an empty process or key among others, as merged cells leave them.
+fn check_empty_names(calls: &[Call]) -> Result<(), TableError> {
+    let empties = |call: &Call| [call.process.is_empty(), call.key.is_empty()];
+    for (index, column) in ["process", "key"].into_iter().enumerate() {
+        if let Some(call) = calls.iter().find(|call| empties(call)[index])
+            && calls.iter().any(|call| !empties(call)[index])
+        {
+            let reason =
+                format!("the empty {column} can be that of the line above, or another; name it");
+            return Err(TableError { line: call.line, reason });
+        }
+    }
     Ok(())
 }
 

@@ -42,7 +42,10 @@ pub struct Latencies {
 pub fn read(text: &str, wanted: &[String]) -> Result<Latencies, TableError> {
     let wanted = wanted.iter().map(|name| folded(name)).collect();
     let mut all = Latencies { wanted, ..Latencies::default() };
-    if text.trim_start().starts_with(['{', '[']) {
+    // JSON has no comments and no fences of Markdown, but its parser says so best.
+    let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['/', '`']);
+    let first = text.lines().map(str::trim_start).find(is_content);
+    if first.is_some_and(|line| line.starts_with(['{', '['])) {
         json::read(text, &mut all)?;
     } else {
         let mut table = Table::open(text, &FORMAT)?;

@@ -37,6 +37,8 @@ pub(crate) struct Rows<'a> {
     format: &'static Format,
     /// Whether a line may have another separator than the table.
     pub(crate) may_mix: bool,
+    /// Whether a line without quotes is split only up to its first cell with content.
+    pub(crate) is_brief: bool,
     /// The line and the text of the last comment that was skipped.
     last_comment: Option<(u64, &'a str)>,
 }
@@ -83,7 +85,15 @@ impl<'a> Row<'a> {
 impl<'a> Rows<'a> {
     pub(crate) fn new(text: &'a str, separator: Separator, format: &'static Format) -> Self {
         let rest = text.trim_start_matches('\u{feff}');
-        Self { rest, line: 1, separator, format, may_mix: false, last_comment: None }
+        Self {
+            rest,
+            line: 1,
+            separator,
+            format,
+            may_mix: false,
+            is_brief: false,
+            last_comment: None,
+        }
     }
 
     /// The last comment as a row. NumPy and SNAP write their headers as comments.
@@ -93,9 +103,26 @@ impl<'a> Rows<'a> {
         Some(Row { line, text, cells })
     }
 
+    /// A brief row with all its cells, or `None` if it has them.
+    pub(crate) fn completed(&self, row: &Row<'a>) -> Result<Option<Row<'a>>, TableError> {
+        if row.text.contains('"') {
+            return Ok(None);
+        }
+        let (cells, _) = split(row.text, self.separator).map_err(|reason| row.error(reason))?;
+        Ok(Some(Row { line: row.line, text: row.text, cells }))
+    }
+
     /// Reads the row that begins with the line `text`, and moves behind it.
     fn read(&mut self, text: &'a str) -> Result<Row<'a>, TableError> {
         let line = self.line;
+        if self.is_brief && !text.contains('"') {
+            let margin = text.len() - text.trim_start_matches(is_blank).len();
+            let head = &text[..margin + self.separator.cell_len(&text[margin..])];
+            let head = split(head, self.separator);
+            let (cells, _) = head.map_err(|reason| TableError { line, reason })?;
+            self.advance(text.len());
+            return Ok(Row { line, text, cells });
+        }
         let plain = split(self.rest, self.separator);
         let plain = plain.map(|(cells, len)| (Row { line, text, cells }, len));
         let is_plain = |(row, _): &(Row<'_>, usize)| {
@@ -139,10 +166,10 @@ impl<'a> Iterator for Rows<'a> {
 
     fn next(&mut self) -> Option<Self::Item> {
         while let Some(text) = self.rest.lines().next() {
-            let is_blank = |letter: char| letter.is_whitespace() || matches!(letter, ',' | ';');
             // Excel notes the separator in a line of its own.
             let is_hint = text.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("sep="));
-            if is_hint || text.chars().all(is_blank) {
+            let is_fence = text.starts_with("```");
+            if is_hint || is_fence || text.chars().all(is_blank) {
                 self.advance(text.len());
             } else if (self.format.is_comment)(text) && !begins_with_failed_formula(text) {
                 self.last_comment = Some((self.line, text));
@@ -167,6 +194,11 @@ pub(crate) fn begins_with_failed_formula(text: &str) -> bool {
     let errors = ["#DIV/0!", "#N/A", "#NAME?", "#NULL!", "#NUM!", "#REF!", "#VALUE!"];
     let text = text.trim_start_matches([' ', '\t', ',', ';', '"']);
     text.starts_with('#') && errors.iter().any(|error| text.starts_with(error))
+}
+
+/// Whether a letter can be part of a row without content.
+fn is_blank(letter: char) -> bool {
+    letter.is_whitespace() || matches!(letter, ',' | ';')
 }
 
 /// The cells of the row at the beginning of a text, and its length without the line feed.

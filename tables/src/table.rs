@@ -67,6 +67,20 @@ impl<'a> Table<'a> {
         self.body.clone().map(|row| row.map(|row| self.without_hidden(row)))
     }
 
+    /// Like [`Self::rows`], but a row may lack the cells behind its first one with content. That
+    /// is far quicker for wide rows, of which few are needed.
+    pub(crate) fn brief_rows(&self) -> impl Iterator<Item = Result<Row<'a>, TableError>> {
+        let mut rows = self.body.clone();
+        rows.is_brief = true;
+        rows.map(|row| row.map(|row| self.without_hidden(row)))
+    }
+
+    /// A brief row with all its cells.
+    pub(crate) fn completed(&self, row: Row<'a>) -> Result<Row<'a>, TableError> {
+        let whole = self.body.completed(&row)?;
+        Ok(whole.map_or(row, |whole| self.without_hidden(whole)))
+    }
+
     /// The first rows below the header, which show what the columns have.
     pub(crate) fn sample(&self) -> Result<Vec<Row<'a>>, TableError> {
         self.rows().take(20).collect()

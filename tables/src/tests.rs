@@ -70,7 +70,7 @@ type Layout = (&'static str, fn(&mut Cells), Outcome);
 /// Changes to the cells.
 const LAYOUTS: [Layout; 17] = [
     ("as it is", |_| {}, Outcome::Same),
-    ("a title", |it| insert(it, 0, &["Run of Monday"]), Outcome::Warning("line 1 is skipped")),
+    ("a title", |it| insert(it, 0, &["Run of Monday"]), Outcome::Warning("is skipped as a title")),
     ("an empty row", |it| insert(it, 2, &[]), Outcome::Same),
     ("an empty column", |it| it.iter_mut().for_each(|row| row.push(String::new())), Outcome::Same),
     ("a margin", |it| it.iter_mut().for_each(|row| row.insert(0, String::new())), Outcome::Same),
@@ -93,7 +93,8 @@ const LAYOUTS: [Layout; 17] = [
 ];
 
 /// Ways to write cells as text.
-const DIALECTS: [Dialect; 9] = [
+const DIALECTS: [Dialect; 10] = [
+    ("Markdown's fences", |it| format!("```csv\n{}```\n", joined(it, ",", false))),
     ("commas", |it| joined(it, ",", false)),
     ("commas and spaces", |it| joined(it, " , ", false)),
     ("commas and quotes", |it| joined(it, ", ", true)),

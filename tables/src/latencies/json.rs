@@ -73,6 +73,7 @@ impl Found {
             let place = format!(" at line {} column {}", error.line(), error.column());
             let reason =
                 error.to_string().replace(&place, &format!(" (column {})", error.column()));
+            let reason = if error.is_data() { reason } else { format!("invalid JSON: {reason}") };
             TableError { line: error.line() as u64, reason }
         })
     }

@@ -28,6 +28,7 @@ struct Shape<'a> {
     /// The first rows. There is at least one.
     sample: Vec<Row<'a>>,
     rows: usize,
+    /// The width of the sample.
     columns: usize,
 }
 
@@ -49,11 +50,9 @@ impl Layout {
         let (layout, has_header) = if has_named_pairs(&sample) {
             (Self::Pairs, is_name(sample[0].cell(2)) && !(FORMAT.is_data)(&sample[0].cells))
         } else {
-            let mut shape = Shape { sample, rows: 0, columns: 0 };
-            for row in table.rows() {
-                shape.rows += 1;
-                shape.columns = shape.columns.max(row?.filled().len());
-            }
+            let columns = sample.iter().map(|row| row.filled().len()).max().unwrap_or_default();
+            let rows = table.brief_rows().try_fold(0_usize, |count, row| row.map(|_| count + 1))?;
+            let shape = Shape { sample, rows, columns };
             shape.with_numbered_places()?.unwrap_or_else(|| shape.square())
         };
         if has_header {

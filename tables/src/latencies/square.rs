@@ -46,11 +46,12 @@ pub(super) fn read(
     let places = columns.places.iter().enumerate();
     let used: Vec<(usize, usize)> =
         places.filter_map(|(at, place)| Some((at, (*place)?))).collect();
-    for (index, row) in table.rows().enumerate() {
+    for (index, row) in table.brief_rows().enumerate() {
         let row = row?;
         let from = columns.sender(&row, (!has_row_names).then_some(index))?;
-        check_width(&row, row.filled().len() - first_cell, index, count, table.separator())?;
         let Some(from) = from else { continue };
+        let row = table.completed(row)?;
+        check_width(&row, row.filled().len() - first_cell, index, count, table.separator())?;
         for &(column, to) in &used {
             let unit = below(column).unwrap_or(unit);
             let added = all.add((from, to), row.cell(first_cell + column), &numbers, unit);
@@ -93,7 +94,7 @@ impl Columns {
         all: &mut Latencies,
     ) -> Result<Self, TableError> {
         let mut columns = Self::default();
-        for (index, row) in table.rows().enumerate() {
+        for (index, row) in table.brief_rows().enumerate() {
             let row = row?;
             if index == COLUMNS_MAX {
                 return Err(row.error(format!("a square table has at most {COLUMNS_MAX} lines")));
@@ -122,7 +123,11 @@ impl Columns {
         place.copied().ok_or_else(|| match (index, row.cell(0)) {
             (Some(_), _) => row.error("there are more lines than columns"),
             (None, "") => row.error("the line has no name; a square table has one line of header"),
-            (None, name) => row.error(format!("no column is called {}", shown(name))),
+            (None, name) => row.error(format!(
+                "no column is called {}; expected a square table whose first line and first \
+                 column name the same places, or a list of pairs with three columns",
+                shown(name)
+            )),
         })
     }
 }

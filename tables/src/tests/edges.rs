@@ -54,6 +54,7 @@ fn errors_name_the_invalid_line() {
         ("0 one", "line 1: expected the numbers of two peers, such as `0 17`, got `0 one`"),
         ("id a b\n5 0 1", "line 1: expected columns called `source` and `target`, got `id a b`"),
         ("one two\ntwo three", "line 2: expected the numbers of two peers"),
+        ("source,target", "line 1: no link"),
         ("0 -1", "line 1: expected the numbers of two peers"),
         ("0 1.5", "line 1: expected the numbers of two peers"),
         ("0 1.00000000000000000000001", "line 1: expected the numbers of two peers"),

@@ -76,6 +76,7 @@ fn errors_name_the_line_and_the_cause() {
         ("a;w;x;1;900;1,200", "line 1: `1,200` can be 1200 or 1.2"),
         ("a;w;x;1;900;950,5\nb;r;x;1;1.200;1.400", "line 2: `1.200` can be 1200 or 1.2"),
         ("a w x 1 2 1", "line 1: it ends at 1, before it begins at 2"),
+        ("a,w,x,1,0,1\n,r,x,1,2,3", "line 2: the empty process can be that of the line above"),
         ("a w x - 0 1", "line 1: a write needs a value"),
         ("a w x 1 0 1\nb r x 1.0 2 3", "line 2: `1.0` can be the value `1`, or one that nobody"),
         ("a w x 1 0 1\n#a r x 1 2 3", "line 2: `#a` can be a process, or begin a comment"),

@@ -139,7 +139,8 @@ fn an_error_names_its_line_and_its_cause() {
         ),
         ("[1, 2]", "line 1: invalid type: sequence, expected JSON such as"),
         ("{\"a\": {\"b\": 1,\n\"b\": 2}}", "line 2: from a to b: a second latency"),
-        ("{\"data\": {", "line 1: EOF while parsing"),
+        ("{\"data\": {", "line 1: invalid JSON: EOF while parsing"),
+        ("// ours\n{}", "line 1: invalid JSON: expected value"),
         ("", "line 1: no latency"),
         ("a", "line 1: no latency"),
     ];
