@@ -35,6 +35,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use redb::{Database, ReadableDatabase as _};
 use synod_machine::{Bytes, Key, Wire, wire};
 
+use damage::FirstDamage;
 pub(crate) use damage::catch_damage;
 pub use error::StoreError;
 use error::storage;
@@ -107,14 +108,16 @@ impl Store {
         first_writes: &[Write],
     ) -> Result<Self, StoreError> {
         draft::create_or_upgrade(path, identity, first_writes)?;
-        catch_damage(|| {
-            drop(files::check(path, identity, Depth::Bounded)?);
-            let database = files::open_tables(CheckedPages::new(files::open_file(path)?))?;
+        let damage = FirstDamage::default();
+        damage.catch(|| {
+            drop(files::check(path, identity, Depth::Bounded, &damage)?);
+            let pages = CheckedPages::new(files::open_file(path)?, damage.clone());
+            let database = files::open_tables(pages)?;
             let log = files::open_log(path)?;
             // Sync the folder to make the names durable. Existing files need this, too: the
             // process that created them may have been killed before it synced the folder.
             files::open_folder(path)?.sync_all().map_err(StoreError::from_io)?;
-            Self::resume(database, log, identity, Some(path.to_path_buf()))
+            Self::resume(database, log, identity, &damage, Some(path.to_path_buf()))
         })
     }
 
@@ -133,8 +136,9 @@ impl Store {
         identity: &StoreIdentity,
         depth: Depth,
     ) -> Result<Self, StoreError> {
-        let database = files::check(path, identity, depth)?;
-        catch_damage(|| Self::resume(database, files::preview_log(path)?, identity, None))
+        let damage = FirstDamage::default();
+        let database = files::check(path, identity, depth, &damage)?;
+        damage.catch(|| Self::resume(database, files::preview_log(path)?, identity, &damage, None))
     }
 
     /// Migrates the tables, and adds what a crash has left in the log.
@@ -142,10 +146,11 @@ impl Store {
         database: Database,
         log: Log,
         identity: &StoreIdentity,
+        damage: &FirstDamage,
         path: Option<PathBuf>,
     ) -> Result<Self, StoreError> {
         identity::check_identity(&database, identity)?;
-        let tables = Arc::new(Tables::new(database)?);
+        let tables = Arc::new(Tables::new(database, damage.clone())?);
         tables.merge_coin_records()?;
         let writer = Mutex::new(Writer::resume(Arc::clone(&tables), log)?);
         Ok(Self { tables, writer, path })
@@ -159,7 +164,7 @@ impl Store {
     /// The first damage that was found since the store was opened. After that, any read or write
     /// may fail.
     pub fn damage(&self) -> Option<StoreError> {
-        self.tables.damage()
+        self.tables.damage.get()
     }
 
     /// Applies `writes` in order, all or none. After `Ok` they survive a killed process and a power
@@ -190,7 +195,7 @@ impl Store {
         keys: &[Key],
         convert: impl Fn(&Key, &[u8]) -> Result<R, StoreError>,
     ) -> Result<Vec<Option<R>>, StoreError> {
-        self.tables.access(|| self.tables.read(keys, convert))
+        self.tables.damage.catch(|| self.tables.read(keys, convert))
     }
 
     /// The size of the store.
@@ -201,7 +206,7 @@ impl Store {
         {
             file_bytes += path.metadata().map_err(StoreError::from_io)?.len();
         }
-        self.tables.access(|| {
+        self.tables.damage.catch(|| {
             let layers = self.tables.layers();
             let transaction = self.tables.database.begin_read().map_err(storage)?;
             let logged: usize = layers.oldest_first().map(|layer| layer.index().len()).sum();

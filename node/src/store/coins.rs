@@ -45,7 +45,7 @@ impl Store {
         snapshot: &Snapshot,
         owner: &Address,
     ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
-        self.tables.access(|| self.find_coins(snapshot, owner))
+        self.tables.damage.catch(|| self.find_coins(snapshot, owner))
     }
 
     fn find_coins(

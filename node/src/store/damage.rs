@@ -1,10 +1,40 @@
-//! Turns redb's panics on damaged files into errors.
+//! Turns redb's panics and failures on damaged files into errors that name the damage.
 
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
-use std::sync::Once;
+use std::sync::{Arc, Once, OnceLock};
 
 use super::StoreError;
+
+/// The reason of the first damage that was found in one store. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FirstDamage(Arc<OnceLock<String>>);
+
+impl FirstDamage {
+    pub(super) fn get(&self) -> Option<StoreError> {
+        self.0.get().cloned().map(StoreError::Corrupt)
+    }
+
+    pub(super) fn note(&self, reason: &str) {
+        self.0.get_or_init(|| reason.to_owned());
+    }
+
+    /// Like [`catch_damage`], and notes the damage that `work` finds.
+    pub(super) fn catch<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        match catch_damage(work) {
+            Err(StoreError::Corrupt(reason)) => {
+                self.note(&reason);
+                Err(StoreError::Corrupt(reason))
+            }
+            // After a failed read, which it may not have reported, redb refuses to use the file.
+            Err(StoreError::Failed) => Err(self.get().unwrap_or(StoreError::Failed)),
+            result => result,
+        }
+    }
+}
 
 thread_local! {
     /// Whether a panic on this thread is expected and must not be printed.

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use redb::StorageBackend as _;
 
+use super::damage::FirstDamage;
 use super::files::{self, Depth, Layout};
 use super::identity::initialise;
 use super::layer::Layer;
@@ -32,7 +33,7 @@ pub(super) fn create_or_upgrade(
         return Ok(());
     }
     // A damaged page must not get a valid checksum.
-    let _locked_tables = files::check(path, identity, Depth::Whole)?;
+    let _locked_tables = files::check(path, identity, Depth::Whole, &FirstDamage::default())?;
     tracing::info!(path = %path.display(), "adding checksums to the store");
     replace(path, |draft| copy_pages(path, &draft))
 }
@@ -61,7 +62,8 @@ fn create(
     first_writes: &[Write],
 ) -> Result<(), StoreError> {
     catch_damage(|| {
-        let tables = Tables::new(files::builder().create_with_backend(draft).map_err(storage)?)?;
+        let database = files::builder().create_with_backend(draft).map_err(storage)?;
+        let tables = Tables::new(database, FirstDamage::default())?;
         initialise(&tables, identity)?;
         tables.write(&Layer::of(first_writes)?, None)
     })

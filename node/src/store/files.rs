@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use redb::backends::{FileBackend, InMemoryBackend};
 use redb::{Builder, Database, StorageBackend};
 
+use super::damage::FirstDamage;
 use super::hot::HotBytes;
 use super::identity::check_identity;
 use super::log::Log;
 use super::pages::{self, CheckedPages};
 use super::preview::Preview;
 use super::tables::{log_generation, schema};
-use super::{StoreError, StoreIdentity, catch_damage, storage};
+use super::{StoreError, StoreIdentity, storage};
 
 /// The name of the store in a node's data folder.
 pub const FILE: &str = "store.redb";
@@ -72,13 +73,14 @@ pub(super) fn check(
     path: &Path,
     identity: &StoreIdentity,
     depth: Depth,
+    damage: &FirstDamage,
 ) -> Result<Database, StoreError> {
     let layout = layout(path)?;
     let file = Preview::open(path)?;
     let is_small = file.len().map_err(StoreError::from_io)? <= CHECKED_WHOLE_BYTES_MAX;
-    catch_damage(|| {
+    damage.catch(|| {
         let mut database = match layout {
-            Layout::Checked => open_tables(CheckedPages::new(file))?,
+            Layout::Checked => open_tables(CheckedPages::new(file, damage.clone()))?,
             Layout::Plain => open_tables(file)?,
         };
         // This comes first, because damage could make a plain file look like another peer's.
@@ -93,7 +95,7 @@ pub(super) fn check(
             preview_log(path)?.commits(first, schema(&database)?)?;
         }
         HotBytes::new(&database)?.try_for_each(|entry| entry.map(drop))?;
-        Ok(database)
+        damage.get().map_or(Ok(database), Err)
     })
 }
 

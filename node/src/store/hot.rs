@@ -17,7 +17,7 @@ impl Store {
     /// order of their keys.
     pub fn hot<R: Wire>(&self) -> Result<Hot<R>, StoreError> {
         self.writer().write_through(&[])?;
-        let bytes = catch_damage(|| HotBytes::new(&self.tables.database))?;
+        let bytes = self.tables.damage.catch(|| HotBytes::new(&self.tables.database))?;
         Ok(Hot { bytes: Some(bytes), record: PhantomData })
     }
 }

@@ -14,6 +14,8 @@ use std::ops::Bound;
 
 use redb::{BackendError, StorageBackend};
 
+use super::damage::FirstDamage;
+
 /// The first bytes of the file.
 pub(super) const MARK: &[u8] = b"synod store\n";
 
@@ -26,19 +28,22 @@ const HEADER_SLOT: u64 = 1;
 
 /// A file as redb sees it. Reading a damaged page fails with [`io::ErrorKind::InvalidData`].
 #[derive(Debug)]
-pub(super) struct CheckedPages(Box<dyn StorageBackend>);
+pub(super) struct CheckedPages {
+    file: Box<dyn StorageBackend>,
+    damage: FirstDamage,
+}
 
 impl CheckedPages {
-    /// The pages of a file that has the [`MARK`].
-    pub(super) fn new(file: impl StorageBackend) -> Self {
-        Self(Box::new(file))
+    /// The pages of a file that has the [`MARK`]. A damaged one is noted in `damage`.
+    pub(super) fn new(file: impl StorageBackend, damage: FirstDamage) -> Self {
+        Self { file: Box::new(file), damage }
     }
 
     /// Gives an empty file the [`MARK`].
     pub(super) fn create(file: impl StorageBackend) -> io::Result<Self> {
         file.set_len(PAGE_BYTES as u64)?;
         file.write(0, MARK)?;
-        Ok(Self::new(file))
+        Ok(Self::new(file, FirstDamage::default()))
     }
 
     /// The header, and the slot in which it is whole.
@@ -63,7 +68,7 @@ impl CheckedPages {
         };
         for slot in slots {
             self.write_slots(slot, &page)?;
-            self.0.sync_data()?;
+            self.file.sync_data()?;
         }
         Ok(())
     }
@@ -72,8 +77,8 @@ impl CheckedPages {
         while !out.is_empty() {
             let (pages, rest) = out.split_at_mut(out.len().min(bytes_left_in_group(slot)));
             let mut checksums = vec![0; pages.len() / PAGE_BYTES * CHECKSUM_BYTES];
-            self.0.read(slot_offset(slot), pages)?;
-            self.0.read(checksum_offset(slot), &mut checksums)?;
+            self.file.read(slot_offset(slot), pages)?;
+            self.file.read(checksum_offset(slot), &mut checksums)?;
             for (page, stored) in pages.chunks(PAGE_BYTES).zip(checksums.chunks(CHECKSUM_BYTES)) {
                 if stored != checksum(slot, page) {
                     let offset = slot_offset(slot);
@@ -92,8 +97,8 @@ impl CheckedPages {
             let (pages, rest) = bytes.split_at(bytes.len().min(bytes_left_in_group(slot)));
             let numbered = (slot..).zip(pages.chunks(PAGE_BYTES));
             let checksums: Vec<_> = numbered.map(|(slot, page)| checksum(slot, page)).collect();
-            self.0.write(slot_offset(slot), pages)?;
-            self.0.write(checksum_offset(slot), checksums.as_flattened())?;
+            self.file.write(slot_offset(slot), pages)?;
+            self.file.write(checksum_offset(slot), checksums.as_flattened())?;
             slot += checksums.len() as u64;
             bytes = rest;
         }
@@ -103,7 +108,7 @@ impl CheckedPages {
 
 impl StorageBackend for CheckedPages {
     fn len(&self) -> io::Result<u64> {
-        let pages = (self.0.len()? / PAGE_BYTES as u64).saturating_sub(1);
+        let pages = (self.file.len()? / PAGE_BYTES as u64).saturating_sub(1);
         let in_last_group = (pages % (GROUP_SLOTS + 1)).saturating_sub(1);
         let slots = pages / (GROUP_SLOTS + 1) * GROUP_SLOTS + in_last_group;
         Ok(slots.saturating_sub(HEADER_SLOT) * PAGE_BYTES as u64)
@@ -115,7 +120,11 @@ impl StorageBackend for CheckedPages {
             out.copy_from_slice(&page[..out.len()]);
             return Ok(());
         }
-        self.read_slots(first_slot(offset, out.len())?, out)
+        self.read_slots(first_slot(offset, out.len())?, out).inspect_err(|error| {
+            if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) {
+                self.damage.note(&error.to_string());
+            }
+        })
     }
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
@@ -127,27 +136,27 @@ impl StorageBackend for CheckedPages {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let last_slot = len.div_ceil(PAGE_BYTES as u64);
-        self.0.set_len(slot_offset(last_slot) + PAGE_BYTES as u64)
+        self.file.set_len(slot_offset(last_slot) + PAGE_BYTES as u64)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.file.sync_data()
     }
 
     fn close(&self) -> io::Result<()> {
-        self.0.close()
+        self.file.close()
     }
 
     fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.try_lock_range(start, end)
+        self.file.try_lock_range(start, end)
     }
 
     fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.unlock_range(start, end)
+        self.file.unlock_range(start, end)
     }
 
     fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.query_lock_range(start, end)
+        self.file.query_lock_range(start, end)
     }
 }
 
@@ -205,8 +214,8 @@ mod tests {
 
     fn flip(pages: &CheckedPages, offset: u64) {
         let mut byte = [0];
-        pages.0.read(offset, &mut byte).expect("read");
-        pages.0.write(offset, &[byte[0] ^ 1]).expect("written");
+        pages.file.read(offset, &mut byte).expect("read");
+        pages.file.write(offset, &[byte[0] ^ 1]).expect("written");
     }
 
     #[test]
@@ -214,7 +223,7 @@ mod tests {
         for (page_count, in_file) in [(0, 3), (1, 4), (1_023, 1_026), (1_024, 1_028)] {
             let pages = file(page_count);
             assert_eq!(pages.len().expect("read"), page_count * PAGE);
-            assert_eq!(pages.0.len().expect("read"), in_file * PAGE);
+            assert_eq!(pages.file.len().expect("read"), in_file * PAGE);
         }
     }
 

@@ -3,7 +3,7 @@
 //! Quick repair is on, so that opening takes the same time after a crash as after a clean exit.
 
 use std::collections::BTreeMap;
-use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable as _,
@@ -13,11 +13,12 @@ use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::TxId;
 use synod_machine::{Bytes, Key};
 
+use super::damage::FirstDamage;
 use super::identity::{self, META};
 use super::layer::{Layer, Layers};
 use super::payment_log::PaymentLog;
 use super::runs::MergeTree;
-use super::{StoreError, catch_damage, coins, storage, tx_index};
+use super::{StoreError, coins, storage, tx_index};
 
 /// An encoded [`Key`].
 pub(super) type RecordKey = &'static [u8; 33];
@@ -31,38 +32,16 @@ const META_LOG: &str = "log";
 #[derive(Debug)]
 pub(super) struct Tables {
     pub(super) database: Database,
+    pub(super) damage: FirstDamage,
     pub(super) coins: MergeTree<32>,
     payments: PaymentLog,
     layers: RwLock<Layers>,
-    /// The reason of the first [`StoreError::Corrupt`].
-    damage: OnceLock<String>,
 }
 
 impl Tables {
-    pub(super) fn new(database: Database) -> Result<Self, StoreError> {
+    pub(super) fn new(database: Database, damage: FirstDamage) -> Result<Self, StoreError> {
         let payments = PaymentLog::open(&database.begin_read().map_err(storage)?)?;
-        let layers = RwLock::default();
-        Ok(Self { database, coins: coins::tree(), payments, layers, damage: OnceLock::new() })
-    }
-
-    /// Runs `work` on the tables, and remembers damage that it finds.
-    pub(super) fn access<T>(
-        &self,
-        work: impl FnOnce() -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
-        match catch_damage(work) {
-            Err(StoreError::Corrupt(reason)) => {
-                self.damage.get_or_init(|| reason.clone());
-                Err(StoreError::Corrupt(reason))
-            }
-            // After one failed read, redb refuses to use the file, and does not say why.
-            Err(StoreError::Failed) => Err(self.damage().unwrap_or(StoreError::Failed)),
-            result => result,
-        }
-    }
-
-    pub(super) fn damage(&self) -> Option<StoreError> {
-        self.damage.get().cloned().map(StoreError::Corrupt)
+        Ok(Self { database, damage, coins: coins::tree(), payments, layers: RwLock::default() })
     }
 
     /// The commits above the tables. A reader begins its transaction while it holds them, so that
@@ -87,7 +66,7 @@ impl Tables {
         let mut changes: Vec<(Key, Option<&[u8]>)> =
             layer.records().map(|(key, bytes)| (*key, bytes)).collect();
         changes.sort_unstable_by_key(|(key, _)| *key);
-        self.access(|| {
+        self.damage.catch(|| {
             let transaction = self.begin()?;
             self.write_records(&transaction, &changes)?;
             tx_index::write(&transaction, layer.index())?;

@@ -13,6 +13,7 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Key, Rng, Wire, wire};
 
+use super::damage::FirstDamage;
 use super::files::{open_file, open_tables};
 use super::identity::{META, META_SCHEMA, SCHEMA_MIN};
 use super::pages::CheckedPages;
@@ -180,7 +181,7 @@ fn another_peers_store_is_refused() {
 
 /// Writes `schema` into the store at `path`, as another version of this program would.
 fn set_schema(path: &Path, schema: u32) {
-    let file = CheckedPages::new(open_file(path).expect("a file"));
+    let file = CheckedPages::new(open_file(path).expect("a file"), FirstDamage::default());
     let database = open_tables(file).expect("a database");
     let transaction = database.begin_write().expect("a transaction");
     let schema = schema.to_le_bytes();

@@ -70,7 +70,7 @@ impl Store {
             let (ids, _) = name.as_chunks();
             *name <= last && visit(Bytes(ids[0]), Bytes(ids[1]), position)
         };
-        self.tables.access(|| {
+        self.tables.damage.catch(|| {
             let layers = self.tables.layers();
             let transaction = self.tables.database.begin_read().map_err(storage)?;
             for entry in layers.oldest_first().flat_map(Layer::index) {

@@ -11,12 +11,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use redb::StorageBackend;
 use synod_machine::Rng;
 
+use crate::store::damage::FirstDamage;
 use crate::store::files::{builder, open_tables};
 use crate::store::identity::initialise;
 use crate::store::log::Log;
 use crate::store::pages::CheckedPages;
 use crate::store::tables::Tables;
-use crate::store::{Store, StoreError, catch_damage, storage};
+use crate::store::{Store, StoreError, storage};
 
 const PAGE_BYTES: usize = 4096;
 
@@ -153,18 +154,20 @@ impl Disk {
     /// Opens the disk's store. An empty disk gets one in place, which a crash can leave incomplete.
     pub(super) fn open(&self) -> Result<Store, StoreError> {
         let file = |index| File(self.clone(), index);
-        catch_damage(|| {
+        let damage = FirstDamage::default();
+        damage.catch(|| {
             let is_new = self.state().image[0].len == 0;
             let database = if is_new {
                 let pages = CheckedPages::create(file(0)).map_err(StoreError::from_io)?;
-                let tables = Tables::new(builder().create_with_backend(pages).map_err(storage)?)?;
+                let database = builder().create_with_backend(pages).map_err(storage)?;
+                let tables = Tables::new(database, damage.clone())?;
                 initialise(&tables, &super::identity())?;
                 tables.database
             } else {
-                open_tables(CheckedPages::new(file(0)))?
+                open_tables(CheckedPages::new(file(0), damage.clone()))?
             };
             let log = Log::new([Box::new(file(1)), Box::new(file(2))])?;
-            Store::resume(database, log, &super::identity(), None)
+            Store::resume(database, log, &super::identity(), &damage, None)
         })
     }
 

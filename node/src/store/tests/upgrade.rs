@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use super::{Note, identity, key, put, refusal};
+use crate::store::damage::FirstDamage;
 use crate::store::files::{Layout, builder, layout};
 use crate::store::identity::initialise;
 use crate::store::layer::Layer;
@@ -17,7 +18,8 @@ const BODY_BYTES: usize = 5 << 20;
 fn plain_store() -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let path = folder.path().join("store.redb");
-    let tables = Tables::new(builder().create(&path).expect("a database")).expect("readable");
+    let database = builder().create(&path).expect("a database");
+    let tables = Tables::new(database, FirstDamage::default()).expect("readable");
     initialise(&tables, &identity()).expect("written");
     let body = Write::Put { key: key(0x80, 1), bytes: vec![0xab; BODY_BYTES] };
     let layer = Layer::of(&[put(key(1, 1), 5), body]).expect("a whole commit");
