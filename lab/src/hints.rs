@@ -53,6 +53,11 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::TooFewPeers { .. } => "`synod fault restart PEER` starts a peer again",
         E::Paused { peer } => return Some(format!("`synod fault resume {peer}` continues it")),
         E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs PEER` shows the whole log",
+        E::StoresDamaged { running: 0, .. } => {
+            "check the disk. If another peer has a whole store, move the damaged files store.* \
+             away, and `synod up` fetches the chain from it. Otherwise restore the whole network \
+             from a snapshot or a copy"
+        }
         E::StoresDamaged { peers, .. } => {
             let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
             return Some(format!(

@@ -332,12 +332,14 @@ pub enum LocalnetError {
         reason: String,
     },
     /// Peers have stopped because their stores are damaged.
-    #[error("{}", describe_damage(peers, *running))]
+    #[error("{}", describe_damage(peers, *running, timeout.as_deref()))]
     StoresDamaged {
         /// Those peers.
         peers: Vec<DamagedPeer>,
         /// The number of peers that run.
         running: usize,
+        /// What the others have not reached in time, if anything.
+        timeout: Option<Box<LocalnetError>>,
     },
     /// An operation exceeded its time limit.
     #[error("{what} took longer than {}{}", humantime::format_duration(*limit), tail(log))]
@@ -415,7 +417,11 @@ pub struct DamagedPeer {
     pub report: String,
 }
 
-fn describe_damage(peers: &[DamagedPeer], running: usize) -> String {
+fn describe_damage(
+    peers: &[DamagedPeer],
+    running: usize,
+    timeout: Option<&LocalnetError>,
+) -> String {
     let mut lines: Vec<String> =
         peers.iter().map(|peer| format!("{} has stopped: {}", peer.name, peer.report)).collect();
     match running {
@@ -423,6 +429,7 @@ fn describe_damage(peers: &[DamagedPeer], running: usize) -> String {
         1 => lines.push("1 peer is running".to_owned()),
         _ => lines.push(format!("{running} peers are running")),
     }
+    lines.extend(timeout.map(LocalnetError::to_string));
     lines.join("\n")
 }
 

@@ -204,12 +204,15 @@ impl Network {
         }
         let mut others = indices.to_vec();
         let mut damaged = Vec::new();
-        while !others.is_empty() {
+        let mut timeout = None;
+        while !others.is_empty() && timeout.is_none() {
             match self.wait_ready_and_connected(&others, limit, &mut on_progress).await {
                 Ok(()) => break,
                 Err(LocalnetError::StoresDamaged { peers, .. }) => damaged.extend(peers),
                 // The others may be waiting for a damaged one.
-                Err(LocalnetError::TimedOut { .. }) if !damaged.is_empty() => break,
+                Err(error @ LocalnetError::TimedOut { .. }) if !damaged.is_empty() => {
+                    timeout = Some(Box::new(error));
+                }
                 Err(error) => return Err(error),
             }
             others.retain(|index| damaged.iter().all(|it| it.name != self.peers()[*index].name));
@@ -217,7 +220,7 @@ impl Network {
         if damaged.is_empty() {
             return Ok(());
         }
-        Err(LocalnetError::StoresDamaged { peers: damaged, running: self.running_count() })
+        Err(LocalnetError::StoresDamaged { peers: damaged, running: self.running_count(), timeout })
     }
 
     /// The mesh of a scenario's gossip grows peer by peer, as it does in the simulator.

@@ -45,7 +45,6 @@ pub(crate) use self::routes::faults::parse as parse_faults;
 pub use self::server::serve;
 use crate::handle::NodeHandle;
 use crate::metrics::Submits;
-use crate::store::StoreError;
 
 /// The state that all handlers share.
 #[derive(Clone)]
@@ -82,10 +81,9 @@ impl Api {
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let _reader = self.readers.acquire().await.expect("the semaphore is never closed");
-        tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| {
-            // Records that decode, but contradict each other, can break the ledger's assertions.
-            Err(StoreError::Corrupt(error.to_string()).into())
-        })
+        tokio::task::spawn_blocking(work)
+            .await
+            .unwrap_or_else(|error| Err(Failure::panicked(&error)))
     }
 }
 

@@ -9,13 +9,25 @@ use std::{fs, io};
 /// The name of the report in a node's data folder.
 pub const FILE: &str = "damage.txt";
 
-/// What the node with this data folder has reported, unless it has found its store whole since.
+/// Why the last start of the node with this data folder has ended, if the reason was damage.
 pub fn read(data: &Path) -> Option<String> {
-    fs::read_to_string(data.join(FILE)).ok().map(|text| text.trim_end().to_owned())
+    let text = fs::read_to_string(data.join(FILE)).ok()?;
+    (!text.is_empty()).then(|| text.trim_end().to_owned())
+}
+
+/// Whether a store has been reported as damaged, and has not been found whole since.
+pub(crate) fn exists(data: &Path) -> bool {
+    data.join(FILE).exists()
 }
 
 pub(crate) fn write(data: &Path, message: &str) -> io::Result<()> {
     fs::write(data.join(FILE), format!("{message}\n"))
+}
+
+/// Empties the report of an earlier start, so that it does not pass for the reason of this one's
+/// end.
+pub(crate) fn empty(data: &Path) -> io::Result<()> {
+    if exists(data) { fs::write(data.join(FILE), "") } else { Ok(()) }
 }
 
 pub(crate) fn remove(data: &Path) -> io::Result<()> {

@@ -245,6 +245,8 @@ pub fn run(
         .build()
         .map_err(StartError::System)?;
     let data = config.data.clone();
+    let emptied = damage_report::empty(&data);
+    emptied.map_err(|source| StartError::Data { path: data.clone(), source })?;
     match runtime.block_on(serve(config, emulation, on_ready)) {
         Err(StartError::Engine(EngineError::Store(source)) | StartError::Store { source, .. })
             if source.is_damage() =>
@@ -474,7 +476,7 @@ fn open_store(
     });
     let open = || {
         // The damage may lie in a page that a start does not read.
-        if damage_report::read(&config.data).is_some() && path.exists() {
+        if damage_report::exists(&config.data) && path.exists() {
             Store::verify(&path, &owner)?;
         }
         let store = Store::open_or_create(&path, &owner, marker.as_slice())?;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use synod_machine::Rng;
 
-use crate::outside::{NetDir, get, list, text};
+use crate::outside::{NetDir, get, text};
 use crate::support::{synod_in, wait};
 
 /// One engine of each kind: work, stake, pBFT, an added engine, a chained one and a DAG.
@@ -34,7 +34,7 @@ async fn up_starts_the_other_peers_and_names_the_damaged_one() {
     let whole = fs::read(&store).expect("a store");
     fs::write(&store, &whole[..whole.len() / 2]).expect("written");
 
-    let error = try_up(&net).expect_err("a store is damaged");
+    let error = try_start(&net, "up --detach").expect_err("a store is damaged");
     let message = text(&error["message"]);
     assert!(message.starts_with("peer1 has stopped: "), "{message}");
     assert!(message.contains("peer1/data/store.redb: the store is damaged"), "{message}");
@@ -65,9 +65,10 @@ fn a_node_with_a_store_makes_no_new_key() {
 /// For each seed, damages each file of a killed node, and the file of one that was stopped.
 fn damage_stores(engine: &str, seeds: std::ops::Range<u64>) {
     let net = NetDir::new();
-    let api = net.up(&format!("--nodes 1 --consensus {engine} --block-time 300ms")).remove(0);
-    let send =
-        |amount| net.run(&format!("tx send --from alice --to bob --amount {amount} --wait 1"));
+    let api = net.up(&format!("--nodes 4 --consensus {engine} --block-time 300ms")).remove(0);
+    let send = |amount| {
+        net.run(&format!("tx send --from alice --to bob --amount {amount} --wait 1 --peer peer1"))
+    };
     let ids = [1, 2].map(|amount| text(&send(amount)["id"]).to_owned());
     let bob = format!("/v1/addresses/{}", text(&net.run("wallet show bob")["address"]));
     let answers = |api: &str| -> Vec<Value> {
@@ -82,7 +83,8 @@ fn damage_stores(engine: &str, seeds: std::ops::Range<u64>) {
     net.run("fault kill peer1");
     net.run("down");
     let killed = read_files(&data, &["store.redb", "store.log0", "store.log1"]);
-    net.up("");
+    // From here on it runs alone, so it has nothing but its store.
+    net.run("fault restart peer1");
     net.run("down");
     let stopped = read_files(&data, &["store.redb"]);
 
@@ -94,8 +96,8 @@ fn damage_stores(engine: &str, seeds: std::ops::Range<u64>) {
                 files.iter().for_each(|(path, bytes)| fs::write(path, bytes).expect("written"));
                 let damage = damage(path, whole, seed % 2 == 0, &mut rng);
                 let context = format!("{engine}, seed {seed}: {} {damage}", path.display());
-                match try_up(&net) {
-                    Ok(api) => assert_eq!(answers(&api), expected, "{context}"),
+                match try_start(&net, "fault restart peer1") {
+                    Ok(()) => assert_eq!(answers(&api), expected, "{context}"),
                     Err(error) => {
                         let name = path.file_name().expect("a file").to_string_lossy();
                         assert!(text(&error["message"]).contains(&*name), "{context}: {error}");
@@ -131,13 +133,14 @@ fn damage(path: &Path, whole: &[u8], is_cut: bool, rng: &mut Rng) -> String {
     damage
 }
 
-/// Starts the network. Returns the address of the first API, or the error about a damaged store.
-fn try_up(net: &NetDir) -> Result<String, Value> {
-    let output = synod_in(&net.path, &["up", "--detach", "--json"]);
-    let answer: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+/// Runs a command that starts peers. It may only fail with the error about a damaged store.
+fn try_start(net: &NetDir, command: &str) -> Result<(), Value> {
+    let args: Vec<&str> = command.split(' ').chain(["--json"]).collect();
+    let output = synod_in(&net.path, &args);
     if output.status.success() {
-        return Ok(text(&list(&answer["peers"])[0]["api"]).to_owned());
+        return Ok(());
     }
+    let answer: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert_eq!(output.status.code(), Some(4), "{answer}");
     assert_eq!(answer["error"]["code"], "store_damaged", "{answer}");
     Err(answer["error"].clone())

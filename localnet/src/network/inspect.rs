@@ -59,6 +59,7 @@ impl Network {
             Some(report) => LocalnetError::StoresDamaged {
                 peers: vec![DamagedPeer { name, report }],
                 running: self.running_count(),
+                timeout: None,
             },
             None => LocalnetError::PeerStopped { peer: name, log: self.log_tail(index) },
         }

@@ -197,6 +197,16 @@ impl From<WireError> for Failure {
     }
 }
 
+impl Failure {
+    /// A read has broken an assertion. Its records have matched their checksums, so this is a bug.
+    pub(super) fn panicked(error: &tokio::task::JoinError) -> Self {
+        tracing::error!(%error, "a read of the store has failed");
+        let message = format!("an internal error ended a read of the store: {error}");
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "store", message)
+            .hint("the node's log has the details")
+    }
+}
+
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         tracing::error!(%error, "the store cannot be read");
