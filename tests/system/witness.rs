@@ -18,7 +18,7 @@ const NAMING_THE_PEER: [(&str, &str); 12] = [
     ("peers", "/peer"),
     ("put FILE --name drawing", "/peers/0"),
     ("find drawing", "/peer"),
-    ("stake lock --wallet alice --amount 5 --wait 1", "/peer"),
+    ("stake lock --wallet alice --amount 5", "/peer"),
     ("stake show alice", "/peer"),
     ("stake unlock --wallet miner-peer2 --amount 5", "/peer"),
     ("tx list", "/peer"),
@@ -27,7 +27,7 @@ const NAMING_THE_PEER: [(&str, &str); 12] = [
     ("wallet balance bob", "/peers/0/peer"),
 ];
 const BLOCK: &str = "block show BLOCK";
-const LOAD: &str = "load --rate 9 --duration 1s --clients 1 --settle 3s";
+const LOAD: &str = "load --rate 9 --duration 1s --clients 1 --settle 6s";
 const MERCHANT: &str = "merchant --address bob --for 1ms";
 /// These refuse a partitioned network.
 const ATTACKS: [&str; 6] = [
@@ -49,10 +49,10 @@ async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behi
     commands.retain(|name| !lines.iter().any(|line| line.starts_with(&format!("{name}-"))));
     assert!(commands.is_empty(), "give these a line: {commands:?}");
 
-    net.up("--nodes 3 --consensus pos --block-time 500ms --search flood");
+    net.up("--nodes 3 --consensus pos --search flood");
     net.run("fault rest peer1");
     net.run("fault partition peer1");
-    let paid = net.run("tx send --from alice --to bob --amount 1 --wait 2 --peer peer2");
+    let paid = net.run("tx send --from alice --to bob --amount 1 --wait 1 --peer peer2");
     let file = net.path.with_file_name("file");
     fs::write(&file, "a drawing").expect("the folder is writable");
     let run = |line: &str| {

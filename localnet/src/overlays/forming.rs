@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use synod_node::api::types::{FindMode, OverlaysInfo};
+use synod_node::api::types::{FindMode, FindQuestion, FindRequest, ItemInfo, OverlaysInfo};
 
 use super::{POLL, table_entries};
 use crate::connectivity::POLL_PER_PEER;
@@ -33,7 +33,7 @@ impl Network {
         let waits = sides.iter().map(|side| {
             let youngest_ms = side.iter().map(|peer| peer.status.uptime_ms).min();
             let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
-            wait_side(side, forming_time.saturating_sub(age).min(limit))
+            wait_side(side, age, forming_time.saturating_sub(age).min(limit))
         });
         join_all(waits).await.into_iter().flatten().map(FindMode::name).collect()
     }
@@ -42,15 +42,24 @@ impl Network {
 /// The rounds of maintenance in which the overlays of a local network form, on a busy machine.
 const FORMING_ROUNDS: u32 = 20;
 
-async fn wait_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> {
+/// An added overlay that has shown no routing table after this time is taken to tell none. CAN's
+/// first nodes get their neighbours after five seconds.
+const FIRST_TABLE_TIME: Duration = Duration::from_secs(8);
+
+/// `age` is the uptime of the youngest peer.
+async fn wait_side(peers: &[ReachablePeer], age: Duration, limit: Duration) -> Vec<FindMode> {
     let deadline = Instant::now() + limit;
+    let tables_due = Instant::now() + FIRST_TABLE_TIME.saturating_sub(age);
     let mut lacking = Vec::new();
     // New blocks bring new records, so the peers need not be done at the same moment.
     let mut published = BTreeSet::new();
     while Instant::now() < deadline {
         let answers = join_all(peers.iter().map(|peer| peer.client.overlays())).await;
         let members: Vec<OverlaysInfo> = answers.into_iter().flatten().collect();
-        lacking = unformed(&members);
+        lacking = unformed(&members, Instant::now() < tables_due);
+        if lacking.is_empty() {
+            lacking = without_records(peers, &members).await;
+        }
         if lacking.is_empty() {
             // A lone peer has nobody to store its records.
             let done = members.iter().filter(|it| it.unpublished == 0 || members.len() == 1);
@@ -64,17 +73,50 @@ async fn wait_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> {
     lacking
 }
 
+/// The added DHTs in which a peer does not find the first item of the next. They do not tell
+/// whether their records are in place.
+async fn without_records(peers: &[ReachablePeer], members: &[OverlaysInfo]) -> Vec<FindMode> {
+    let has_table =
+        |name: &str| members.iter().any(|member| member.added_tables.contains_key(name));
+    let mut lacking = Vec::new();
+    for mode in FindMode::all().into_iter().filter(|mode| has_table(mode.name())) {
+        let pairs = peers.iter().zip(peers.iter().cycle().skip(1));
+        let found = join_all(pairs.map(|(asker, holder)| finds_item(mode, asker, holder))).await;
+        if peers.len() > 1 && found.contains(&false) {
+            lacking.push(mode);
+        }
+    }
+    lacking
+}
+
+/// Whether `asker` finds the first item of `holder` by each kind of key, if there is an item.
+async fn finds_item(mode: FindMode, asker: &ReachablePeer, holder: &ReachablePeer) -> bool {
+    let items = holder.client.items().await.unwrap_or_default();
+    let Some(ItemInfo { hash, name, keywords, .. }) = items.into_iter().next() else { return true };
+    let questions =
+        [FindQuestion::Hash(hash), FindQuestion::Name(name), FindQuestion::Words(keywords)];
+    for question in questions {
+        let request =
+            FindRequest { mode, question, ttl: 1, wanted: Some(1), replicas: None, read: None };
+        // A question that is refused, such as one without words, tells nothing.
+        if asker.client.find(&request).await.is_ok_and(|answer| answer.hits.is_empty()) {
+            return false;
+        }
+    }
+    true
+}
+
 /// The overlays in which a search from one of these peers could miss another.
-fn unformed(members: &[OverlaysInfo]) -> Vec<FindMode> {
+fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<FindMode> {
     let mut modes = FindMode::all();
     modes.retain(|mode| {
         let in_mode = members.iter().filter(|member| search_modes(member).contains(mode));
-        !is_formed(*mode, in_mode.collect())
+        !is_formed(*mode, in_mode.collect(), expects_tables)
     });
     modes
 }
 
-fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>) -> bool {
+fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bool) -> bool {
     match mode {
         FindMode::Chord => {
             members.sort_by_key(|member| member.own.id);
@@ -102,7 +144,10 @@ fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>) -> bool {
         FindMode::Other(name) => {
             // An added overlay need not tell its routing table.
             let told = members.iter().filter(|it| it.added_tables.contains_key(name)).count();
-            told == 0 || told == members.len() && is_connected(mode, &members)
+            if told == 0 {
+                return !expects_tables;
+            }
+            told == members.len() && is_connected(mode, &members)
         }
         FindMode::Superpeer => {
             members.iter().all(|member| has_superpeer(member, &members))
@@ -164,7 +209,7 @@ mod tests {
             serde_json::from_value(member).expect("the answer of a peer")
         };
         let members: Vec<OverlaysInfo> = (1..).zip(states).map(member).collect();
-        unformed(&members).into_iter().map(FindMode::name).collect()
+        unformed(&members, false).into_iter().map(FindMode::name).collect()
     }
 
     #[test]
