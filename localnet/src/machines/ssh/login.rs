@@ -10,7 +10,9 @@ pub(super) type Turn = SemaphorePermit<'static>;
 /// The attempts to log in to one host.
 pub(super) struct Login {
     options: Vec<&'static str>,
-    first_at: Option<Instant>,
+    /// The options for the time to connect, of this attempt and of later ones.
+    timeouts: &'static [&'static str],
+    first_dropped_at: Option<Instant>,
     next_at: Instant,
     pause: Duration,
 }
@@ -19,7 +21,8 @@ impl Login {
     pub(super) fn new() -> Self {
         Self {
             options: OPTIONS.to_vec(),
-            first_at: None,
+            timeouts: &TIMEOUTS,
+            first_dropped_at: None,
             next_at: Instant::now(),
             pause: PAUSE_MIN,
         }
@@ -27,17 +30,13 @@ impl Login {
 
     /// The first arguments of `ssh`.
     pub(super) fn arguments(&self) -> impl Iterator<Item = &'static str> {
-        ["-T"].into_iter().chain(self.options.iter().flat_map(|option| ["-o", *option]))
+        let options = self.options.iter().chain(self.timeouts.first());
+        ["-T"].into_iter().chain(options.flat_map(|option| ["-o", *option]))
     }
 
     /// A turn, if the next attempt is due and few enough logins are under way.
-    pub(super) fn turn(&mut self, now: Instant) -> Option<Turn> {
-        if now < self.next_at {
-            return None;
-        }
-        let turn = TURNS.try_acquire().ok()?;
-        self.first_at.get_or_insert(now);
-        Some(turn)
+    pub(super) fn turn(&self, now: Instant) -> Option<Turn> {
+        if now < self.next_at { None } else { TURNS.try_acquire().ok() }
     }
 
     /// Prepares another attempt, and returns whether one can succeed. `ssh` has one exit code for
@@ -54,8 +53,14 @@ impl Login {
             return true;
         }
         let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| printed.contains(phrase));
-        let is_late = self.first_at.is_some_and(|first| now > first + RETRY_TIME_MAX);
-        if !has_any(&DROPPED) || has_any(&LASTING) || is_late {
+        if has_any(&LASTING) {
+            return false;
+        }
+        if printed.contains(TIMED_OUT) {
+            self.timeouts = self.timeouts.get(1..).unwrap_or_default();
+            return !self.timeouts.is_empty();
+        }
+        if !has_any(&DROPPED) || now > *self.first_dropped_at.get_or_insert(now) + RETRY_TIME_MAX {
             return false;
         }
         // Logins that were dropped together must not come back together.
@@ -67,11 +72,10 @@ impl Login {
 }
 
 /// These override what a user's configuration has for interactive sessions, much as `scp` does.
-const OPTIONS: [&str; 10] = [
+const OPTIONS: [&str; 9] = [
     // Many hosts at once cannot share a terminal to ask for passwords.
     "BatchMode=yes",
     "ClearAllForwardings=yes",
-    "ConnectTimeout=10",
     // An open master is used. A new one would be ended while other logins still need it.
     "ControlMaster=no",
     "ForkAfterAuthentication=no",
@@ -82,13 +86,18 @@ const OPTIONS: [&str; 10] = [
     "StdinNull=no",
 ];
 
+/// The time to connect includes the whole login to a jump host, which may be slow.
+const TIMEOUTS: [&str; 3] = ["ConnectTimeout=10", "ConnectTimeout=30", "ConnectTimeout=60"];
+
 /// All hosts may lie behind one jump host, whose sshd drops connections from ten unfinished logins
 /// on (`MaxStartups`). Two are left for other users.
 static TURNS: Semaphore = Semaphore::const_new(8);
 
-/// What OpenSSH prints if a server drops the connection, or is too busy to greet.
-const DROPPED: [&str; 4] =
-    ["exchange_identification", "banner exchange", "connection closed by", "connection reset by"];
+/// What OpenSSH prints if it has a connection, but no greeting in time.
+const TIMED_OUT: &str = "timed out during banner exchange";
+/// What it prints if a server drops the connection.
+const DROPPED: [&str; 3] =
+    ["exchange_identification", "connection closed by", "connection reset by"];
 /// Causes that a jump host's `ssh` prints before those. Servers ban who repeats a refused key.
 const LASTING: [&str; 6] = [
     "authentication failures",
@@ -114,7 +123,6 @@ mod tests {
     fn only_a_dropped_connection_is_tried_again() {
         for (printed, expected) in [
             (CLOSED.to_owned(), true),
-            ("Connection timed out during banner exchange".to_owned(), true),
             ("ssh: connect to host rack1 port 22: No route to host".to_owned(), false),
             (format!("ada@gate: Permission denied (publickey).; {CLOSED}"), false),
             (format!("channel 0: open failed: connect failed; {CLOSED}"), false),
@@ -126,10 +134,21 @@ mod tests {
     #[test]
     fn attempts_pause_and_end() {
         let now = Instant::now();
-        let mut login = Login { first_at: Some(now), ..Login::new() };
+        let mut login = Login::new();
+        assert!(login.retry(CLOSED, now));
         assert!(login.retry(CLOSED, now + RETRY_TIME_MAX));
         assert!(login.turn(now + RETRY_TIME_MAX).is_none());
         assert!(!login.retry(CLOSED, now + RETRY_TIME_MAX + PAUSE_MIN));
+    }
+
+    #[test]
+    fn a_slow_login_gets_more_time_twice() {
+        let mut login = Login::new();
+        for (seconds, is_retried) in [(10, true), (30, true), (60, false)] {
+            assert_eq!(login.arguments().last(), Some(&*format!("ConnectTimeout={seconds}")));
+            let printed = "Connection timed out during banner exchange";
+            assert_eq!(login.retry(printed, Instant::now()), is_retried);
+        }
     }
 
     #[test]
