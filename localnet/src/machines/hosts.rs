@@ -223,6 +223,8 @@ mod tests {
             ("rack1 folder=", "line 1: folder=\"\": it must begin with /"),
             ("rack1 folder=/$(whoami)", "line 1: folder=\"/$(whoami)\": no command is run"),
             ("rack1 folder=/${A:-b}", "line 1: folder=\"/${A:-b}\": a variable is written as"),
+            ("rack1,#N/A,folder=/a", "line 1: #N/A is an error of a spreadsheet"),
+            (",4", "line 1: the cell before \"4\" is empty"),
             ("rack1 0", "line 1: \"0\" is not a number of nodes from 1 to 500"),
             ("rack1 2 3", "line 1: \"3\" sets what the line has already set"),
             ("rack1 address=0.0.0.0", "line 1: \"0.0.0.0\" is not the IP address"),

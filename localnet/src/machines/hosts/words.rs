@@ -6,10 +6,13 @@ pub(super) fn split(line: &str) -> Result<Vec<String>, String> {
     let mut rest = line;
     loop {
         rest = rest.trim_start_matches(is_gap);
+        let before = &line[..line.len() - rest.len()];
+        if let Some(error) = CELL_ERRORS.iter().find(|it| rest.starts_with(**it)) {
+            return Err(format!("{error} is an error of a spreadsheet; correct the cell"));
+        }
         if rest.is_empty() || rest.starts_with('#') {
             return Ok(words);
         }
-        let before = &line[..line.len() - rest.len()];
         let (word, after) = match folder(before, rest)? {
             Some((path, after)) => (format!("{FOLDER}{path}"), after),
             None => {
@@ -17,6 +20,10 @@ pub(super) fn split(line: &str) -> Result<Vec<String>, String> {
                 (rest[..end].trim_matches('"').to_owned(), &rest[end..])
             }
         };
+        let is_later_cell = before.contains(|it| SEPARATORS.contains(it));
+        if words.is_empty() && is_later_cell && word.parse::<usize>().is_ok() {
+            return Err(format!("the cell before {word:?} is empty; expected a destination"));
+        }
         words.extend((!word.is_empty()).then_some(word));
         rest = after;
     }
@@ -54,5 +61,7 @@ fn is_gap(letter: char) -> bool {
 const FOLDER: &str = "folder=";
 /// What spreadsheets write between cells.
 const SEPARATORS: &str = ",;";
+/// What they write into a cell whose formula has failed. It would begin a comment.
+const CELL_ERRORS: [&str; 6] = ["#DIV/0!", "#N/A", "#NAME?", "#NUM!", "#REF!", "#VALUE!"];
 /// What editors leave in a text: the end of a DOS file, and spaces without width.
 const INVISIBLE: &str = "\u{1a}\u{200b}\u{feff}";
