@@ -31,6 +31,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::de::DeserializeOwned;
 
+pub use self::archive::set_aside;
 pub(crate) use self::channel::Channel;
 pub use self::clock::ClockOffset;
 pub use self::collect::Uncollected;

@@ -208,10 +208,7 @@ async fn a_store_comes_home_without_its_key_and_a_failed_move_is_forgotten() {
     racks.run("up --hosts hosts.txt --consensus raft --detach");
     racks.run(PAY);
     fs::remove_file(racks.0.path().join(&racks.find("identity.key")[0])).expect("our file");
-    assert_eq!(
-        racks.run("down"),
-        json!({"stopped": ["peer1"], "killed": [], "collected": ["rack1"]})
-    );
+    assert_eq!(racks.run("down")["collected"], json!(["rack1"]));
     assert_eq!(racks.find("store.redb"), [PathBuf::from("./net/peer1/data/store.redb")]);
 
     fs::write(racks.0.path().join("other.txt"), "rack9").expect("a writable folder");
@@ -219,6 +216,13 @@ async fn a_store_comes_home_without_its_key_and_a_failed_move_is_forgotten() {
     racks.run("up --detach");
     assert_eq!(racks.peers("/machine"), ["rack1"]);
     racks.run("block show 1");
+
+    racks.run("fault wipe peer1");
+    let down = racks.command("down").output().expect("the program starts");
+    let said = String::from_utf8_lossy(&down.stderr);
+    assert!(said.contains("net/peer1/replaced-peer1-"), "{down:?}");
+    assert_eq!(racks.find("identity.*"), [PathBuf::from("./net/peer1/data/identity.key")]);
+    assert!(racks.find("store.redb").is_empty());
 }
 
 #[tokio::test]

@@ -1,12 +1,12 @@
 //! What the commands share for networks that span machines: their options, the lines about
 //! machines, and `synod machine`, which runs on each.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use synod_experiment::escape;
 use synod_localnet::machines::{
-    ClockOffset, Host, MachineStatus, Placement, Uncollected, supervisor,
+    ClockOffset, Host, MachineStatus, Placement, Uncollected, set_aside, supervisor,
 };
 use synod_localnet::network::Network;
 
@@ -97,6 +97,17 @@ pub(super) fn warn_of_silent(network: &Network) {
     for machine in network.silent_machines() {
         let text = format!("machine {machine} does not answer, and is left out");
         write_remark("warning", &escape::line(&text));
+    }
+}
+
+/// Names the older stores that the network's directory keeps.
+pub(super) fn note_set_aside(dir: &Path) {
+    for path in set_aside(dir) {
+        let text = format!(
+            "{} has an older store, which its peer no longer uses; delete it if you do not need it",
+            path.display()
+        );
+        write_remark("note", &escape::line(&text));
     }
 }
 

@@ -289,7 +289,9 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
 }
 
 async fn stop(network: &mut Network) -> Result<(), LocalnetError> {
-    network.stop_all().await.map(|stopped| machines::warn_of(&stopped.uncollected))
+    machines::warn_of(&network.stop_all().await?.uncollected);
+    machines::note_set_aside(network.dir());
+    Ok(())
 }
 
 /// Creates or opens the network. To write the files of hundreds of peers takes seconds, so a worker
@@ -333,6 +335,7 @@ pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
     bar.finish_and_clear();
     let result = result?;
     machines::warn_of(&result.uncollected);
+    machines::note_set_aside(&context.dir);
     let mut text = match result.stopped.len() {
         0 if !result.uncollected.is_empty() => "no peer could be stopped".to_owned(),
         0 => "no peer was running".to_owned(),

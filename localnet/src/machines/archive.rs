@@ -48,7 +48,7 @@ pub(super) fn send(
 
 /// Takes back the archive that `write` writes. Afterwards the machine may delete its files.
 ///
-/// Returns `false`, and keeps the backup, if the machine has lost the store.
+/// Returns `false`, and takes nothing, if the machine has neither the key nor the store.
 pub(super) fn take_back(
     folder: &Path,
     machine: &str,
@@ -58,13 +58,8 @@ pub(super) fn take_back(
     let path = returned(folder, machine);
     let draft = Draft::write(&path, write)?;
     let names = names_in(&draft.0).map_err(|error| LocalnetError::io(&path, error))?;
-    if keep == Keep::All && !names.contains(&Path::new(DATA).join(STORE)) {
-        // A peer that has not run has no store yet, and all the files that it was sent with.
-        let backup = sent(folder, machine);
-        let expected = names_in(&backup).map_err(|error| LocalnetError::io(&backup, error))?;
-        if expected.difference(&names).any(|name| name.starts_with(DATA) && *name != key()) {
-            return Ok(false);
-        }
+    if keep == Keep::All && !names.contains(&store()) && !names.contains(&key()) {
+        return Ok(false);
     }
     draft.rename(&path).map(|()| true)
 }
@@ -119,6 +114,13 @@ pub(super) fn away(dir: &Path) -> Result<BTreeMap<String, Vec<String>>, Localnet
     Ok(peers)
 }
 
+/// The older data that was set aside when the peers of the network in `dir` came home.
+pub fn set_aside(dir: &Path) -> Vec<PathBuf> {
+    let folders = (0..NODES_MAX).flat_map(|index| fs::read_dir(dir.join(peer_name(index))));
+    let is_replaced = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(REPLACED);
+    folders.flatten().flatten().filter(is_replaced).map(|entry| entry.path()).collect()
+}
+
 /// Writes the archive of a peer's folder.
 pub(super) fn pack(folder: &Path, keep: Keep, out: &mut dyn Write) -> io::Result<()> {
     let mut archive = tar::Builder::new(out);
@@ -147,8 +149,7 @@ pub(super) fn pack(folder: &Path, keep: Keep, out: &mut dyn Write) -> io::Result
 pub(super) fn unpack(archive: &Path, folder: &Path, attic: &Path) -> Result<(), LocalnetError> {
     let draft = Draft::beside(&folder.join(DATA))?;
     extract(archive, &draft.0).map_err(|error| LocalnetError::io(archive, error))?;
-    let peer = folder.file_name().unwrap_or_default().display();
-    let replaced = attic.join(format!("replaced-{peer}-{}", super::roster::random::<8>()?));
+    let replaced = attic.join(replaced_name(folder)?);
     let install = || {
         if has_data(folder) {
             fs::rename(folder.join(DATA), &replaced)?;
@@ -218,9 +219,13 @@ fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetE
         }
         Ok(None) | Err(_) => {}
     }
+    // A peer that was wiped stays so, because with an older store it may vote twice.
+    let is_last_store = !folder.join(store()).exists()
+        && !names_in(&backup).is_ok_and(|names| !names.contains(&store()));
+    let aside = folder.join(replaced_name(folder)? + ".tar");
     let finish = || {
         sync(&folder.join(DATA))?;
-        remove(&backup)?;
+        if is_last_store { fs::rename(&backup, &aside) } else { remove(&backup) }?;
         sync(folder)?;
         remove(&returned(folder, machine))?;
         let is_draft = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(DRAFT);
@@ -284,6 +289,17 @@ fn for_each_entry(
     })
 }
 
+/// A new name for older data of the peer in `folder`.
+fn replaced_name(folder: &Path) -> Result<String, LocalnetError> {
+    let peer = folder.file_name().unwrap_or_default().display();
+    Ok(format!("{REPLACED}{peer}-{}", super::roster::random::<8>()?))
+}
+
+/// The path of the store in a peer's folder.
+fn store() -> PathBuf {
+    Path::new(DATA).join(STORE)
+}
+
 /// The path of the key in a peer's folder.
 fn key() -> PathBuf {
     Path::new(DATA).join(IDENTITY_FILE)
@@ -314,6 +330,7 @@ fn returned(folder: &Path, machine: &str) -> PathBuf {
 }
 
 const SENT: &str = "sent-to-";
+const REPLACED: &str = "replaced-";
 const DRAFT: &str = ".draft-";
 /// The unit of the tar format.
 const BLOCK_BYTES: usize = 512;

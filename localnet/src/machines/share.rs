@@ -20,7 +20,6 @@ use crate::error::LocalnetError;
 use crate::lifecycle::StoppedPeers;
 use crate::lock::NetworkLock;
 use crate::network::{Network, POLL, PeerState, STOP_GRACE};
-use crate::process::{self, PeerProcess};
 use crate::settings::{NODES_MAX, Transport, peer_name};
 use crate::{files, load, ports};
 
@@ -182,19 +181,11 @@ impl Share {
 
     async fn stop(&self) -> Result<StoppedPeers, LocalnetError> {
         let mut running = self.running.lock().await;
-        let mut stopped = match running.take() {
+        let stopped = match running.take() {
             Some(mut network) => network.stop_all().await?,
             None => StoppedPeers::default(),
         };
-        // The network does not know a peer whose key is gone.
-        let others = process::find_peers(&self.dir);
-        let killed = crate::lifecycle::stop_processes(others.clone()).await?;
-        let names = |peers: &[PeerProcess]| peers.iter().map(PeerProcess::name).collect();
-        stopped.add(StoppedPeers {
-            stopped: names(&others),
-            killed: names(&killed),
-            ..Default::default()
-        });
+        crate::lifecycle::stop_processes(crate::process::find_peers(&self.dir)).await?;
         Ok(stopped)
     }
 

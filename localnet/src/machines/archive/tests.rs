@@ -66,26 +66,30 @@ fn whichever_files_a_machine_loses_the_key_and_a_store_remain() {
     for kept in 1..1 << NEW.len() {
         let left = NEW.iter().enumerate().filter(|(index, _)| kept & (1 << index) != 0);
         let left: Vec<_> = left.map(|(_, file)| *file).collect();
-        let (_dir, folder) = sent_with(OLD);
+        let (dir, folder) = sent_with(OLD);
         let has_store = left.contains(&(STORE, "new"));
-        assert_eq!(give_back(&folder, &left), has_store, "{left:?}");
+        let is_lost = !has_store && !left.contains(&(IDENTITY_FILE, "key"));
+        assert_eq!(give_back(&folder, &left), !is_lost, "{left:?}");
         settle(&folder, "rack1").expect("the archive is whole");
-        if has_store {
-            assert!(has(&folder, &left) && has(&folder, &[(IDENTITY_FILE, "key")]), "{left:?}");
-        } else {
-            assert!(is_held_by(&folder, "rack1"), "{left:?}");
-            abandon(&folder, "rack1").expect("the backup is whole");
-            assert!(has(&folder, OLD), "{left:?}");
+        assert_eq!(is_held_by(&folder, "rack1"), is_lost, "{left:?}");
+        if is_lost {
+            continue;
         }
+        assert!(has(&folder, &left) && has(&folder, &[(IDENTITY_FILE, "key")]), "{left:?}");
+        assert_eq!(folder.join(store()).exists(), has_store, "{left:?}");
+        let aside = set_aside(dir.path());
+        assert_eq!(aside.len(), usize::from(!has_store), "{left:?}");
+        assert!(aside.iter().all(|it| names_in(it).is_ok_and(|names| names.contains(&store()))));
     }
 }
 
 #[test]
-fn a_peer_without_a_store_comes_home_only_if_it_has_not_run() {
-    let unused = [(IDENTITY_FILE, "key"), ("identity.unused", "")];
-    let (_dir, folder) = sent_with(&unused);
-    assert!(!give_back(&folder, &unused[..1]));
-    assert!(give_back(&folder, &unused));
+fn a_peer_that_was_wiped_after_its_first_start_does_not_become_new_again() {
+    let (dir, folder) = sent_with(&[(IDENTITY_FILE, "key"), ("identity.unused", "")]);
+    assert!(give_back(&folder, &[(IDENTITY_FILE, "key")]));
+    settle(&folder, "rack1").expect("the archive is whole");
+    assert!(!folder.join("data/identity.unused").exists());
+    assert!(set_aside(dir.path()).is_empty());
 }
 
 #[test]
