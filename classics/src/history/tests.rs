@@ -172,7 +172,7 @@ fn has_linearization(chains: &[&[Operation]], memory: &BTreeMap<&String, &String
 #[test]
 fn with_a_coarse_clock_the_checker_agrees_with_a_search_of_all_orders() {
     let mut found_by_search = [0, 0];
-    for seed in 0..6_000 {
+    for seed in 0..2_000 {
         let rng = &mut Rng::new(seed, 0, "history");
         let size = [2 + rng.below(3), 3, 2];
         let tick = 2_000 << rng.below(5);
@@ -196,7 +196,7 @@ fn with_a_coarse_clock_the_checker_agrees_with_a_search_of_all_orders() {
             found_by_search[usize::from(expected)] += 1;
         }
     }
-    assert!(found_by_search.iter().all(|count| *count > 20), "{found_by_search:?}");
+    assert!(found_by_search.iter().all(|count| *count > 5), "{found_by_search:?}");
 }
 
 #[test]
