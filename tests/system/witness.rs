@@ -12,15 +12,14 @@ use crate::support::{Running, program, synod_in, wait};
 
 /// Each command that asks a peer, and the JSON pointer to that peer's name. `TX` is a transaction
 /// that the first peer lacks, `BLOCK` its block, and `FILE` a file.
-const NAMING_THE_PEER: [(&str, &str); 12] = [
+const NAMING_THE_PEER: [(&str, &str); 11] = [
     ("chain", "/peer"),
     ("mempool", "/peer"),
-    ("peers", "/peer"),
     ("put FILE --name drawing", "/peers/0"),
     ("find drawing", "/peer"),
-    ("stake lock --wallet alice --amount 5", "/peer"),
+    ("stake lock --wallet alice --amount 5 --wait 1", "/peer"),
     ("stake show alice", "/peer"),
-    ("stake unlock --wallet miner-peer2 --amount 5", "/peer"),
+    ("stake unlock --wallet alice --amount 5", "/peer"),
     ("tx list", "/peer"),
     ("tx send --from bob --to carol --amount 1 --wait 1", "/peer"),
     ("tx show TX", "/peer"),
@@ -28,6 +27,7 @@ const NAMING_THE_PEER: [(&str, &str); 12] = [
 ];
 const BLOCK: &str = "block show BLOCK";
 const LOAD: &str = "load --rate 9 --duration 1s --clients 1 --settle 6s";
+const PEERS: &str = "peers";
 const MERCHANT: &str = "merchant --address bob --for 1ms";
 /// These refuse a partitioned network.
 const ATTACKS: [&str; 6] = [
@@ -42,7 +42,7 @@ const ATTACKS: [&str; 6] = [
 #[tokio::test]
 async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behind() {
     let net = NetDir::new();
-    let lines = NAMING_THE_PEER.iter().map(|(line, _)| *line).chain([BLOCK, LOAD, MERCHANT]);
+    let lines = NAMING_THE_PEER.iter().map(|(line, _)| *line).chain([BLOCK, LOAD, MERCHANT, PEERS]);
     let lines: Vec<String> = lines.chain(ATTACKS).map(|it| it.replace(' ', "-") + "-").collect();
     let mut commands = commands_with_peer_option(&net.path.with_file_name("pages"));
     assert!(commands.len() > 15, "{commands:?}");
@@ -65,6 +65,9 @@ async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behi
         assert!(matches!(peer, Some("peer2" | "peer3")), "`{line}`: {answer}");
     }
     assert_eq!(run(BLOCK)["height"], paid["height"]);
+    let (status, neighbours) = (net.run("status"), run(PEERS).to_string());
+    let is_listed = |index: usize| neighbours.contains(text(&status["peers"][index]["peer_id"]));
+    assert_ne!(is_listed(1), is_listed(2), "one of these lists the other: {neighbours}");
     let merchant = synod_in(&net.path, &Vec::from_iter(MERCHANT.split(' '))).stdout;
     assert!(!String::from_utf8_lossy(&merchant).contains("peer1"), "{merchant:?}");
     wait("a load with confirmations", async || run(LOAD)["confirmed"].as_u64() > Some(0)).await;
