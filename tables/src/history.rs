@@ -139,7 +139,7 @@ const FORMAT: Format = Format {
     is_loose: false,
 };
 
-/// The columns with one of these names: first as it is, then with more words, as in `start_time_ms`.
+/// The columns with one of these names: first as it is, then with more words, as in `start_ms`.
 fn named(cells: &[Cow<'_, str>], names: &[&str]) -> Vec<usize> {
     let is_plain = |column: &usize| names.iter().any(|it| it.eq_ignore_ascii_case(&cells[*column]));
     let is_longer = |column: &usize| {
@@ -251,8 +251,8 @@ impl<'a> Clock<'a> {
     }
 }
 
-/// Settles the reads of values that nobody writes. A gap such as `NA` is then no value, and a number
-/// that is written in another spelling has two readings.
+/// Settles the reads of values that nobody writes. A gap such as `NA` is then no value, and a
+/// number that is written in another spelling has two readings.
 fn match_values(calls: &mut [Call]) -> Result<(), TableError> {
     let writes = calls.iter().filter(|call| call.is_write);
     let written: BTreeSet<(&str, &str)> =
