@@ -101,28 +101,29 @@ async fn commands_that_run_follow_the_majority_when_their_peer_is_cut_off() {
         command.stdout(File::create(net.path.join(name)).expect("the folder is writable"));
         Running(command.stderr(Stdio::null()).spawn().expect("the program starts"))
     };
-    let _merchant = start("merchant", "merchant --address miner-peer3 --confirmations 1");
+    let _merchant = start("merchant", "merchant --address carol --confirmations 1");
     let line = "load --rate 10 --duration 1h --clients 1 --wallets bob --out acknowledged --json";
     let mut load = start("load", line);
     wait("the merchant to open", async || output("merchant").contains("at peer1")).await;
     wait("the load to begin", async || !output("acknowledged").is_empty()).await;
 
     net.run("fault partition peer1");
-    let confirmed_at = |peer: usize| {
-        let acknowledged = output("acknowledged");
-        let lines = acknowledged.lines().filter_map(|it| serde_json::from_str::<Value>(it).ok());
-        let path = |line: Value| format!("/v1/transactions/{}", text(&line["id"]));
-        lines.map(path).filter(|path| get(&apis[peer], path)["status"] == "confirmed").count()
-    };
-    wait("the majority to go on", async || confirmed_at(1) > confirmed_at(0)).await;
-    net.run("tx send --from alice --to miner-peer3 --amount 1 --wait 1");
+    // The first peer can have confirmed no others than these.
+    let earlier = output("acknowledged").lines().count();
+    net.run("tx send --from alice --to carol --amount 1 --wait 1");
     wait("a delivery", async || output("merchant").contains("delivered")).await;
-    let at_first_peer = confirmed_at(0);
-    wait("more confirmations", async || confirmed_at(1) > at_first_peer + 20).await;
+    let is_confirmed = |line: &str| {
+        let Ok(line) = serde_json::from_str::<Value>(line) else { return false };
+        get(&apis[1], &format!("/v1/transactions/{}", text(&line["id"])))["status"] == "confirmed"
+    };
+    wait("the majority to confirm many more", async || {
+        output("acknowledged").lines().skip(earlier + 50).take(10).any(is_confirmed)
+    })
+    .await;
 
     let pid = nix::unistd::Pid::from_raw(load.0.id().cast_signed());
     nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM).expect("the load runs");
     load.0.wait().expect("the load ends");
     let report: Value = serde_json::from_str(&output("load")).expect("a report");
-    assert!(report["confirmed"].as_u64() > Some(at_first_peer as u64), "{report}");
+    assert!(report["confirmed"].as_u64() > Some(earlier as u64), "{report}");
 }
