@@ -8,9 +8,11 @@ use synod_localnet::settings::{Consensus, Settings};
 
 use crate::support::{Net, Running, synod_in, wait};
 
-/// Configures fast blocks, so that an attack takes seconds.
+/// Configures fast blocks, so that an attack takes seconds. The hash rate is low, so that the one
+/// thread of the attacker reaches its share on a busy machine.
 fn configure_fast_blocks(settings: &mut Settings) {
     settings.block_time = Duration::from_millis(500);
+    settings.hash_rate = 5_000;
     settings.retarget_window = 0;
 }
 
