@@ -65,7 +65,9 @@ fn a_node_with_a_store_makes_no_new_key() {
 /// For each seed, damages each file of a killed node, and the file of one that was stopped.
 fn damage_stores(engine: &str, seeds: std::ops::Range<u64>) {
     let net = NetDir::new();
-    let api = net.up(&format!("--nodes 4 --consensus {engine} --block-time 300ms")).remove(0);
+    // A single miner or staker makes no fork that could move the transactions to other blocks.
+    let nodes = if matches!(engine, "pow" | "pos") { 1 } else { 4 };
+    let api = net.up(&format!("--nodes {nodes} --consensus {engine}")).remove(0);
     let send = |amount| {
         net.run(&format!("tx send --from alice --to bob --amount {amount} --wait 1 --peer peer1"))
     };
