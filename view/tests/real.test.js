@@ -10,7 +10,9 @@ const bench = new Bench();
 let page, url;
 
 before(async () => {
-  ({ url } = await bench.serve("up", "--with-parent", "--block-time", "1s", "--dht", "all", "--search", "all"));
+  // At the default hash rate, the miners of a debug build leave the browser too little of two cores.
+  const mining = ["--block-time", "1s", "--hash-rate", "2k"];
+  ({ url } = await bench.serve("up", "--with-parent", ...mining, "--dht", "all", "--search", "all"));
   page = await bench.open(url);
 });
 after(() => bench.close());
