@@ -1,10 +1,11 @@
 //! Spends coins of a wallet: chooses coins that no other payment spends, and others if somebody was
 //! faster.
 
+mod patience;
+
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::pin::Pin;
-use std::time::Duration;
 
 use synod_ledger::{
     Amount, Coin, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
@@ -13,6 +14,7 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::time::Instant;
 
+use self::patience::Patience;
 use crate::error::LocalnetError;
 use crate::reach::ReachablePeer;
 use crate::reservations::{Reservations, Reserved};
@@ -42,7 +44,7 @@ enum Refusal {
 impl Spender<'_> {
     /// Submits the transaction that `build` makes of the wallet's unspent coins, which are sorted,
     /// largest first. If other payments are spending the coins, tries again with other coins, and
-    /// waits for change for a limited time.
+    /// waits for change while that keeps coming.
     ///
     /// If `interrupt` completes, the error is [`LocalnetError::Interrupted`] if nothing was sent,
     /// and [`LocalnetError::UnknownResult`] before the peer answered.
@@ -70,8 +72,7 @@ impl Spender<'_> {
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         sent: &Cell<Option<TxId>>,
     ) -> Result<Tx, LocalnetError> {
-        let deadline = Instant::now() + PATIENCE;
-        let mut pause = PAUSE_MIN;
+        let mut patience = Patience::new(Instant::now());
         // Unconfirmed coins at the end of a chain that must not grow.
         let mut chain_ends = BTreeSet::new();
         loop {
@@ -133,11 +134,8 @@ impl Spender<'_> {
                 }
                 Err(error) => return Err(error),
             };
-            if Instant::now() >= deadline {
-                return Err(error);
-            }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            let coins = unspent.iter().filter(|coin| is_spendable(coin)).map(outpoint).collect();
+            tokio::time::sleep(patience.next_pause(coins, Instant::now()).ok_or(error)?).await;
         }
     }
 
@@ -245,13 +243,6 @@ fn refusal(error: &ClientError) -> Refusal {
 
 /// The maximum number of coins that the API lists.
 pub(crate) const COINS_MAX: u32 = 10_000;
-/// How long to wait for coins that other payments are spending: several blocks of a usual test
-/// network.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// The first pause before the coins are requested again. Each further pause is twice as long.
-const PAUSE_MIN: Duration = Duration::from_millis(25);
-/// The longest pause.
-const PAUSE_MAX: Duration = Duration::from_millis(800);
 
 #[cfg(test)]
 mod tests {

@@ -1,0 +1,65 @@
+//! How long a payment waits for coins that other payments are spending.
+//!
+//! Payments from one coin take turns, because each needs the change of the one before. The last
+//! waits long, above all on a busy machine or with slow links. So it gives up only when the queue
+//! has stopped moving.
+
+use std::time::Duration;
+
+use synod_ledger::OutPoint;
+use tokio::time::Instant;
+
+/// How long the coins may stay the same: several blocks of a usual test network.
+const STANDSTILL_MAX: Duration = Duration::from_secs(10);
+/// How long other payments may keep taking the change.
+const WAIT_MAX: Duration = Duration::from_secs(120);
+/// The first pause before the coins are requested again. Each further pause is twice as long.
+const PAUSE_MIN: Duration = Duration::from_millis(25);
+const PAUSE_MAX: Duration = Duration::from_millis(800);
+
+pub(super) struct Patience {
+    began: Instant,
+    /// The coins of the last attempt, and since when the wallet has had them.
+    coins: Vec<OutPoint>,
+    changed: Instant,
+    pause: Duration,
+}
+
+impl Patience {
+    pub(super) const fn new(now: Instant) -> Self {
+        Self { began: now, coins: Vec::new(), changed: now, pause: PAUSE_MIN }
+    }
+
+    /// The pause after an attempt with these coins, or `None` if it was the last.
+    pub(super) fn next_pause(&mut self, coins: Vec<OutPoint>, now: Instant) -> Option<Duration> {
+        if coins != self.coins {
+            (self.coins, self.changed) = (coins, now);
+        }
+        let pause = self.pause;
+        self.pause = PAUSE_MAX.min(2 * pause);
+        (now < self.changed + STANDSTILL_MAX && now < self.began + WAIT_MAX).then_some(pause)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_ledger::TxId;
+
+    use super::*;
+
+    /// The second of the last attempt, if the wallet gets new change in each of the first seconds.
+    fn gives_up_at(moving_secs: u32) -> Option<u32> {
+        let start = Instant::now();
+        let mut patience = Patience::new(start);
+        (0..1_000).find(|second| {
+            let change = OutPoint { tx: TxId::default(), index: moving_secs.min(*second) };
+            let now = start + Duration::from_secs((*second).into());
+            patience.next_pause(vec![change], now).is_none()
+        })
+    }
+
+    #[test]
+    fn a_payment_waits_while_the_queue_moves_but_not_for_ever() {
+        assert_eq!([0, 30, 500].map(gives_up_at), [Some(10), Some(40), Some(120)]);
+    }
+}
