@@ -132,11 +132,13 @@ impl Coins {
             );
         };
         if own.snapshot != newer.snapshot {
-            // The ancestor has written some of these changes.
+            // The ancestor has written some of these changes. Most of them are in tables that both
+            // states share, so an open proposal looks only at the few newer ones.
+            let newer_changes = self.changes.without_shared(&newer.written);
             let is_written = |(outpoint, coin): &(&OutPoint, &Option<Coin>)| {
                 newer.loaded.get(outpoint) == Some(*coin)
             };
-            let changes = self.changes.iter().filter(|change| !is_written(change));
+            let changes = newer_changes.iter().filter(|change| !is_written(change));
             let changes = changes.map(|(outpoint, coin)| (*outpoint, *coin)).collect();
             self.changes = CoinTables::new().with(changes, false);
         }
@@ -153,11 +155,16 @@ impl Coins {
     pub(crate) fn write(&mut self, snapshot: Snapshot) -> Vec<(OutPoint, Option<Coin>)> {
         let mut writes: Vec<_> =
             self.changes.iter().map(|(outpoint, coin)| (*outpoint, *coin)).collect();
-        writes.sort_unstable_by_key(|(outpoint, _)| *outpoint);
-        self.changes = CoinTables::new();
+        // The first bytes nearly always decide, and are compared faster as a number.
+        let start =
+            |outpoint: &OutPoint| outpoint.tx.0.0.first_chunk().copied().map(u64::from_be_bytes);
+        writes
+            .sort_unstable_by(|(one, _), (other, _)| (start(one), one).cmp(&(start(other), other)));
+        let written = core::mem::replace(&mut self.changes, CoinTables::new()).ids();
         self.set_disk(|disk| CoinsOnDisk {
             snapshot,
             loaded: disk.loaded.with(writes.iter().copied().collect(), false),
+            written,
         });
         writes
     }

@@ -1,7 +1,7 @@
 //! The part of a set of coins that lies on disk. Some of these coins are in memory too, and only
 //! they can be looked up: a caller loads what a block or payment names before it validates it.
 
-use super::tables::{CoinTable, CoinTables};
+use super::tables::{CoinTable, CoinTables, TableIds};
 use crate::{Coin, OutPoint, OutputKind, Snapshot};
 
 /// The coins on disk.
@@ -11,11 +11,13 @@ pub(super) struct CoinsOnDisk {
     pub(super) snapshot: Snapshot,
     /// What is known about outputs after that state. `None` means that no coin is on disk.
     pub(super) loaded: CoinTables,
+    /// The changes that the snapshot has added to the disk.
+    pub(super) written: TableIds,
 }
 
 impl CoinsOnDisk {
     pub(super) fn new(snapshot: Snapshot) -> Self {
-        Self { snapshot, loaded: CoinTables::new() }
+        Self { snapshot, loaded: CoinTables::new(), written: TableIds::default() }
     }
 
     /// Adds what was read from disk. Ignores what is known already.

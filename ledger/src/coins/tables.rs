@@ -9,7 +9,7 @@
 //! search tree (`synod bench connect`).
 
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
 use core::hash::BuildHasherDefault;
 
@@ -23,6 +23,10 @@ pub(super) type CoinTable = IdMap<OutPoint, Option<Coin>>;
 /// The persistent map. A clone only increments a reference count.
 #[derive(Clone)]
 pub(super) struct CoinTables(Arc<[Arc<IndexedTable>]>);
+
+/// Recognises the tables of a map, without keeping their entries in memory.
+#[derive(Clone, Default)]
+pub(super) struct TableIds(Vec<Weak<IndexedTable>>);
 
 /// An immutable table. The first search for an owner's coins sorts it by owner.
 struct IndexedTable {
@@ -58,6 +62,18 @@ impl CoinTables {
 
     pub(super) fn shares_data(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    pub(super) fn ids(&self) -> TableIds {
+        TableIds(self.0.iter().map(Arc::downgrade).collect())
+    }
+
+    /// Returns the map without the oldest tables, as far as it shares them with another map.
+    #[must_use]
+    pub(super) fn without_shared(&self, other: &TableIds) -> Self {
+        let pairs = self.0.iter().zip(&other.0);
+        let shared = pairs.take_while(|(own, other)| Arc::as_ptr(own) == other.as_ptr()).count();
+        Self(self.0[shared..].into())
     }
 
     /// Returns what the map knows about an output, or `None` if it knows nothing.

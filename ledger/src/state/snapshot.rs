@@ -330,6 +330,31 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn open_proposals_of_any_depth_build_on_snapshots_of_any_ancestor() {
+        let (rules, states, blocks) = chain_of_payments(8);
+        for (first, second) in (0..8).flat_map(|first| (first..8).map(move |it| (first, it))) {
+            let mut node = Node::new(&rules, &states[0]);
+            let connect = |block| {
+                node.connect(&rules, block);
+                node.state.clone()
+            };
+            let proposals: Vec<State> = blocks.iter().map(connect).collect();
+            let mut tip = proposals[first].clone();
+            for height in [first, second] {
+                let previous = core::mem::replace(&mut tip, proposals[height].clone());
+                tip.build_on(&previous);
+                node.write(tip.write_snapshot());
+                tip.trim_loaded(|_| false);
+                for index in height..8 {
+                    node.state = proposals[index].clone();
+                    node.state.build_on(&tip);
+                    node.assert_equals(&states[index + 1]);
+                }
+            }
+        }
+    }
+
+    #[test]
     fn the_coins_of_an_address_come_from_memory_and_disk() {
         let (rules, states, blocks) = chain_of_payments(4);
         let mut node = Node::new(&rules, &states[0]);
