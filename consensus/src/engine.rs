@@ -21,7 +21,7 @@ use core::fmt::Debug;
 use core::time::Duration;
 
 pub use synod_ledger::{
-    Block, BlockId, BlockTree, Certificate, Header, Height, IdSet, PublicKey, SharedHeader,
+    Block, BlockId, BlockTree, Certificate, Header, Height, IdMap, IdSet, PublicKey, SharedHeader,
     Signature, Tx, TxId, U256, commit_digest, digest, faulty_max, quorum,
 };
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
@@ -34,8 +34,8 @@ pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 pub use crate::other::{
     Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Executed, Oracle,
-    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, Stamp, SwarmSetting, added,
-    register, seal_of,
+    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, Stamp, SwarmSetting, Verified,
+    added, register, seal_of,
 };
 pub use crate::pbft::ValidatorId;
 pub use crate::{HeaderError, Params, PaymentRoute};

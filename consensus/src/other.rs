@@ -16,6 +16,7 @@ mod selections;
 #[cfg(test)]
 mod tests;
 mod validator;
+mod verified;
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -39,6 +40,7 @@ pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{EngineError, EngineType, added, register};
 pub(crate) use self::selections::Selections;
 pub(crate) use self::validator::Validator;
+pub use self::verified::Verified;
 use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
 use crate::rule::{FUTURE_MIN, check_successor};
 use crate::{HeaderError, Params, Record};

@@ -258,7 +258,8 @@ impl Replica {
         let pool = &self.pool;
         let neighbours = &self.downloader.neighbours;
         static NO_VALIDATORS: BTreeMap<PeerId, ValidatorId> = BTreeMap::new();
-        let validators = self.committee.as_ref().map_or(&NO_VALIDATORS, |it| it.links.reached());
+        let links = self.committee.as_ref().map(|it| &it.links);
+        let validators = links.map_or(&NO_VALIDATORS, |links| links.reached());
         (
             &mut self.engine,
             Context {
@@ -269,6 +270,7 @@ impl Replica {
                 pool,
                 neighbours,
                 validators,
+                links,
                 costs: &mut self.costs,
                 requests: Vec::new(),
                 validator: None,

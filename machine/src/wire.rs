@@ -6,7 +6,7 @@
 //! nor recursion, which could overflow the stack.
 
 use alloc::vec::Vec;
-use core::fmt::Debug;
+use core::fmt::{Debug, Display};
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
 use bincode::enc::write::{SizeWriter, Writer};
@@ -62,7 +62,8 @@ pub enum WireError {
 
 /// Encodes a value.
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    // A vote fits, and so needs one allocation.
+    let mut bytes = Vec::with_capacity(128);
     encode_into(value, &mut bytes);
     bytes
 }
@@ -112,11 +113,22 @@ pub fn variant_names<T: DeserializeOwned>() -> &'static [&'static str] {
 /// Notes the names that a derived `Deserialize` of an enum passes to it.
 struct VariantProbe<'a>(&'a mut &'static [&'static str]);
 
+/// The error of the probe. Unlike serde's own, it allocates nothing.
+#[derive(Debug, thiserror::Error)]
+#[error("there is no value")]
+struct NoValue;
+
+impl de::Error for NoValue {
+    fn custom<T: Display>(_: T) -> Self {
+        Self
+    }
+}
+
 impl<'de> Deserializer<'de> for VariantProbe<'_> {
-    type Error = de::value::Error;
+    type Error = NoValue;
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Self::Error> {
-        Err(de::Error::custom("there is no value"))
+        Err(NoValue)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(

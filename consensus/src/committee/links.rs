@@ -29,6 +29,11 @@ const REPEAT_MAX: Duration = Duration::from_secs(32);
 /// peers.
 const REMOTE_FIRST: u32 = u32::MAX - 1_024;
 
+/// The id under which engines know a validator that is no neighbour.
+fn remote(validator: ValidatorId) -> PeerId {
+    PeerId(REMOTE_FIRST + u32::from(validator.0))
+}
+
 /// A set of validators.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ValidatorSet(u128);
@@ -108,6 +113,11 @@ impl Links {
         &self.reached
     }
 
+    /// Whether a validator is among the [`reached`](Self::reached).
+    pub(crate) fn reaches(&self, validator: ValidatorId) -> bool {
+        self.linked.contains(validator) || self.reached.contains_key(&remote(validator))
+    }
+
     /// The neighbours that are validators.
     pub(crate) fn neighbours(&self) -> impl Iterator<Item = (PeerId, ValidatorId)> + Clone + '_ {
         self.reached.range(..PeerId(REMOTE_FIRST)).map(|(peer, validator)| (*peer, *validator))
@@ -182,7 +192,6 @@ impl Links {
     /// validator if it was added.
     pub(crate) fn update_a_remote(&mut self) -> Option<(PeerId, Option<ValidatorId>)> {
         let wanted = if self.is_relayed { self.unlinked() } else { ValidatorSet::default() };
-        let remote = |validator: ValidatorId| PeerId(REMOTE_FIRST + u32::from(validator.0));
         let validator = self.all().find(|validator| {
             wanted.contains(*validator) != self.reached.contains_key(&remote(*validator))
         })?;

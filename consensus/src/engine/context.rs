@@ -9,6 +9,7 @@ use synod_ledger::{Block, BlockId, BlockNode, BlockTree, Mempool, OutPoint, Stat
 use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::ValidatorId;
+use crate::committee::links::Links;
 use crate::costs::Costs;
 use crate::message::INVENTORY_MAX;
 use crate::other::Validator;
@@ -32,6 +33,8 @@ pub struct Context<'a> {
     pub(crate) neighbours: &'a Neighbours,
     /// The validators that messages reach, as neighbours or through relays.
     pub(crate) validators: &'a BTreeMap<PeerId, ValidatorId>,
+    /// `None` if the chain has no validators.
+    pub(crate) links: Option<&'a Links>,
     pub(crate) costs: &'a mut Costs,
     /// The replica carries them out after the effects of the same event.
     pub(crate) requests: Vec<Request>,

@@ -266,21 +266,29 @@ impl<E: Addable> Host<E> {
 
     /// Turns the engine's outputs into effects, the records first.
     fn carry_out(&mut self, twin: u8, delay: Duration, cx: &mut Context<'_>) {
+        let mut records = core::mem::take(&mut cx.validator_mut().records);
+        for (number, bytes) in records.drain(..) {
+            let key = Record::other_key(twin, number);
+            match bytes {
+                Some(bytes) => cx.out.persist(key, Record::Other(bytes)),
+                None => cx.out.forget(key),
+            }
+        }
         let mut outputs = core::mem::take(&mut cx.validator_mut().outputs);
-        outputs.sort_by_key(|output| !matches!(output, Output::Record(..)));
-        for output in outputs {
+        for output in outputs.drain(..) {
             match output {
                 Output::Emit(event) => cx.out.emit(Event::Other(event)),
-                Output::Record(number, None) => cx.out.forget(Record::other_key(twin, number)),
-                Output::Record(number, Some(bytes)) => {
-                    cx.out.persist(Record::other_key(twin, number), Record::Other(bytes));
-                }
                 Output::Send(to, message) => self.send(twin, to, unbox(message), delay, cx),
                 Output::Timer(timer, Some(at)) => {
                     self.timers.insert((twin, unbox(timer)), at);
                 }
                 Output::Timer(timer, None) => drop(self.timers.remove(&(twin, unbox(timer)))),
             }
+        }
+        // The lists keep their memory, unless an adversary has filled new ones meanwhile.
+        let validator = cx.validator_mut();
+        if validator.records.is_empty() && validator.outputs.is_empty() {
+            (validator.records, validator.outputs) = (records, outputs);
         }
     }
 
@@ -292,8 +300,9 @@ impl<E: Addable> Host<E> {
         delay: Duration,
         cx: &mut Context<'_>,
     ) {
-        let mut receivers: Vec<_> = cx.validators.iter().map(|(peer, id)| (*peer, *id)).collect();
-        receivers.retain(|(_, id)| to.is_none_or(|to| to == *id) && self.twin_for(*id, cx) == twin);
+        let is_receiver = |id| to.is_none_or(|to| to == id) && self.twin_for(id, cx) == twin;
+        let all = cx.validators.iter().map(|(peer, id)| (*peer, *id));
+        let receivers: Vec<_> = all.filter(|(_, id)| is_receiver(*id)).collect();
         let Some(adversary) = &mut self.adversary else {
             let peers = receivers.into_iter().map(|(peer, _)| peer).collect();
             return cx.out.broadcast(peers, Message::Other(OtherMessage::new(self.tag, message)));
@@ -310,7 +319,8 @@ impl<E: Addable> Host<E> {
 
     /// The twin that hears and reaches a validator. The halves swap with each height.
     fn twin_for(&self, validator: ValidatorId, cx: &Context<'_>) -> u8 {
-        ((u64::from(validator.0) + cx.tip().height().0) % self.engines.len() as u64) as u8
+        let has_twins = self.engines.len() > 1;
+        u8::from(has_twins && (u64::from(validator.0) + cx.tip().height().0) % 2 == 1)
     }
 
     fn set_deadline(&mut self, cx: &mut Context<'_>) {

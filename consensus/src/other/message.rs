@@ -9,6 +9,7 @@ use core::fmt::{self, Debug};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use spin::Once;
 use synod_machine::registry::Tag;
 use synod_machine::{Reject, wire};
 
@@ -31,6 +32,9 @@ struct Content {
     /// so their verdicts.
     #[serde(skip)]
     value: Option<Box<dyn Value>>,
+    /// Counters and traces ask for it several times for each receiver.
+    #[serde(skip)]
+    kind: Once<&'static str>,
 }
 
 trait Value: Any + Debug + Send + Sync {}
@@ -43,6 +47,7 @@ impl OtherMessage {
             tag,
             bytes: wire::encode(&message),
             value: Some(Box::new(message)),
+            kind: Once::new(),
         }))
     }
 
@@ -78,6 +83,10 @@ impl OtherMessage {
 
     /// The name of the message's variant, or `engine` if the program does not know it.
     pub fn kind(&self) -> &'static str {
+        self.0.kind.call_once(|| self.find_kind())
+    }
+
+    fn find_kind(&self) -> &'static str {
         if let Ok(signal) = self.signal() {
             return signal.kind();
         }

@@ -24,6 +24,8 @@ use crate::store::check_size_and_root;
 pub(crate) struct Validator {
     pub(super) identity: Option<ValidatorIdentity>,
     pub(super) leader: Option<ValidatorId>,
+    /// The encoded records to save, by their numbers. `None` deletes one.
+    pub(super) records: Vec<(u64, Option<Vec<u8>>)>,
     pub(super) outputs: Vec<Output>,
     /// The latest valid proposals.
     pub(super) validated: VecDeque<ValidProposal>,
@@ -36,12 +38,11 @@ pub(super) struct ValidProposal {
     _connected: Arc<ConnectedBlock>,
 }
 
-/// What an engine wants done. A context is not generic over the engine, so messages and timers are
-/// boxed.
+/// What else an engine wants done. A context is not generic over the engine, so messages and timers
+/// are boxed.
 #[derive(Debug)]
 pub(super) enum Output {
     Emit(EngineEvent),
-    Record(u64, Option<Vec<u8>>),
     /// To one validator, or to all.
     Send(Option<ValidatorId>, Box<dyn Any + Send + Sync>),
     Timer(Box<dyn Any + Send + Sync>, Option<Time>),
@@ -70,6 +71,11 @@ impl Context<'_> {
         self.validators.values().copied().collect()
     }
 
+    /// Whether a validator is one of the [`connected`](Self::connected).
+    pub fn is_connected(&self, validator: ValidatorId) -> bool {
+        self.links.is_some_and(|links| links.reaches(validator))
+    }
+
     /// Sends an [`Engine::Message`](crate::engine::Engine::Message) to a validator. It may be lost.
     pub fn send(&mut self, to: ValidatorId, message: impl Any + Send + Sync) {
         self.validator_mut().outputs.push(Output::Send(Some(to), Box::new(message)));
@@ -94,12 +100,17 @@ impl Context<'_> {
     /// Saves an [`Engine::Record`](crate::engine::Engine::Record) under a number, in place of any
     /// earlier one. After a restart, the engine gets its records in the order of their numbers.
     pub fn save(&mut self, number: u64, record: &impl Serialize) {
-        self.validator_mut().outputs.push(Output::Record(number, Some(wire::encode(record))));
+        self.save_encoded(number, wire::encode(record));
+    }
+
+    /// Like [`save`](Self::save), with the record's [encoding](wire::encode).
+    pub fn save_encoded(&mut self, number: u64, encoding: Vec<u8>) {
+        self.validator_mut().records.push((number, Some(encoding)));
     }
 
     /// Deletes the record with this number.
     pub fn forget(&mut self, number: u64) {
-        self.validator_mut().outputs.push(Output::Record(number, None));
+        self.validator_mut().records.push((number, None));
     }
 
     /// Counts an event, such as `elections`, for a node's metrics and the reports of simulations.
