@@ -5,13 +5,29 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
-const EDGES: [(&str, &[&str]); 24] = [
+const EDGES: [(&str, &[&str]); 25] = [
     (
         "classics",
         &["dht", "experiment", "ledger", "machine", "ordering", "sim", "snowman", "tables"],
     ),
     ("consensus", &["ledger", "machine"]),
     ("dht", &["machine"]),
+    (
+        "engines/all",
+        &[
+            "bullshark",
+            "consensus",
+            "hotstuff",
+            "jolteon",
+            "mysticeti",
+            "ordering",
+            "raft",
+            "simplex",
+            "slots",
+            "snowman",
+            "tendermint",
+        ],
+    ),
     ("engines/bullshark", &["ordering"]),
     ("engines/hotstuff", &["ordering"]),
     ("engines/jolteon", &["ordering"]),
@@ -26,27 +42,19 @@ const EDGES: [(&str, &[&str]); 24] = [
     (
         "lab",
         &[
-            "bullshark",
             "classics",
             "consensus",
             "dht",
+            "engines",
             "experiment",
-            "hotstuff",
-            "jolteon",
             "ledger",
             "localnet",
             "machine",
-            "mysticeti",
             "node",
             "ordering",
             "peer",
-            "raft",
             "scenario",
             "sim",
-            "simplex",
-            "slots",
-            "snowman",
-            "tendermint",
             "view",
         ],
     ),
@@ -79,9 +87,10 @@ const EDGES: [(&str, &[&str]); 24] = [
 ];
 
 /// The protocol crates. They are `no_std`, so that they cannot use clocks, threads or files.
-const PROTOCOLS: [&str; 15] = [
+const PROTOCOLS: [&str; 16] = [
     "consensus",
     "dht",
+    "engines/all",
     "engines/bullshark",
     "engines/hotstuff",
     "engines/jolteon",
@@ -299,7 +308,7 @@ fn every_long_test_exists_and_belongs_to_a_part() {
 }
 
 #[test]
-fn added_engines_are_short_and_only_the_main_function_names_them() {
+fn added_engines_are_short_and_no_other_crate_names_them() {
     for engine in ["raft", "tendermint"] {
         let names_it = |(path, text): &(PathBuf, String)| {
             // One classic is Raft's election.
@@ -313,7 +322,7 @@ fn added_engines_are_short_and_only_the_main_function_names_them() {
         };
         let naming: Vec<PathBuf> =
             our_files("rs").into_iter().filter(names_it).map(|(path, _)| path).collect();
-        assert_eq!(naming, [root().join("lab/src/main.rs")], "{engine}");
+        assert!(naming.is_empty(), "{engine}: {naming:?}");
     }
     for engine in ["raft", "slots", "tendermint"] {
         let own = our_files("rs")

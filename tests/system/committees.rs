@@ -4,19 +4,12 @@ use std::process::Command;
 
 use serde_json::Value;
 use synod_lab::check::{measured, twins};
-use synod_lab::engine::register;
 
 use crate::support::{json, program};
 
 const FINAL_AT_ONCE: [&str; 3] = ["pbft", "raft", "tendermint"];
 const WITH_VALIDATORS: [&str; 4] = ["pbft", "raft", "tendermint", "slots"];
 const BYZANTINE: [&str; 3] = ["pbft", "tendermint", "slots"];
-
-fn add_engines() {
-    register::<synod_raft::Raft>();
-    register::<synod_slots::Slots>();
-    register::<synod_tendermint::Tendermint>();
-}
 
 /// Runs a scenario on links of 50 ms, and returns the report. `fields` has the rest.
 fn run(engine: &str, validators: u32, fields: &str) -> Value {
@@ -136,7 +129,7 @@ fn a_run_without_a_quorum_says_so() {
 
 #[test]
 fn the_traffic_is_split_by_purpose_and_the_votes_follow_the_papers() {
-    add_engines();
+    synod_engines::register_all();
     for engine in FINAL_AT_ONCE {
         let figures = measured(&format!(
             "peers = 7\nchain = {{ payments = 'gossip', engine = {{ kind = '{engine}', validators \
@@ -153,7 +146,7 @@ fn the_traffic_is_split_by_purpose_and_the_votes_follow_the_papers() {
 
 #[test]
 fn one_twin_too_many_makes_conflicting_blocks_final() {
-    add_engines();
+    synod_engines::register_all();
     for engine in BYZANTINE {
         for (validators, tolerated) in [(4, 1), (7, 2)] {
             let fork = twins(engine, validators, tolerated + 1, 0..200);
@@ -173,7 +166,7 @@ fn tolerated_twins_fork_nothing_in_two_thousand_seeds() {
 }
 
 fn tolerated_twins_never_fork(seeds: u64) {
-    add_engines();
+    synod_engines::register_all();
     std::thread::scope(|scope| {
         for engine in BYZANTINE {
             scope.spawn(move || {
@@ -182,6 +175,24 @@ fn tolerated_twins_never_fork(seeds: u64) {
             });
         }
     });
+}
+
+#[test]
+fn the_swarm_names_the_seeds_that_it_cuts_short() {
+    let args = ["swarm", "--engine", "pbft", "--first-seed", "46", "--seeds", "2", "--json"];
+    let report = json(&args, &Command::new(program()).args(args).output().expect("it runs"));
+    assert_eq!(report["cut_short"], serde_json::json!([47]), "{report}");
+    assert_eq!(report["verdicts"]["pass"], 2, "{report}");
+}
+
+#[test]
+fn the_longest_seeds_of_the_swarm_pass_when_they_run_whole() {
+    synod_engines::register_all();
+    for engine in synod_lab::engine::all().map(|about| about.name) {
+        let args = ["swarm", "--engine", engine, "--seeds", "60", "--whole", "--json"];
+        let output = Command::new(program()).args(args).output().expect("the program runs");
+        assert_eq!(json(&args, &output)["cut_short"], Value::Array(Vec::new()), "{engine}");
+    }
 }
 
 #[test]

@@ -21,6 +21,10 @@ impl Bullshark {
     /// A round ends with a quorum of its vertices. Until the timeout, these must have the anchor,
     /// or show whether it gets a quorum's votes.
     pub(crate) fn may_leave(&self, round: u64, cx: &Cx<'_, '_>) -> bool {
+        // Most calls end here, which spares them the counting.
+        if self.certificates.of_round(round).len() + 1 < cx.quorum() {
+            return false;
+        }
         let count = self.certified(round, cx).count();
         if committed_in(round, cx).is_some() {
             return count + 1 >= cx.quorum();
@@ -40,6 +44,9 @@ impl Bullshark {
     /// Commits each anchor that has f + 1 votes. Every later anchor has a path to it.
     pub(crate) fn commit_anchors(&self, cx: &mut Cx<'_, '_>) {
         for round in (cx.last_committed().round + 2..cx.highest_round()).step_by(2) {
+            if self.certificates.of_round(round + 1).is_empty() {
+                continue;
+            }
             let votes = Vec::from_iter(self.votes_for_anchor(round, cx));
             let count = |anchor: &Ref| votes.iter().filter(|vote| *vote == anchor).count();
             if let Some(anchor) = votes.iter().find(|anchor| count(anchor) >= cx.blocking()) {

@@ -19,7 +19,7 @@ pub(crate) fn validator(it: &Bullshark, portrait: &mut Portrait<'_, Bullshark>) 
     let committed = portrait.committed();
     for (index, anchor) in committed.iter().enumerate() {
         let children = portrait.children(*anchor).map(Vertex::reference);
-        let votes: Vec<_> = children.filter(|vote| it.certificates.contains_key(vote)).collect();
+        let votes: Vec<_> = children.filter(|vote| it.certificates.contains(vote)).collect();
         let needed = portrait.blocking();
         if votes.len() >= needed {
             let reason = format!(

@@ -18,7 +18,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ordering::{
-    About, Ordering, Portrait, Quorum, Ref, Reject, Shape, Tally, TimeoutParams, Validator,
+    About, Ordering, Portrait, Quorum, Ref, RefMap, Reject, Shape, Tally, TimeoutParams, Validator,
     ValidatorId, Vertex, Vote, about,
 };
 
@@ -35,7 +35,7 @@ pub struct Bullshark {
     unsigned: BTreeMap<ValidatorId, Ref>,
     votes: Tally,
     /// The certificates of the headers that are not ordered, and of the last anchor.
-    certificates: BTreeMap<Ref, Quorum>,
+    certificates: RefMap<Quorum>,
     /// The certified headers that may not be available.
     missing: Vec<Ref>,
 }
@@ -91,7 +91,9 @@ impl Ordering for Bullshark {
                 Record::Header(last, parents) => {
                     validator.last = last;
                     validator.missing.extend(parents.iter().map(|it| it.statement));
-                    validator.certificates.extend(parents.into_iter().map(|it| (it.statement, it)));
+                    for parent in parents {
+                        validator.certificates.insert(parent.statement, parent);
+                    }
                 }
                 Record::Signed(header) => drop(validator.signed.insert(header.author, header)),
             }
@@ -144,8 +146,8 @@ impl Ordering for Bullshark {
     fn advance(&mut self, cx: &mut Cx<'_, '_>) {
         self.commit_anchors(cx);
         self.certificates
-            .retain(|header, _| !cx.is_ordered(*header) || *header == cx.last_committed());
-        self.missing.retain(|header| self.certificates.contains_key(header) && !cx.obtain(*header));
+            .remove_if(|header| cx.is_ordered(*header) && *header != cx.last_committed());
+        self.missing.retain(|header| self.certificates.contains(header) && !cx.obtain(*header));
         self.propose(cx);
         self.sign_headers(cx);
         cx.set_round(self.last.round, anchors::leader(self.last.round, cx));
@@ -172,13 +174,13 @@ impl Bullshark {
     fn is_certified(&self, header: Ref, cx: &Cx<'_, '_>) -> bool {
         let anchor = cx.last_committed();
         let is_old = header == anchor || header.round < anchor.round && cx.is_ordered(header);
-        is_old || self.certificates.contains_key(&header)
+        is_old || self.certificates.contains(&header)
     }
 
     /// The vertices of a round that are not ordered: headers that are available and certified.
     fn certified<'a>(&self, round: u64, cx: &'a Cx<'_, '_>) -> impl Iterator<Item = &'a Vertex> {
         let open = cx.vertices_of(round).filter(|header| !cx.is_ordered(header.reference()));
-        open.filter(|header| self.certificates.contains_key(&header.reference()))
+        open.filter(|header| self.certificates.contains(&header.reference()))
     }
 
     /// Follows the latest round that a quorum has completed.

@@ -57,12 +57,14 @@ pub(crate) fn leaders(round: u64, cx: &Cx<'_, '_>) -> impl DoubleEndedIterator<I
     (0..LEADERS_PER_ROUND.min(cx.count())).map(move |slot| cx.in_turn(round + slot as u64))
 }
 
-/// The number of validators with such a block in a round. An equivocator counts once.
-pub(crate) fn count_authors(
-    round: u64,
-    counts: impl Fn(&Vertex) -> bool,
-    cx: &Cx<'_, '_>,
-) -> usize {
+/// Whether a quorum of validators has such a block in a round.
+pub(crate) fn has_quorum(round: u64, counts: impl Fn(&Vertex) -> bool, cx: &Cx<'_, '_>) -> bool {
+    // The first test looks at no block, and most calls end there.
+    cx.vertices_of(round).count() >= cx.quorum() && count_authors(round, counts, cx) >= cx.quorum()
+}
+
+/// An equivocator counts once.
+fn count_authors(round: u64, counts: impl Fn(&Vertex) -> bool, cx: &Cx<'_, '_>) -> usize {
     let mut last = None;
     let blocks = cx.vertices_of(round).filter(|block| counts(block));
     blocks.filter(|block| last.replace(block.author) != Some(block.author)).count()
@@ -77,11 +79,10 @@ fn last_full_round(cx: &Cx<'_, '_>) -> u64 {
 
 fn decide_directly(slot: Slot, cx: &Cx<'_, '_>) -> Option<Decision> {
     let is_blame = |block: &Vertex| block.parent_at(slot.round, slot.leader).is_none();
-    if count_authors(slot.round + 1, is_blame, cx) >= cx.quorum() {
+    if has_quorum(slot.round + 1, is_blame, cx) {
         return Some(Decision::Skip);
     }
-    let is_committed =
-        |block: &Ref| count_authors(slot.round + 2, certifies(*block, cx), cx) >= cx.quorum();
+    let is_committed = |block: &Ref| has_quorum(slot.round + 2, certifies(*block, cx), cx);
     blocks_of(slot, cx).find(is_committed).map(Decision::Commit)
 }
 

@@ -22,7 +22,7 @@ use synod_ordering::{
     about,
 };
 
-use self::decide::{count_authors, leaders};
+use self::decide::{has_quorum, leaders};
 
 type Cx<'a, 'b> = Validator<'a, 'b, Mysticeti>;
 
@@ -116,13 +116,13 @@ impl Ordering for Mysticeti {
 /// A round ends with the blocks of a quorum and of its leaders. A validator does not wait for a
 /// leader that is not connected, after a timeout, or when a quorum has gone on.
 fn may_leave(round: u64, cx: &Cx<'_, '_>) -> bool {
-    let has_quorum = |round| count_authors(round, |block| cx.is_timely(block), cx) >= cx.quorum();
+    let is_full = |round| has_quorum(round, |block| cx.is_timely(block), cx);
     let is_awaited = |leader| {
         leader != cx.me()
             && cx.vertices_at(round, leader).next().is_none()
             && cx.is_connected(leader)
     };
     let has_waited =
-        || !leaders(round, cx).any(is_awaited) || cx.timeouts() > 0 || has_quorum(round + 1);
-    round == 0 || has_quorum(round) && has_waited()
+        || !leaders(round, cx).any(is_awaited) || cx.timeouts() > 0 || is_full(round + 1);
+    round == 0 || has_waited() && is_full(round)
 }

@@ -200,13 +200,7 @@ impl<P: Ordering> Ordered<P> {
     fn handle(&mut self, event: EventOf<'_, Self>, mischief: Mischief<P>, host: &mut Context<'_>) {
         let Some(me) = host.me() else { return };
         let protocol = &mut self.protocol;
-        let cx = &mut Validator {
-            me,
-            core: &mut self.core,
-            host,
-            connected: OnceCell::new(),
-            time_max: OnceCell::new(),
-        };
+        let cx = &mut Validator { me, core: &mut self.core, host, time_max: OnceCell::new() };
         match event {
             ChainEvent::Message(peer, message) => {
                 let Some(from) = cx.host.validator_at(peer) else { return };

@@ -9,7 +9,7 @@ use synod_consensus::engine::{Height, Reject, Time, ValidatorId};
 use crate::adapter::Timer;
 use crate::batches::{Batch, BatchId, Origin};
 use crate::message::{Message, MessageOf};
-use crate::records::RecordOf;
+use crate::records::encode_vertex;
 use crate::{Ordering, Ref, Shape, Validator, Vertex};
 
 /// A vertex of a round that is further ahead is ignored. Its receiver catches up by blocks, which
@@ -197,9 +197,12 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// One pass is enough, because parents come first.
     pub(crate) fn store_complete_vertices(&mut self) {
+        if self.core.incomplete.waiting.is_empty() {
+            return;
+        }
         let mut waiting = core::mem::take(&mut self.core.incomplete.waiting);
         waiting.retain(|reference, (vertex, _)| {
-            if self.core.dag.lacks(reference) && needs(vertex).all(|item| self.has(&item)) {
+            if self.core.dag.lacks(reference) && self.is_complete(vertex) {
                 self.store(vertex.clone());
             }
             self.core.dag.lacks(reference)
@@ -211,7 +214,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.batches.save(&vertex.batches, &mut self.core.numbers, self.host);
         self.core.batches.refer(&vertex.batches);
         let number = self.core.numbers.next();
-        self.host.save(number, &RecordOf::<P>::Vertex(number, vertex.clone()));
+        self.host.save_encoded(number, encode_vertex(number, &vertex));
         self.core.dag.insert(vertex, number);
         self.core.has_news = true;
     }
@@ -228,7 +231,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             return;
         }
         self.core.incomplete.wanted.remove(&Item::Vertex(reference));
-        if needs(&vertex).all(|item| self.has(&item)) {
+        if self.is_complete(&vertex) {
             self.store(vertex);
             return self.store_complete_vertices();
         }
@@ -246,6 +249,11 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let slot = Ref::all_of(vertex.round, vertex.author);
         self.vertices_at(vertex.round, vertex.author).next().is_some()
             || self.core.incomplete.waiting.range(slot).next().is_some()
+    }
+
+    fn is_complete(&self, vertex: &Vertex<P::Data>) -> bool {
+        vertex.batches.iter().all(|id| self.core.batches.get(id).is_some())
+            && !vertex.parents.iter().any(|parent| self.core.dag.lacks(parent))
     }
 
     fn has(&self, item: &Item) -> bool {

@@ -4,13 +4,13 @@
 
 mod maker;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use synod_consensus::engine::{Bytes, Context, Reject, Tx, ValidatorId, digest};
+use synod_consensus::engine::{Bytes, Context, IdMap, IdSet, Reject, Tx, ValidatorId, digest};
 
 pub(crate) use self::maker::Maker;
 use crate::records::{Numbers, Record};
@@ -55,7 +55,7 @@ impl Batch {
 
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
-    held: BTreeMap<BatchId, Held>,
+    held: IdMap<BatchId, Held>,
     /// The batches that this validator may propose, in the order of their arrival.
     open: Vec<BatchId>,
     bytes_from: BTreeMap<Origin, usize>,
@@ -95,15 +95,13 @@ impl Batches {
         self.open.iter().copied().filter(|id| self.held[id].age > 1)
     }
 
+    /// In no particular order.
     pub(crate) fn payments(&self) -> impl Iterator<Item = &Tx> {
         self.held.values().flat_map(|held| held.batch.payments.iter())
     }
 
     /// The open batches but these, as far as no origin crowds out the others.
-    pub(crate) fn proposable(
-        &self,
-        included: &BTreeSet<&BatchId>,
-    ) -> impl Iterator<Item = BatchId> {
+    pub(crate) fn proposable(&self, included: &IdSet<&BatchId>) -> impl Iterator<Item = BatchId> {
         let mut counts: BTreeMap<Origin, usize> = BTreeMap::new();
         self.open.iter().copied().filter(|id| !included.contains(id)).filter(move |id| {
             let count = counts.entry(self.held[id].origin).or_default();
@@ -168,7 +166,7 @@ impl Batches {
 
     /// The batches of a commit, each once.
     pub(crate) fn order<'a>(&mut self, ids: impl Iterator<Item = &'a BatchId>) -> Vec<Batch> {
-        let mut seen = BTreeSet::new();
+        let mut seen = IdSet::default();
         let mut ordered = Vec::new();
         for id in ids.filter(|id| seen.insert(**id)) {
             let held = self.held.get_mut(id).expect("a vertex is stored after its batches");
@@ -204,6 +202,7 @@ impl Batches {
                 expired.push(*id);
             }
         }
+        expired.sort_unstable();
         expired.iter().for_each(|id| self.remove(id, cx));
         self.open.retain(|id| self.held.contains_key(id));
     }

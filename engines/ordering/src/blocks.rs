@@ -3,12 +3,14 @@
 //! A large commit becomes several blocks, and one without valid payments none.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     Block, BlockId, Bytes, Certificate, Context, Executed, Height, Reject, Signature, Stamp, Tx,
-    ValidatorId, commit_digest,
+    ValidatorId, Verified, commit_digest,
 };
 
 use crate::batches::Batch;
@@ -39,11 +41,16 @@ pub(crate) struct Commit {
 }
 
 /// A validator's signature of a block that it has executed.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Endorsement {
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Endorsement(Arc<Signed>);
+
+#[derive(Serialize, Deserialize)]
+struct Signed {
     height: Height,
     id: BlockId,
     signature: Signature,
+    #[serde(skip)]
+    verified: Verified<ValidatorId>,
 }
 
 #[derive(Debug, Default)]
@@ -66,7 +73,7 @@ impl Blocks {
     }
 
     pub(crate) fn own_endorsements_above(&self, height: Height) -> Vec<Endorsement> {
-        self.own.iter().copied().take_while(|own| own.height > height).collect()
+        self.own.iter().take_while(|own| own.0.height > height).cloned().collect()
     }
 
     /// Executes the next block, if there is one, and signs it. Returns that endorsement and the one
@@ -99,7 +106,7 @@ impl Blocks {
             };
             let executed = cx.execute(selection, commit.stamp, &self.position);
             self.endorse(me, executed, cx);
-            return Some(self.own.iter().take(2).copied().collect());
+            return Some(self.own.iter().take(2).cloned().collect());
         }
         None
     }
@@ -110,13 +117,14 @@ impl Blocks {
         endorsement: Endorsement,
         cx: &mut Context<'_>,
     ) -> Result<(), Reject> {
-        let Endorsement { height, id, signature } = endorsement;
+        let Signed { height, id, ref signature, ref verified } = *endorsement.0;
         let ahead = height.0.saturating_sub(cx.tip().height().0);
-        let known = self.endorsements.get(&height).and_then(|all| all.get(&from));
-        if (1..=2 * UNCERTIFIED_MAX as u64).contains(&ahead) && known.is_none_or(|it| it.id != id) {
-            if !cx.verify(from, &digest_of(height, id, cx), &signature) {
-                return Err(Reject::VoteSignature);
-            }
+        let known = || self.endorsements.get(&height)?.get(&from).map(|it| it.0.id);
+        if (1..=2 * UNCERTIFIED_MAX as u64).contains(&ahead) && known() != Some(id) {
+            cx.verify_once(verified, from, |cx| {
+                let is_signed = cx.verify(from, &digest_of(height, id, cx), signature);
+                if is_signed { Ok(()) } else { Err(Reject::VoteSignature) }
+            })?;
             self.endorsements.entry(height).or_default().insert(from, endorsement);
         }
         Ok(())
@@ -126,8 +134,8 @@ impl Blocks {
     pub(crate) fn next_certified(&self, quorum: usize) -> Option<Block> {
         let block = self.uncertified().next()?;
         let all = self.endorsements.get(&block.height()).filter(|all| all.len() >= quorum)?;
-        let matching = all.iter().filter(|(_, it)| it.id == block.id()).take(quorum);
-        let votes: Vec<_> = matching.map(|(by, it)| (by.0, it.signature)).collect();
+        let matching = all.iter().filter(|(_, it)| it.0.id == block.id()).take(quorum);
+        let votes: Vec<_> = matching.map(|(by, it)| (by.0, it.0.signature)).collect();
         (votes.len() == quorum).then(|| block.with_certificate(Certificate::new(0, votes)))
     }
 
@@ -160,9 +168,10 @@ impl Blocks {
     fn endorse(&mut self, me: ValidatorId, executed: Executed, cx: &mut Context<'_>) {
         let height = executed.block().height();
         let id = executed.block().id();
-        let endorsement =
-            Endorsement { height, id, signature: cx.sign(&digest_of(height, id, cx)) };
-        self.endorsements.entry(height).or_default().insert(me, endorsement);
+        let signature = cx.sign(&digest_of(height, id, cx));
+        let verified = Verified::default();
+        let endorsement = Endorsement(Arc::new(Signed { height, id, signature, verified }));
+        self.endorsements.entry(height).or_default().insert(me, endorsement.clone());
         self.uncertified.push_back(executed);
         self.own.truncate(UNCERTIFIED_MAX - 1);
         self.own.push_front(endorsement);
@@ -172,6 +181,14 @@ impl Blocks {
         let height = self.uncertified.back().map_or(cx.tip().height(), |it| it.block().height());
         let batches = self.commits.pop_front().into_iter().flat_map(|commit| commit.batches);
         self.executed.extend(batches.map(|batch| (height, batch)));
+    }
+}
+
+impl fmt::Debug for Endorsement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Signed { height, id, signature, .. } = &*self.0;
+        let mut fields = f.debug_struct("Endorsement");
+        fields.field("height", height).field("id", id).field("signature", signature).finish()
     }
 }
 

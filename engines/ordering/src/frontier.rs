@@ -25,6 +25,7 @@ pub(crate) struct Frontier {
 
 impl Frontier {
     /// Whether no later commit orders this vertex.
+    #[inline]
     pub(crate) fn covers(&self, vertex: &Ref) -> bool {
         vertex.round <= self.round_of(usize::from(vertex.author.0))
     }
@@ -45,6 +46,7 @@ impl Frontier {
         Self { lags: rounds.into_iter().map(lag).collect(), ..self.after_link(leader) }
     }
 
+    #[inline]
     fn round_of(&self, author: usize) -> u64 {
         self.leader.round.saturating_sub(self.lags.get(author).copied().unwrap_or(0).into())
     }

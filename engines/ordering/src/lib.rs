@@ -17,6 +17,7 @@
 extern crate alloc;
 
 mod adapter;
+mod authors;
 mod availability;
 mod batches;
 mod blocks;
@@ -27,6 +28,7 @@ mod oracle;
 mod pacemaker;
 mod portrait;
 mod records;
+mod ref_map;
 mod validator;
 mod vertex;
 mod votes;
@@ -44,6 +46,7 @@ use synod_consensus::engine::{Faults, HeaderProof};
 pub use self::adapter::Ordered;
 pub use self::pacemaker::TimeoutParams;
 pub use self::portrait::Portrait;
+pub use self::ref_map::RefMap;
 pub use self::validator::Validator;
 pub use self::vertex::{Content, Ref, Vertex};
 pub use self::votes::{Quorum, Statement, Tally, Vote};

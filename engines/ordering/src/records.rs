@@ -1,22 +1,35 @@
 //! What a validator has on disk.
 
+use alloc::vec::Vec;
+
 use serde::{Deserialize, Serialize};
+use synod_consensus::engine::wire;
 
 use crate::batches::Batch;
 use crate::{Ordering, Vertex};
 
 /// A record. Batches and vertices carry their numbers, by which they are deleted.
 #[derive(Debug, Serialize, Deserialize)]
-pub enum Record<R, D: Serialize> {
+pub enum Record<R, V> {
     /// A batch to which a stored vertex refers.
     Batch(u64, Batch),
     /// A record of the protocol.
     Protocol(R),
     /// A vertex beyond the last certified block's frontier.
-    Vertex(u64, Vertex<D>),
+    Vertex(u64, V),
 }
 
-pub(crate) type RecordOf<P> = Record<<P as Ordering>::Record, <P as Ordering>::Data>;
+pub(crate) type RecordOf<P> = Record<<P as Ordering>::Record, Vertex<<P as Ordering>::Data>>;
+
+/// Encodes the record of a vertex, without encoding the vertex again.
+pub(crate) fn encode_vertex<D: Serialize>(number: u64, vertex: &Vertex<D>) -> Vec<u8> {
+    /// The variant's tag, and the number.
+    const HEAD_BYTES_MAX: usize = 10;
+    let mut bytes = Vec::with_capacity(HEAD_BYTES_MAX + vertex.encoding().len());
+    wire::encode_into(&Record::<(), ()>::Vertex(number, ()), &mut bytes);
+    bytes.extend_from_slice(vertex.encoding());
+    bytes
+}
 
 /// The numbers of batches and vertices. They rise, so a restart reads a batch before its vertices.
 #[derive(Debug)]

@@ -4,9 +4,10 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 
-use synod_consensus::engine::{Context, Rng, Stamp, Time, ValidatorId, quorum};
+use synod_consensus::engine::{Context, IdSet, Rng, Stamp, Time, ValidatorId, quorum};
 
 use crate::adapter::Core;
+use crate::authors::Authors;
 use crate::batches::{BatchId, Origin};
 use crate::blocks::Commit;
 use crate::frontier::Frontier;
@@ -27,9 +28,7 @@ pub struct Validator<'a, 'b, P: Ordering> {
     pub(crate) me: ValidatorId,
     pub(crate) core: &'a mut Core<P>,
     pub(crate) host: &'a mut Context<'b>,
-    /// Made when it is first needed in a call.
-    pub(crate) connected: OnceCell<BTreeSet<ValidatorId>>,
-    /// The same for the latest time of a timely vertex.
+    /// The latest time of a timely vertex, once it was needed in a call.
     pub(crate) time_max: OnceCell<Time>,
 }
 
@@ -62,14 +61,14 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// The validators that messages go to, with this one.
     pub fn connected(&self) -> BTreeSet<ValidatorId> {
-        let mut connected = self.others_connected().clone();
+        let mut connected = self.host.connected();
         connected.insert(self.me);
         connected
     }
 
     /// Whether a validator is one of the [`connected`](Self::connected).
     pub fn is_connected(&self, validator: ValidatorId) -> bool {
-        validator == self.me || self.others_connected().contains(&validator)
+        validator == self.me || self.host.is_connected(validator)
     }
 
     /// The protocol's parameters.
@@ -141,10 +140,6 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.sent = if will_repeat { sent } else { VecDeque::new() };
     }
 
-    fn others_connected(&self) -> &BTreeSet<ValidatorId> {
-        self.connected.get_or_init(|| self.host.connected())
-    }
-
     fn transmit(&mut self, to: Option<ValidatorId>, message: P::Message) {
         self.core.sent.truncate(REPEATED_MAX - 1);
         self.core.sent.push_front((to, message.clone()));
@@ -193,7 +188,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         round: u64,
         is_eligible: impl Fn(&Vertex<P::Data>) -> bool,
     ) -> Vec<Ref> {
-        let mut authors = BTreeSet::new();
+        let mut authors = Authors::default();
         let earlier = self.core.dag.before(round).rev();
         let open = earlier.filter(|it| !self.is_ordered(it.reference()) && is_eligible(it));
         open.filter(|it| authors.insert(it.author)).map(Vertex::reference).collect()
@@ -287,7 +282,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     fn batches_after(&self, parents: &[Ref]) -> Vec<BatchId> {
         let open = self.core.batches.open();
         let history = if open.is_empty() { Vec::new() } else { self.core.dag.history(parents) };
-        let included: BTreeSet<&BatchId> = history.iter().flat_map(|it| &it.batches).collect();
+        let included: IdSet<&BatchId> = history.iter().flat_map(|it| &it.batches).collect();
         self.core.batches.proposable(&included).take(BATCHES_MAX).collect()
     }
 

@@ -1,14 +1,19 @@
 //! The signed blocks of a protocol, and references to them.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::{Deref, Range};
 
+use once_cell::race::OnceBox;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use synod_consensus::engine::{Bytes, Context, Reject, Signature, Time, ValidatorId, digest};
+use synod_consensus::engine::{
+    Bytes, Context, Reject, Signature, Time, ValidatorId, Verified, digest, wire,
+};
 
 use crate::Shape;
+use crate::authors::Authors;
 use crate::batches::BatchId;
 
 /// The most batches of a vertex.
@@ -65,6 +70,10 @@ struct Signed<D> {
     content: Content<D>,
     signature: Signature,
     id: Bytes<32>,
+    parent_authors: Authors,
+    /// Simulated receivers share a vertex, so only the first checks it and encodes it for its disk.
+    verified: Verified,
+    encoding: OnceBox<Vec<u8>>,
 }
 
 /// What the author of a [`Vertex`] signs.
@@ -96,8 +105,8 @@ impl<D> Vertex<D> {
 
     /// Its parent of this round and author, if it has one.
     pub fn parent_at(&self, round: u64, author: ValidatorId) -> Option<Ref> {
-        let index = self.parents.binary_search_by_key(&author, |parent| parent.author).ok()?;
-        Some(self.parents[index]).filter(|parent| parent.round == round)
+        let parent = self.parents.get(self.0.parent_authors.count_before(author))?;
+        (parent.author == author && parent.round == round).then_some(*parent)
     }
 
     /// Its parents of the round just before its own.
@@ -110,7 +119,22 @@ impl<D: Serialize> Vertex<D> {
     pub(crate) fn sign(content: Content<D>, cx: &mut Context<'_>) -> Self {
         let id = digest("vertex", &content);
         let signature = cx.sign(&signed_digest(id, cx));
-        Self(Arc::new(Signed { content, signature, id }))
+        Self::new(content, signature, id)
+    }
+
+    fn new(content: Content<D>, signature: Signature, id: Bytes<32>) -> Self {
+        Self(Arc::new(Signed {
+            parent_authors: content.parents.iter().map(|parent| parent.author).collect(),
+            content,
+            signature,
+            id,
+            verified: Verified::default(),
+            encoding: OnceBox::new(),
+        }))
+    }
+
+    pub(crate) fn encoding(&self) -> &[u8] {
+        self.0.encoding.get_or_init(|| Box::new(wire::encode(self)))
     }
 
     /// Checks what all protocols require.
@@ -120,17 +144,22 @@ impl<D: Serialize> Vertex<D> {
         validators: usize,
         cx: &mut Context<'_>,
     ) -> Result<(), Reject> {
+        cx.verify_once(&self.0.verified, (), |cx| {
+            self.check_form(shape, validators)?;
+            let digest = signed_digest(self.0.id, cx);
+            let is_signed = cx.verify(self.author, &digest, &self.0.signature);
+            if is_signed { Ok(()) } else { Err(Reject::VoteSignature) }
+        })
+    }
+
+    fn check_form(&self, shape: Shape, validators: usize) -> Result<(), Reject> {
         let is_possible = |it: &Ref| it.round < self.round && usize::from(it.author.0) < validators;
         let has_form = (1..=ROUND_MAX).contains(&self.round)
             && self.batches.len() <= BATCHES_MAX
             && (shape == Shape::Dag || self.parents.len() == 1)
             && self.parents.is_sorted_by(|one, other| one.author < other.author)
             && self.parents.iter().all(is_possible);
-        if !has_form {
-            return Err(Reject::VoteProposal);
-        }
-        let is_signed = cx.verify(self.author, &signed_digest(self.0.id, cx), &self.0.signature);
-        if is_signed { Ok(()) } else { Err(Reject::VoteSignature) }
+        if has_form { Ok(()) } else { Err(Reject::VoteProposal) }
     }
 }
 
@@ -168,6 +197,6 @@ impl<'de, D: Serialize + Deserialize<'de>> Deserialize<'de> for Vertex<D> {
     fn deserialize<T: Deserializer<'de>>(deserializer: T) -> Result<Self, T::Error> {
         let (content, signature) = <(Content<D>, Signature)>::deserialize(deserializer)?;
         let id = digest("vertex", &content);
-        Ok(Self(Arc::new(Signed { content, signature, id })))
+        Ok(Self::new(content, signature, id))
     }
 }

@@ -1,11 +1,12 @@
 //! Signed statements, and the certificates that a quorum of them makes.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine::{Bytes, Reject, Signature, ValidatorId, digest};
+use synod_consensus::engine::{Bytes, Context, Reject, Signature, ValidatorId, Verified, digest};
 
 use crate::{Ordering, Ref, Validator, Value};
 
@@ -36,7 +37,15 @@ pub struct Vote<S = Ref> {
 pub struct Quorum<S = Ref> {
     /// What is signed.
     pub statement: S,
-    signatures: Vec<(ValidatorId, Signature)>,
+    signatures: Arc<Signatures<S>>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(transparent, bound = "")]
+struct Signatures<S> {
+    votes: Vec<(ValidatorId, Signature)>,
+    #[serde(skip)]
+    verified: Verified<S>,
 }
 
 /// Collects votes. It forgets old ones by itself.
@@ -49,7 +58,7 @@ pub struct Tally<S = Ref> {
 impl<S: Statement> Vote<S> {
     /// This validator's vote.
     pub fn sign<P: Ordering>(statement: S, cx: &mut Validator<'_, '_, P>) -> Self {
-        let digest = digest_of(statement, cx);
+        let digest = digest_of(statement, cx.host);
         Self { statement, signature: cx.host.sign(&digest) }
     }
 
@@ -59,7 +68,7 @@ impl<S: Statement> Vote<S> {
         by: ValidatorId,
         cx: &mut Validator<'_, '_, P>,
     ) -> Result<(), Reject> {
-        let digest = digest_of(self.statement, cx);
+        let digest = digest_of(self.statement, cx.host);
         if cx.host.verify(by, &digest, &self.signature) {
             Ok(())
         } else {
@@ -75,11 +84,15 @@ impl<S: Statement> Quorum<S> {
         needed: usize,
         cx: &mut Validator<'_, '_, P>,
     ) -> Result<(), Reject> {
-        let digest = digest_of(self.statement, cx);
-        let is_valid = self.signatures.len() >= needed
-            && self.signatures.is_sorted_by(|one, other| one.0 < other.0)
-            && cx.host.verify_all(&digest, &self.signatures);
-        if is_valid { Ok(()) } else { Err(Reject::VoteCertificate) }
+        let Signatures { votes, verified } = &*self.signatures;
+        if votes.len() < needed {
+            return Err(Reject::VoteCertificate);
+        }
+        cx.host.verify_once(verified, self.statement, |host| {
+            let is_valid = votes.is_sorted_by(|one, other| one.0 < other.0)
+                && host.verify_all(&digest_of(self.statement, host), votes);
+            if is_valid { Ok(()) } else { Err(Reject::VoteCertificate) }
+        })
     }
 }
 
@@ -91,7 +104,7 @@ impl Quorum {
 
     /// Checks that more than two thirds have voted for the vertex, unless it is the genesis.
     pub fn check_qc<P: Ordering>(&self, cx: &mut Validator<'_, '_, P>) -> Result<(), Reject> {
-        if self.statement == Ref::GENESIS && self.signatures.is_empty() {
+        if self.statement == Ref::GENESIS && self.signatures.votes.is_empty() {
             return Ok(());
         }
         self.check(cx.quorum(), cx)
@@ -119,8 +132,11 @@ impl<S: Statement> Tally<S> {
         self.make_room(from, statement);
         let votes = self.votes.entry(statement).or_default();
         votes.insert(from, vote.signature);
-        let signatures = votes.iter().map(|(by, signature)| (*by, *signature));
-        Ok((votes.len() == needed).then(|| Quorum { statement, signatures: signatures.collect() }))
+        Ok((votes.len() == needed).then(|| {
+            let votes = votes.iter().map(|(by, signature)| (*by, *signature)).collect();
+            let signatures = Arc::new(Signatures { votes, verified: Verified::default() });
+            Quorum { statement, signatures }
+        }))
     }
 
     pub(crate) fn voters(&self, statement: S) -> impl Iterator<Item = ValidatorId> {
@@ -148,8 +164,8 @@ impl<S: Statement> Tally<S> {
 }
 
 /// No statement can pass for a signature of a ledger block, which has another domain.
-fn digest_of<S: Statement, P: Ordering>(statement: S, cx: &Validator<'_, '_, P>) -> Bytes<32> {
-    digest("statement", &(cx.host.tip().header().chain, S::DOMAIN, statement))
+fn digest_of<S: Statement>(statement: S, host: &Context<'_>) -> Bytes<32> {
+    digest("statement", &(host.tip().header().chain, S::DOMAIN, statement))
 }
 
 impl<S> Default for Tally<S> {
@@ -166,6 +182,6 @@ impl<S: fmt::Debug> fmt::Debug for Vote<S> {
 
 impl<S: fmt::Debug> fmt::Debug for Quorum<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} votes for {:?}", self.signatures.len(), self.statement)
+        write!(f, "{} votes for {:?}", self.signatures.votes.len(), self.statement)
     }
 }

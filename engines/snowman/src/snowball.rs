@@ -63,10 +63,9 @@ impl Snowball {
     /// Chooses among these blocks and those that have won a poll. At each bit in which they differ,
     /// the preference changes only to a stronger side.
     pub fn prefer(&mut self, blocks: &[Ref]) -> Option<Ref> {
-        let mut rivals =
-            Vec::from_iter(blocks.iter().chain(self.strengths.keys().map(|(it, _)| it)));
-        let mut preferred = self.preference.or(rivals.first().map(|first| **first))?;
-        rivals.retain(|block| **block != preferred);
+        let known = blocks.iter().chain(self.strengths.keys().map(|(it, _)| it));
+        let mut preferred = self.preference.or_else(|| known.clone().next().copied())?;
+        let mut rivals = Vec::from_iter(known.filter(|block| **block != preferred));
         while let Some((bit, &rival)) =
             rivals.iter().map(|it| (shared_bits(&preferred, it), *it)).min()
         {

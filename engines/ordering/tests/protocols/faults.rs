@@ -8,7 +8,7 @@ use synod_scenario::swarm::{Swarm, failure};
 use crate::{engine, plan, window};
 
 /// Runs the small networks among the first seeds, whose number `SYNOD_SEEDS` sets. A large one can
-/// take a minute here; `synod swarm` runs these too.
+/// take a minute here; `synod swarm --whole` runs these too.
 fn assert_survives(name: &str) {
     let seeds = std::env::var("SYNOD_SEEDS").map_or(20, |count| count.parse().expect("a number"));
     let swarm = Swarm::Other(engine(name).about().name);

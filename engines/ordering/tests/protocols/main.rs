@@ -8,18 +8,12 @@ mod published;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use synod_consensus::engine::{EngineType, PeerId, Time, register};
-use synod_ordering::Ordered;
+use synod_consensus::engine::{EngineType, PeerId, Time};
 use synod_scenario::measure::{MeasureParams, measure};
 use synod_scenario::{RunPlan, Scenario, Trial, Watch};
 
 fn engine(name: &str) -> &'static EngineType {
-    register::<Ordered<synod_bullshark::Bullshark>>();
-    register::<Ordered<synod_hotstuff::HotStuff>>();
-    register::<Ordered<synod_jolteon::Jolteon>>();
-    register::<Ordered<synod_mysticeti::Mysticeti>>();
-    register::<Ordered<synod_simplex::Simplex>>();
-    register::<Ordered<synod_snowman::Snowman>>();
+    synod_engines::register_all();
     EngineType::named(name).expect("one of these")
 }
 

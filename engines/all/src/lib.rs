@@ -1,0 +1,22 @@
+//! Adds the engines of `engines/` to a program.
+//!
+//! The code around an engine is generic, and is compiled in the crate that registers the engine.
+//! That is this crate, so that it is compiled once for the program and all tests, and for speed.
+
+#![no_std]
+
+use synod_consensus::engine::register;
+use synod_ordering::Ordered;
+
+/// Adds all engines that come with synod. Doing it again has no effect.
+pub fn register_all() {
+    register::<synod_raft::Raft>();
+    register::<synod_tendermint::Tendermint>();
+    register::<synod_slots::Slots>();
+    register::<Ordered<synod_simplex::Simplex>>();
+    register::<Ordered<synod_jolteon::Jolteon>>();
+    register::<Ordered<synod_hotstuff::HotStuff>>();
+    register::<Ordered<synod_bullshark::Bullshark>>();
+    register::<Ordered<synod_mysticeti::Mysticeti>>();
+    register::<Ordered<synod_snowman::Snowman>>();
+}

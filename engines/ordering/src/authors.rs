@@ -1,0 +1,35 @@
+//! [`Authors`]: the index of a list that is sorted by authors.
+
+use crate::ValidatorId;
+
+/// A set of validators, one bit for each. It leaves out ids from 128 on, which no validator has.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Authors(u128);
+
+impl Authors {
+    /// Returns whether the author is new.
+    #[inline]
+    pub(crate) fn insert(&mut self, author: ValidatorId) -> bool {
+        let before = self.0;
+        self.0 |= bit(author);
+        self.0 != before
+    }
+
+    /// The number of members with a lower id. In a sorted list that has each member once, that is
+    /// the author's place.
+    #[inline]
+    pub(crate) fn count_before(self, author: ValidatorId) -> usize {
+        (self.0 & bit(author).wrapping_sub(1)).count_ones() as usize
+    }
+}
+
+impl FromIterator<ValidatorId> for Authors {
+    fn from_iter<I: IntoIterator<Item = ValidatorId>>(authors: I) -> Self {
+        Self(authors.into_iter().fold(0, |set, author| set | bit(author)))
+    }
+}
+
+#[inline]
+fn bit(author: ValidatorId) -> u128 {
+    1_u128.checked_shl(author.0.into()).unwrap_or(0)
+}
