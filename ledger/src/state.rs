@@ -178,11 +178,15 @@ impl State {
         self.sorted(self.coins.iter())
     }
 
+    /// Returns all coins that are in memory, in an order that may depend on the platform.
+    pub fn unsorted_coins(&self) -> impl Iterator<Item = (&OutPoint, &Coin)> {
+        self.coins.iter().filter(|(_, coin)| !self.is_slashed(coin))
+    }
+
     /// Adds up all coins in memory. If none are on disk, the result differs from
     /// [`supply`](State::supply) only if there is a bug.
     pub fn audit(&self) -> Amount {
-        let kept = self.coins.iter().filter(|(_, coin)| !self.is_slashed(coin));
-        let amounts = kept.map(|(_, coin)| coin.output.amount);
+        let amounts = self.unsorted_coins().map(|(_, coin)| coin.output.amount);
         Amount::checked_sum(amounts).expect("a chain issues at most the maximum supply")
     }
 

@@ -13,11 +13,11 @@ use crate::observe::FORK;
 use crate::oracle::Verdict;
 use crate::overlay::Overlay;
 use crate::swarm::validators::with_twins;
-use crate::swarm::{Swarm, failure, run_scenario, run_seeds};
+use crate::swarm::{EVENT_BUDGET, Swarm, failure, run_scenario, run_seeds_within};
 use crate::{Outcome, RunPlan, Scenario, Watch};
 
-/// Runs the swarm's first seeds, or as many as `SYNOD_SEEDS` says. Returns what happened in at
-/// least one run, and in how many.
+/// Runs the swarm's first seeds within the [`EVENT_BUDGET`], or as many whole seeds as
+/// `SYNOD_SEEDS` says. Returns what happened in at least one run, and in how many.
 ///
 /// # Panics
 ///
@@ -26,7 +26,9 @@ pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, 
     let mut met = BTreeMap::new();
     let mut failed = None;
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
-    run_seeds(Swarm::Other(engine.about().name), seed_range(seeds), jobs, |run| {
+    let budget = if std::env::var_os("SYNOD_SEEDS").is_some() { u64::MAX } else { EVENT_BUDGET };
+    let swarm = Swarm::Other(engine.about().name);
+    run_seeds_within(swarm, seed_range(seeds), budget, jobs, &mut |run| {
         run.report
             .met
             .iter()

@@ -30,8 +30,10 @@ use synod_sim::World;
 
 use self::headers::Wide;
 use self::model::Model;
+pub(crate) use self::run::{
+    CUT_SHORT, STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS, run_with_budget,
+};
 pub use self::run::{RunReport, run_with_oracles, run_world_with_oracles, world};
-pub(crate) use self::run::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS};
 use self::scope::Scope;
 use self::validators::check_identities;
 pub(crate) use self::validators::check_view_start;

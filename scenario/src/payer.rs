@@ -5,11 +5,13 @@
 //! conflicting payment, which spends the same coins, is submitted to another peer.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use synod_consensus::Chain;
 use synod_ledger::{
     Address, Amount, Balance, Coin, Height, OutPoint, PaymentBuilder, SecretKey, Tx, TxId,
+    VALIDATORS_MAX,
 };
 use synod_machine::{Bytes, PeerId, Rng};
 
@@ -22,7 +24,14 @@ pub const SUBMISSION_DRAWS: usize = 8;
 
 /// The key of a user, the same on every simulated chain.
 pub fn key(user: u8) -> SecretKey {
-    SecretKey::from_bytes([user + 1; 32])
+    static KEYS: [OnceLock<SecretKey>; PEOPLE as usize] = [const { OnceLock::new() }; _];
+    derive_once(KEYS.get(usize::from(user)), [user + 1; 32])
+}
+
+/// Deriving a key takes as long as dozens of events, and a swarm has thousands of short runs.
+fn derive_once(known: Option<&OnceLock<SecretKey>>, seed: [u8; 32]) -> SecretKey {
+    let derive = || SecretKey::from_bytes(seed);
+    known.map_or_else(derive, |known| known.get_or_init(derive).clone())
 }
 
 /// The users' balances in the genesis: `coins` coins of `amount` each.
@@ -203,9 +212,10 @@ pub(crate) fn unspendable_reward_address(peer: u32) -> Address {
 
 /// The key with which a peer signs blocks or votes.
 pub fn signer(peer: PeerId) -> SecretKey {
+    static KEYS: [OnceLock<SecretKey>; VALIDATORS_MAX] = [const { OnceLock::new() }; _];
     let mut bytes = [0x5a; 32];
     bytes[..4].copy_from_slice(&peer.0.to_le_bytes());
-    SecretKey::from_bytes(bytes)
+    derive_once(KEYS.get(peer.0 as usize), bytes)
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Swarm tests: each seed generates a small network with faults, and the oracles check its run.
 //!
-//! A seed determines a [`Scenario`], the scenario determines a plan, and [`run_with_oracles`] runs
-//! the plan. Runs are independent, so they can use all processor cores. Results are reported in the
-//! order of seeds, whichever run finishes first.
+//! A seed determines a [`Scenario`], the scenario determines a plan, and the plan runs under the
+//! [oracles](crate::oracle). Runs are independent, so they can use all processor cores. Results are
+//! reported in the order of seeds, whichever run finishes first.
 
 mod faults;
 mod other;
@@ -21,9 +21,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use crate::RunPlan;
 pub use crate::compat::swarm::*;
 use crate::config::{GossipConfig, Scenario};
-use crate::oracle::{RunReport, Verdict, run_with_oracles};
+use crate::oracle::{CUT_SHORT, RunReport, Verdict, run_with_budget};
+
+/// The events after which a quick swarm cuts a run short. Half of all runs have fewer than 20,000.
+/// A few have fifty times as many, because on fast links each transaction gets rounds of its own,
+/// and would take most of a swarm's time to repeat the same steps.
+pub const EVENT_BUDGET: u64 = 160_000;
 
 /// One of this many seeds signs with ed25519, unless that would take fifty times as long: with more
 /// than [`REAL_SIGNATURES_PEERS_MAX`] peers, or with peers that share no decoded payments.
@@ -90,9 +96,15 @@ impl Swarm {
 
     /// Runs a generated scenario and checks it with the oracles.
     pub fn run(self, scenario: &Scenario) -> SwarmRun {
+        self.run_within(scenario, u64::MAX)
+    }
+
+    /// Like [`run`](Self::run), but the run is [cut short](SwarmRun::is_cut_short) once it has had
+    /// `budget` events, such as [`EVENT_BUDGET`], unless its chain has stopped growing.
+    pub fn run_within(self, scenario: &Scenario, budget: u64) -> SwarmRun {
         let started_at = Instant::now();
         let seed = scenario.seed;
-        let report = run_scenario(scenario, seed);
+        let report = run_with_budget(plan_of(scenario, seed), budget);
         SwarmRun { swarm: self, seed, peers: scenario.peers, report, wall: started_at.elapsed() }
     }
 }
@@ -120,9 +132,12 @@ pub struct SwarmRun {
 
 /// Runs a scenario and checks it with the oracles. The scenario must not refer to files.
 pub fn run_scenario(scenario: &Scenario, seed: u64) -> RunReport {
+    run_with_budget(plan_of(scenario, seed), u64::MAX)
+}
+
+fn plan_of(scenario: &Scenario, seed: u64) -> RunPlan {
     let no_files = |_: &str| Err(std::io::Error::other("a generated scenario refers to no files"));
-    let plan = scenario.run_plan(seed, no_files).expect("a generated scenario is valid");
-    run_with_oracles(plan)
+    scenario.run_plan(seed, no_files).expect("a generated scenario is valid")
 }
 
 /// Runs seeds on `jobs` threads, and passes the runs to `on_run` in the order of seeds. If `on_run`
@@ -132,6 +147,17 @@ pub fn run_seeds(
     seeds: Range<u64>,
     jobs: usize,
     mut on_run: impl FnMut(SwarmRun) -> bool,
+) {
+    run_seeds_within(engine, seeds, u64::MAX, jobs, &mut on_run);
+}
+
+/// Like [`run_seeds`], with a budget of events for each run.
+pub(crate) fn run_seeds_within(
+    engine: Swarm,
+    seeds: Range<u64>,
+    budget: u64,
+    jobs: usize,
+    on_run: &mut dyn FnMut(SwarmRun) -> bool,
 ) {
     let next = AtomicU64::new(seeds.start);
     let is_over = AtomicBool::new(false);
@@ -145,7 +171,7 @@ pub fn run_seeds(
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= seeds.end || sender.send(try_seed(engine, seed)).is_err() {
+                    if seed >= seeds.end || sender.send(try_seed(engine, seed, budget)).is_err() {
                         return;
                     }
                 }
@@ -168,12 +194,18 @@ pub fn run_seeds(
 }
 
 /// Runs a seed. A panic becomes a failed run.
-fn try_seed(engine: Swarm, seed: u64) -> SwarmRun {
-    catch_unwind(|| engine.run_seed(seed))
+fn try_seed(engine: Swarm, seed: u64, budget: u64) -> SwarmRun {
+    catch_unwind(|| engine.run_within(&engine.varied_scenario(seed, None), budget))
         .unwrap_or_else(|panic| SwarmRun::not_started(engine, seed, crate::run::reason_of(&*panic)))
 }
 
 impl SwarmRun {
+    /// Whether the run has used up its budget of events. It has then passed all checks so far, but
+    /// perhaps not those of liveness, which come last.
+    pub fn is_cut_short(&self) -> bool {
+        self.report.met.contains_key(CUT_SHORT)
+    }
+
     /// The failed run of a seed whose scenario could not start.
     pub const fn not_started(swarm: Swarm, seed: u64, reason: String) -> Self {
         Self {

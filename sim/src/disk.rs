@@ -1,8 +1,9 @@
 //! The simulated disk of a peer, and the effects that wait for a disk sync.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
+use foldhash::fast::FixedState;
 use synod_machine::{Effect, Key, Protocol};
 
 /// What happens in a crash to writes that the disk has not synced.
@@ -96,20 +97,15 @@ impl<R> Disk<R> {
         self.log.push(write);
     }
 
+    /// Most records of a validator are replaced or deleted soon, so only the rest is sorted.
     fn merge(&mut self) {
         self.own_writes = 0;
-        self.sorted.append(&mut self.log);
-        // The sort is stable, so the last record of each key is the latest one. `dedup_by` removes
-        // the later of two neighbours with the same key, so they are swapped first.
+        let mut latest = HashMap::with_capacity_and_hasher(self.log.len(), FixedState::default());
+        latest.extend(self.log.drain(..).map(|write| (write.key, write)));
+        self.sorted.retain(|write| !latest.contains_key(&write.key));
+        self.sorted.extend(latest.into_values().filter(|write| write.record.is_some()));
+        // The stable sort notices that the beginning is sorted.
         self.sorted.sort_by_key(|write| write.key);
-        self.sorted.dedup_by(|later, earlier| {
-            let is_same = later.key == earlier.key;
-            if is_same {
-                std::mem::swap(later, earlier);
-            }
-            is_same
-        });
-        self.sorted.retain(|write| write.record.is_some());
         self.sorted.shrink_to_fit();
     }
 

@@ -12,7 +12,7 @@ use serde::{Serialize, Serializer};
 use synod_scenario::Scenario;
 use synod_scenario::config::GossipConfig;
 use synod_scenario::overlay::Overlay;
-use synod_scenario::swarm::{Swarm, SwarmRun, failure};
+use synod_scenario::swarm::{EVENT_BUDGET, Swarm, SwarmRun, failure};
 
 use super::COMMIT;
 use super::sim::batch;
@@ -28,6 +28,7 @@ Example:
   synod swarm --engine pbft --seeds 500
   synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
   synod swarm --engine pbft --gossip plumtree
+  synod swarm --engine mysticeti --seeds 50 --whole
   synod swarm --overlay chord --seeds 500
 
 Each seed determines a random network of a few peers, with its links, load and faults. After the
@@ -46,6 +47,9 @@ pub(super) struct SwarmArgs {
     /// The gossip of all runs [default: a random one for each]
     #[arg(long, conflicts_with = "overlay", value_parser = super::choices::simulated_gossip())]
     gossip: Option<String>,
+    /// Run every seed to its end. Otherwise the few longest runs are cut short
+    #[arg(long, conflicts_with = "overlay")]
+    whole: bool,
     /// The number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 1_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
@@ -89,6 +93,8 @@ struct SwarmReport {
     /// The number of runs in which each kind of event occurred, such as a view change, a crash or a
     /// reorganisation.
     runs_with: BTreeMap<&'static str, u64>,
+    /// The seeds whose runs have used up their budget of events, without a failure so far.
+    cut_short: Vec<u64>,
     /// The failed runs.
     failures: Vec<Failure>,
 }
@@ -152,7 +158,8 @@ pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Exit {
     let mut report =
         SwarmReport { commit: COMMIT, from: args.first_seed, ..SwarmReport::default() };
     let gossip = args.gossip.clone();
-    let work = move |seed| swarm.run(&scenario(swarm, seed, gossip.as_deref()));
+    let budget = if args.whole { u64::MAX } else { EVENT_BUDGET };
+    let work = move |seed| swarm.run_within(&scenario(swarm, seed, gossip.as_deref()), budget);
     let option = args.gossip.as_ref().map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
     let unfinished = batch(args.range(), args.jobs(), work, |seed, run| {
         let run = run.unwrap_or_else(|broken| SwarmRun::not_started(swarm, seed, broken.reason));
@@ -204,6 +211,7 @@ impl SwarmReport {
         for (name, count) in &run_report.met {
             *self.runs_with.entry(name).or_default() += u64::from(*count > 0);
         }
+        self.cut_short.extend(run.is_cut_short().then_some(*seed));
         self.slowest.update(*seed, *wall);
         if !run_report.verdict.is_pass() {
             let text = failure(run, COMMIT) + option;
@@ -235,9 +243,18 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
     let runs_with = report.runs_with.iter().filter(|(_, runs)| **runs > 0);
     let runs_with: Vec<String> =
         runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
+    let cut_short = match report.cut_short.len() {
+        0 => String::new(),
+        count => format!(
+            "\n{count} of {} runs passed until they were cut short after {} events; `--whole` runs \
+             them to the end",
+            report.runs,
+            formatted(EVENT_BUDGET)
+        ),
+    };
     format!(
         "{}\n\n{}{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}\n{} events, \
-         {} blocks, {} payments, {} forged items refused\nruns by event: {}",
+         {} blocks, {} payments, {} forged items refused\nruns by event: {}{cut_short}",
         render(&table),
         partial(report.interrupted),
         report.runs,

@@ -7,7 +7,7 @@ use synod_machine::PeerId;
 use synod_peer::{Peer, Record};
 use synod_sim::World;
 
-use super::coins::ModelCoin;
+use super::coins::{Digest, ModelCoin};
 use super::headers::Wide;
 use super::{CheckResult, Oracle, Oracles, Scope, Verdict, has_body};
 use crate::chain_experiment::body;
@@ -52,7 +52,7 @@ impl Oracles {
                             format!("{} has different content than at another peer", describe(id)),
                         ));
                     }
-                    let certificate = self.model.check_certificate(block.header());
+                    let certificate = self.model.check_certificate(block.shared_header());
                     certificate.map_err(|(oracle, reason)| {
                         Verdict::Unsafe(oracle, format!("{}: {reason}", describe(id)))
                     })?;
@@ -85,7 +85,7 @@ impl Oracles {
         {
             return Ok(());
         }
-        let certificate = self.model.check_certificate(node.header());
+        let certificate = self.model.check_certificate(node.shared_header());
         certificate.map_err(|(oracle, reason)| {
             Verdict::Unsafe(oracle, format!("block {:?} at peer {}: {reason}", id.0, peer.0))
         })
@@ -232,6 +232,12 @@ impl Oracles {
             if checked.is_some_and(|(at, checked)| at == index && checked.shares_coins(state)) {
                 return Ok(());
             }
+            let mut digest = Digest::default();
+            state.unsorted_coins().for_each(|(at, coin)| digest.add(*at, ModelCoin::of(coin)));
+            if digest == self.model.coins.digest(index) {
+                return Ok(());
+            }
+            // Only to name the difference.
             let all = state.coins();
             if all.len() != count || !all.is_sorted_by(|one, next| one.0 < next.0) {
                 return wrong(format!("it does not list {count} different coins in order"));
@@ -239,13 +245,7 @@ impl Oracles {
             all.into_iter().map(|(at, coin)| (at, Some(coin))).collect()
         };
         for (outpoint, coin) in coins {
-            let got = coin.map(|coin| ModelCoin {
-                amount: coin.output.amount.0,
-                owner: coin.output.to.0,
-                kind: coin.output.kind,
-                height: coin.height.0,
-                is_reward: coin.coinbase,
-            });
+            let got = coin.as_ref().map(ModelCoin::of);
             let expected = self.model.coins.coin(index, outpoint);
             if got != expected {
                 return wrong(format!("it has {got:?} as {outpoint}, expected {expected:?}"));

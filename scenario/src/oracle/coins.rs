@@ -5,8 +5,11 @@
 //! tables between states and undoes blocks; nothing of the kind is done here.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher as _;
+use std::num::Wrapping;
 
-use synod_ledger::{IdMap, OutPoint, OutputKind};
+use foldhash::quality::FixedState;
+use synod_ledger::{Coin, IdMap, OutPoint, OutputKind};
 use synod_machine::Bytes;
 
 /// A coin of the reference ledger.
@@ -19,6 +22,41 @@ pub(super) struct ModelCoin {
     pub(super) height: u64,
     /// Whether a coinbase created the coin.
     pub(super) is_reward: bool,
+}
+
+impl ModelCoin {
+    /// A coin of the ledger under test.
+    pub(super) const fn of(coin: &Coin) -> Self {
+        Self {
+            amount: coin.output.amount.0,
+            owner: coin.output.to.0,
+            kind: coin.output.kind,
+            height: coin.height.0,
+            is_reward: coin.coinbase,
+        }
+    }
+}
+
+/// The sum of the hashes of a set of coins, which does not depend on their order. Only a bug can
+/// make sets differ, and no adversary, so a fast hash is enough.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Digest(Wrapping<u64>);
+
+impl Digest {
+    pub(super) fn add(&mut self, outpoint: OutPoint, coin: ModelCoin) {
+        self.0 += Self::hash(outpoint, coin);
+    }
+
+    fn remove(&mut self, outpoint: OutPoint, coin: ModelCoin) {
+        self.0 -= Self::hash(outpoint, coin);
+    }
+
+    fn hash(outpoint: OutPoint, coin: ModelCoin) -> u64 {
+        let ModelCoin { amount, owner, kind, height, is_reward } = coin;
+        let OutPoint { tx, index } = outpoint;
+        let kind = std::mem::discriminant(&kind);
+        FixedState::default().hash_one((tx.0, index, amount, owner, kind, height, is_reward))
+    }
 }
 
 /// A tree of blocks and their changes to the coins. Blocks are numbered in the order in which they
@@ -45,6 +83,7 @@ struct Node {
     count: usize,
     /// The sum of their amounts.
     sum: u128,
+    digest: Digest,
 }
 
 /// The changes of a block that has not been added yet.
@@ -54,19 +93,22 @@ pub(super) struct Draft {
     changes: BTreeMap<OutPoint, Option<ModelCoin>>,
     count: usize,
     sum: u128,
+    digest: Digest,
 }
 
 impl CoinHistory {
     /// Begins a block on top of `parent`, or the genesis.
     pub(super) fn draft(&self, parent: Option<usize>) -> Draft {
-        let Node { count, sum, .. } = parent.map_or_else(Node::default, |at| self.blocks[at]);
-        Draft { parent, changes: BTreeMap::new(), count, sum }
+        let Node { count, sum, digest, .. } =
+            parent.map_or_else(Node::default, |at| self.blocks[at]);
+        Draft { parent, changes: BTreeMap::new(), count, sum, digest }
     }
 
     /// Adds a block, and returns its number.
     pub(super) fn add(&mut self, draft: Draft) -> usize {
         let index = self.blocks.len();
-        let mut node = Node { count: draft.count, sum: draft.sum, ..Node::default() };
+        let Draft { count, sum, digest, .. } = draft;
+        let mut node = Node { count, sum, digest, ..Node::default() };
         if let Some(parent) = draft.parent {
             node.parent = parent;
             node.height = self.blocks[parent].height + 1;
@@ -104,6 +146,11 @@ impl CoinHistory {
     /// The number of coins after the block `tip`.
     pub(super) fn count(&self, tip: usize) -> usize {
         self.blocks[tip].count
+    }
+
+    /// The digest of the coins after the block `tip`.
+    pub(super) fn digest(&self, tip: usize) -> Digest {
+        self.blocks[tip].digest
     }
 
     /// The stake of an owner after the block `tip`.
@@ -150,6 +197,7 @@ impl Draft {
             self.changes.insert(outpoint, Some(coin));
             self.count += 1;
             self.sum += u128::from(coin.amount);
+            self.digest.add(outpoint, coin);
         }
     }
 
@@ -159,6 +207,7 @@ impl Draft {
         self.changes.insert(at, None);
         self.count -= 1;
         self.sum -= u128::from(coin.amount);
+        self.digest.remove(at, coin);
         Some(coin)
     }
 
@@ -228,6 +277,11 @@ mod tests {
             let coins = (0..40).map(outpoint).filter_map(|at| Some((at, history.coin(tip, at)?)));
             assert_eq!(coins.collect::<BTreeMap<_, _>>(), *copy, "block {tip}");
             assert_eq!(history.count(tip), copy.len());
+            let mut digest = Digest::default();
+            copy.iter().rev().for_each(|(at, coin)| digest.add(*at, *coin));
+            assert_eq!(history.digest(tip), digest, "block {tip}");
+            let is_same = |other: usize| history.digest(other) == digest;
+            assert!((0..copies.len()).all(|other| is_same(other) == (copies[other] == *copy)));
             let stakes = copy.values().filter(|coin| coin.kind == OutputKind::Stake);
             assert_eq!(history.stake(tip, OWNER), stakes.map(|coin| coin.amount).sum::<u64>());
         }

@@ -163,7 +163,7 @@ impl Model {
         match &mut self.rule {
             Rule::Added(..) => check_time(header, &summaries),
             Rule::Agreed(checker) => {
-                checker.check(header).and_then(|()| check_time(header, &summaries))
+                checker.check(block.shared_header()).and_then(|()| check_time(header, &summaries))
             }
             Rule::Stake(rule) => {
                 let depth = rule.params.stake_depth as usize;
@@ -206,7 +206,7 @@ impl Model {
     /// With pBFT, checks the certificate of a header, and that no other block at the same height
     /// has a certificate. The peers may have different certificates for the same block, so each
     /// peer's certificate is checked.
-    pub(super) fn check_certificate(&mut self, header: &Header) -> Result<(), Violation> {
+    pub(super) fn check_certificate(&mut self, header: &SharedHeader) -> Result<(), Violation> {
         match &mut self.rule {
             Rule::Agreed(checker) => {
                 checker.check(header).map_err(|reason| (Oracle::Header, reason))?;

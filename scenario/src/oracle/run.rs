@@ -151,20 +151,40 @@ const PAYMENT_VIEWS: u64 = 4;
 
 /// Runs a plan until it ends or an oracle finds a violation.
 pub fn run_with_oracles(plan: impl Into<RunPlan>) -> RunReport {
-    run_with_limit(plan, EVENTS_MAX)
+    run_with_budget(plan.into(), u64::MAX)
 }
 
+/// Like [`run_with_oracles`], but a run that has had `budget` events ends once its chain has grown
+/// again. It then passes, and has [`CUT_SHORT`] among its notable events.
+pub(crate) fn run_with_budget(plan: RunPlan, budget: u64) -> RunReport {
+    run_with_limit(plan, budget, EVENTS_MAX)
+}
+
+/// The notable event of a run that has used up its budget.
+pub(crate) const CUT_SHORT: &str = "cut short";
+
 /// Runs a plan, and ends with [`Verdict::OverBounds`] after `events_max` events.
-pub(super) fn run_with_limit(plan: impl Into<RunPlan>, events_max: u64) -> RunReport {
+pub(super) fn run_with_limit(plan: RunPlan, budget: u64, events_max: u64) -> RunReport {
     let mut world = world(plan);
+    let mut is_cut_short = false;
+    let mut height = 0;
     let mut verdict = run_world_with_oracles(&mut world, |world, until| {
+        // An engine that is busy without making blocks must get its verdict. And the cut adds no
+        // check, so that a replay, which runs whole, finds the same failures.
+        let before = std::mem::replace(&mut height, world.experiment().observed().height());
+        is_cut_short = world.net().stats().events >= budget && height > before;
+        if is_cut_short {
+            return Ok(None);
+        }
         let status = advance(world, until, events_max.saturating_sub(world.net().stats().events))?;
         Ok(Some(status).filter(|status| *status != RunStatus::Paused))
     });
     if world.net().stats().events >= events_max {
         verdict = Verdict::OverBounds(format!("the run has not ended after {events_max} events"));
     }
-    report(&world, verdict)
+    let mut report = report(&world, verdict);
+    report.met.extend(is_cut_short.then_some((CUT_SHORT, 1)));
+    report
 }
 
 /// Creates the simulation of a plan for [`run_world_with_oracles`].
@@ -177,8 +197,16 @@ pub fn world(plan: impl Into<RunPlan>) -> World<Trial> {
 /// interrupted, and its verdict is [`Verdict::Pass`].
 pub fn run_world_with_oracles(
     world: &mut World<Trial>,
-    go: impl FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>,
+    mut go: impl FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>,
 ) -> Verdict {
+    run_world(world, &mut go)
+}
+
+/// Runs a simulation up to a time.
+type Advance<'a> = &'a mut dyn FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>;
+
+/// Like [`run_world_with_oracles`], but compiled once, in this crate.
+fn run_world(world: &mut World<Trial>, go: Advance<'_>) -> Verdict {
     let plan = world.experiment().plan().clone();
     let oracles = Oracles::new(&Arc::new(plan.clone()));
     let mut run = OracleRun { world, oracles, plan, advance: go, idle_runs: 0, checks_in_row: 0 };
@@ -186,11 +214,11 @@ pub fn run_world_with_oracles(
 }
 
 /// A simulation and its oracles.
-struct OracleRun<'a, G> {
+struct OracleRun<'a> {
     world: &'a mut World<Trial>,
     oracles: Oracles,
     plan: Plan,
-    advance: G,
+    advance: Advance<'a>,
     /// How often in a row the simulation was run without an event.
     idle_runs: u32,
     /// The number of checks since the run began to wait for something.
@@ -274,7 +302,7 @@ fn time_unit(chain: &Chain) -> Duration {
         .map_or(chain.block_time(), |rule| Duration::from_millis(rule.params().view_timeout_ms))
 }
 
-impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> OracleRun<'_, G> {
+impl OracleRun<'_> {
     fn run(&mut self) -> CheckResult {
         let last = self.world.experiment().plan.actions().pop();
         let heal = last.filter(|action| matches!(action, Action::Heal { .. }));

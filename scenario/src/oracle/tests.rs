@@ -135,6 +135,9 @@ fn a_run_that_has_too_many_events_fails() {
     let plan =
         || Plan { stop: crate::Stop { blocks: 5, time: Time::from_secs(600) }, ..plan(1, 6, 5) };
     let events = run_with_oracles(plan()).events;
-    assert_eq!(run::run_with_limit(plan(), events + 1).verdict, Verdict::Pass);
-    assert_eq!(run::run_with_limit(plan(), events).verdict.kind(), VerdictKind::OverBounds);
+    assert_eq!(run::run_with_limit(plan().into(), u64::MAX, events + 1).verdict, Verdict::Pass);
+    assert_eq!(
+        run::run_with_limit(plan().into(), u64::MAX, events).verdict.kind(),
+        VerdictKind::OverBounds
+    );
 }

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use synod_ledger::{
-    BlockId, Certificate, ChainId, Header, PbftParams, PublicKey, Seal, Signature, commit_digest,
+    BlockId, Certificate, ChainId, PbftParams, PublicKey, Seal, SharedHeader, Signature,
+    commit_digest,
 };
 use synod_machine::wire;
 
@@ -39,7 +40,7 @@ impl CertificateChecker {
     }
 
     /// Checks the certificate of a header.
-    pub(super) fn check(&mut self, header: &Header) -> Result<(), String> {
+    pub(super) fn check(&mut self, header: &SharedHeader) -> Result<(), String> {
         let Seal::Agreed { certificate } = &header.seal else {
             return Err(format!("a seal of the wrong kind: {:?}", header.seal));
         };
@@ -80,7 +81,7 @@ impl CertificateChecker {
 
     /// Checks that no other block at the header's height has a certificate. The error contains both
     /// certificates. Call [`Self::check`] first: this method trusts the header's certificate.
-    pub(super) fn check_no_conflict(&mut self, header: &Header) -> Result<(), String> {
+    pub(super) fn check_no_conflict(&mut self, header: &SharedHeader) -> Result<(), String> {
         let Seal::Agreed { certificate } = &header.seal else { return Ok(()) };
         let id = header.id();
         let (first_id, first_certificate) = self
@@ -123,7 +124,7 @@ pub(crate) fn faulty_max(validators: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use synod_ledger::{Engine, Height, Validator};
+    use synod_ledger::{Engine, Header, Height, Validator};
     use synod_machine::{Bytes, PeerId, Time};
 
     use super::*;
@@ -142,7 +143,7 @@ mod tests {
     }
 
     /// A header whose certificate names `view`, while its voters signed for `signed_view`.
-    fn header(root: u8, voters: &[u8], view: u64, signed_view: u64) -> Header {
+    fn header(root: u8, voters: &[u8], view: u64, signed_view: u64) -> SharedHeader {
         let seal = Seal::Agreed { certificate: Certificate::none() };
         let parent = BlockId(Bytes([1; 32]));
         let root = Bytes([root; 32]);
@@ -152,7 +153,7 @@ mod tests {
             (*validator, signer(PeerId(u32::from(*validator))).sign(message.as_slice()))
         };
         let certificate = Certificate::new(view, voters.iter().map(vote).collect());
-        Header { seal: Seal::Agreed { certificate }, ..header }
+        Header { seal: Seal::Agreed { certificate }, ..header }.into()
     }
 
     #[test]

@@ -114,6 +114,19 @@ fn results_do_not_depend_on_the_number_of_threads() {
 }
 
 #[test]
+fn a_run_beyond_its_budget_is_cut_short_and_says_so() {
+    let scenario = Swarm::Pow.varied_scenario(1, None);
+    let whole = Swarm::Pow.run(&scenario);
+    let within = |budget| Swarm::Pow.run_within(&scenario, budget);
+    let short = within(whole.report.events / 4);
+    assert!(short.is_cut_short() && short.report.verdict.is_pass(), "{short:?}");
+    assert!(short.report.events < whole.report.events, "{short:?}");
+    let enough = within(whole.report.events + 1);
+    assert!(!whole.is_cut_short() && !enough.is_cut_short());
+    assert_eq!(enough.report.digest, whole.report.digest);
+}
+
+#[test]
 fn a_swarm_that_is_stopped_reports_no_more_runs() {
     let mut reported = Vec::new();
     run_seeds(Swarm::Pow, 3..1_000_000, 2, |run| {

@@ -10,13 +10,13 @@ use synod_dht::search::flood::Strategy;
 use synod_dht::search::{HITS_MAX, Question};
 use synod_dht::{Id, Node, added};
 use synod_machine::{PeerId, Rng, Time};
-use synod_sim::{NetOf, RunStatus, World};
+use synod_sim::{NetOf, World};
 
 use super::OracleRun;
 use super::network::clocks_agree_at;
+use crate::Trial;
 use crate::oracle::{CheckResult, Verdict};
 use crate::overlay::{Overlay, OverlayHost, OverlayPlan, Search, routing};
-use crate::{Broken, Trial};
 
 /// Overlays must recover within this many rounds, and added ones within this time.
 const RECOVERY_ROUNDS: u32 = 150;
@@ -49,7 +49,7 @@ pub(super) fn counts(world: &World<Trial>) -> Vec<(&'static str, u64)> {
     ]
 }
 
-impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> OracleRun<'_, G> {
+impl OracleRun<'_> {
     pub(super) fn check_healed_overlays(&mut self, healed_at: Time) -> CheckResult {
         let overlays = self.world.experiment().overlays.as_ref();
         let Some(plan) = overlays.map(|host| host.plan.clone()) else { return Ok(()) };

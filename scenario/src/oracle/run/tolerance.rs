@@ -14,7 +14,7 @@ use super::OracleRun;
 use crate::chain_experiment::FullPeers;
 use crate::config::{Action, PeerBehaviour};
 use crate::oracle::{CheckResult, Verdict};
-use crate::{Broken, RunPlan, Trial};
+use crate::{RunPlan, Trial};
 
 /// The last faults must stay for this many of the engine's timeouts, and for this many times as
 /// long as all earlier ones took, because timeouts may have doubled meanwhile.
@@ -23,7 +23,7 @@ pub(crate) const STRETCH_FACTOR: u32 = 4;
 /// A shorter timeout counts as this one, because a lost request for a block costs ten seconds.
 pub(crate) const STRETCH_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
-impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> OracleRun<'_, G> {
+impl OracleRun<'_> {
     /// If the same faults last long enough before the network heals, runs until then. In the second
     /// half of that stretch, the chain of each healthy validator must grow unless it has no reason
     /// to.
