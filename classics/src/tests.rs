@@ -1,5 +1,5 @@
-//! What holds for all classics. `tests/system/classics.rs` runs their claims, through the command
-//! line.
+//! What holds for all classics. The long tests of `tests/system/classics.rs` run their claims over
+//! many seeds, with their costs and their broken cases.
 
 use super::*;
 
@@ -12,6 +12,19 @@ fn the_run_that_is_shown_is_within_the_model_and_the_broken_one_is_not() {
         let setup = |is_broken| Setup::new(classic, 1, is_broken, &[]).expect(classic.name);
         assert_eq!(setup(false).excluded(), None, "{}", classic.name);
         assert!(setup(true).excluded().is_some(), "{}", classic.name);
+    }
+}
+
+#[test]
+fn every_claim_holds_over_some_seeds() {
+    for classic in all() {
+        // With a size, no costs are measured. That would take most of the time.
+        let nodes = classic.nodes.to_string();
+        let setup = Setup::new(classic, 1, false, &[("nodes", &nodes)]).expect(classic.name);
+        let effort = Effort { seeds: 8, jobs: 1, keeps_faults: false, must_fail: false };
+        let report = examine(&setup, effort, &|| false);
+        assert_eq!((report.verdict, report.seeds.runs), (Verdict::Holds, 8), "{}", classic.name);
+        assert!(report.seeds.random_faults, "{}", classic.name);
     }
 }
 

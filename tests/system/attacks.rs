@@ -8,11 +8,9 @@ use synod_localnet::settings::{Consensus, Settings};
 
 use crate::support::{Net, Running, synod_in, wait};
 
-/// Configures fast blocks, so that an attack takes seconds. The hash rate is low, so that the one
-/// thread of the attacker reaches its share on a busy machine.
+/// Configures fast blocks, so that an attack takes seconds.
 fn configure_fast_blocks(settings: &mut Settings) {
     settings.block_time = Duration::from_millis(500);
-    settings.hash_rate = 5_000;
     settings.retarget_window = 0;
 }
 
@@ -158,7 +156,6 @@ async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
     let configure = |settings: &mut Settings| {
         settings.block_time = Duration::from_millis(1_600);
         settings.retarget_window = 0;
-        settings.hash_rate = 10_000;
     };
     let net = Net::up(5, configure).await;
     assert!(net.synod(&["fault", "rest", "peer5"]).status.success());

@@ -27,13 +27,13 @@ pub(crate) struct Victim {
 
 impl Victim {
     async fn new() -> Self {
-        Self::start(Net::create(1, |settings| settings.hash_rate = 20_000), &[0]).await
+        Self::start(Net::create(1, |_| {}), &[0]).await
     }
 
     /// Starts a node that does not mine: its tip stays the genesis until the test sends a valid
     /// block.
     async fn without_miner() -> Self {
-        let net = Net::create(1, |settings| settings.hash_rate = 20_000);
+        let net = Net::create(1, |_| {});
         let config = Config { mining: None, ..node_config(net.network.manifest(), 0) };
         save_config(&net.network.config_path(0), &config).expect("a writable folder");
         Self::start(net, &[0]).await

@@ -25,7 +25,8 @@ fn item(number: usize) -> Item {
 }
 
 fn hits(count: usize) -> Vec<Hit<Contact>> {
-    (0..count).map(|number| Hit { item: item(number), holder: other_peer() }).collect()
+    let holder = other_peer();
+    (0..count).map(|number| Hit { item: item(number), holder: holder.clone() }).collect()
 }
 
 fn entry(bytes: usize) -> Entry {
@@ -174,7 +175,6 @@ fn invalid_messages_of_searches() -> Vec<Invalid> {
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_overlay_messages_are_refused_with_specific_reasons() {
     let net = Net::create(1, |settings| {
-        settings.hash_rate = 20_000;
         settings.dht = DhtKind::ALL.to_vec();
         settings.search = SearchKind::ALL.to_vec();
     });

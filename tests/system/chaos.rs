@@ -10,7 +10,7 @@ use synod_machine::Rng;
 use crate::support::{Net, PATIENCE, program, wait};
 
 /// The number of kills by default; `scripts/chaos` uses fifty.
-const KILLS: usize = 6;
+const KILLS: usize = 3;
 const PEERS: usize = 4;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -30,41 +30,45 @@ fn all(line: &str) -> Vec<Value> {
     reports
 }
 
-/// Checks that every claim holds over the seeds, and returns the largest number of seeds that did
-/// not put a claim to the test.
-fn assert_claims_hold(options: &str, seeds: u64) -> u64 {
-    let idle_seeds = all(options).into_iter().map(|report| {
-        assert_eq!(report["verdict"], "holds", "{report}");
-        assert_eq!(report["seeds"]["runs"], seeds, "{report}");
-        report["seeds"]["idle"].as_u64().unwrap_or_default()
-    });
-    idle_seeds.max().expect("there are classics")
+/// Checks that a claim holds, and returns the number of seeds that did not put it to the test.
+fn assert_holds(report: &Value, seeds: u64) -> u64 {
+    assert_eq!(report["verdict"], "holds", "{report}");
+    assert_eq!(report["seeds"]["runs"], seeds, "{report}");
+    report["seeds"]["idle"].as_u64().unwrap_or_default()
 }
 
 #[test]
-fn every_claim_holds_over_some_seeds() {
-    assert_claims_hold("--all --seeds 8", 8);
+fn a_claim_is_checked_with_its_costs() {
+    let report = value("ricart-agrawala --seeds 8 --jobs 1");
+    assert_holds(&report, 8);
+    assert!(report["costs"][0].is_object(), "{report}");
 }
 
 #[test]
 fn every_claim_holds_over_a_thousand_seeds_of_which_many_put_it_to_the_test() {
-    let idle_max = assert_claims_hold("--all", 1_000);
-    assert!(idle_max < 700, "{idle_max} seeds did not put a claim to the test");
+    for report in all("--all") {
+        assert!(assert_holds(&report, 1_000) < 700, "too few seeds put it to the test: {report}");
+    }
+}
+
+#[test]
+fn some_broken_cases_fail_and_their_options_repeat_that() {
+    for name in ["chang-roberts", "oral-messages", "paxos", "quorums", "two-phase-commit"] {
+        assert_fails_again(&value(&format!("{name} --break --seeds 300 --jobs 1")));
+    }
 }
 
 #[test]
 fn every_broken_case_fails_and_its_options_repeat_that() {
-    for report in all("--all --break --seeds 300") {
-        assert_eq!(report["verdict"], "fails as it must", "{report}");
-        let [name, options] =
-            ["name", "options"].map(|field| report[field].as_str().expect("a text"));
-        let again = value(&format!("{name} {options} --seeds 0"));
-        assert_eq!(
-            (&again["seen"], &again["verdict"]),
-            (&report["seen"], &"fails, as it may".into()),
-            "{name}"
-        );
-    }
+    all("--all --break --seeds 300").iter().for_each(assert_fails_again);
+}
+
+fn assert_fails_again(report: &Value) {
+    assert_eq!(report["verdict"], "fails as it must", "{report}");
+    let [name, options] = ["name", "options"].map(|field| report[field].as_str().expect("a text"));
+    let again = value(&format!("{name} {options} --seeds 0"));
+    let expected = (&report["seen"], &"fails, as it may".into());
+    assert_eq!((&again["seen"], &again["verdict"]), expected, "{name}");
 }
 
 #[test]

@@ -18,7 +18,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_whose_newest_block_is_a_day_ahead_says_until_when_it_waits() {
-    let mut net = Net::create(1, |settings| settings.hash_rate = 2_000);
+    let mut net = Net::create(1, |_| {});
     mine_a_day_ahead(&net, Height(12));
     net.start(&[0]).await;
     let status = net.status(0).await;

@@ -8,6 +8,7 @@ use synod_localnet::settings::{Consensus, Settings};
 use crate::support::{Net, Running, synod_in, wait};
 
 async fn network(engine: &str, nodes: usize) -> Net {
+    synod_engines::register_all();
     let configure = |settings: &mut Settings| {
         settings.consensus = Consensus::named(engine).expect("the program has the engine");
         settings.block_time = Duration::from_millis(500);

@@ -72,6 +72,15 @@ fn repeating_a_comparison_writes_identical_results() {
 
 #[test]
 fn any_value_runs_and_the_terminal_answers_within_80_columns() {
+    assert_answers_fit(&["engine=pow,pbft"]);
+}
+
+#[test]
+fn the_answer_about_all_engines_fits_into_80_columns() {
+    assert_answers_fit(&[]);
+}
+
+fn assert_answers_fit(engines: &[&str]) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let compare = |what: &str, only: &[&str]| {
         let only = only.iter().flat_map(|only| ["--only", only]);
@@ -85,7 +94,7 @@ fn any_value_runs_and_the_terminal_answers_within_80_columns() {
         assert!(widest <= Some(80), "{}", text(&output));
         text(&output).split_whitespace().collect::<Vec<_>>().join(" ")
     };
-    let said = compare("consensus", &["peers=10", "load=3"]);
+    let said = compare("consensus", &[&["peers=10", "load=3"], engines].concat());
     assert!(
         said.contains("Median client latency:")
             && said.contains("pbft has 2")

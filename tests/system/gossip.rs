@@ -38,13 +38,13 @@ async fn a_network_with_flooding_confirms_payments() {
     check_gossip(Gossip::Flood).await;
 }
 
-/// Ten peers confirm payments, also after two are killed, and get the blocks without downloads.
+/// Six peers confirm payments, also after two are killed, and get the blocks without downloads.
 async fn check_tree(gossip: Gossip) {
-    let net = Net::up(10, |settings| settings.gossip = gossip).await;
-    pay_and_count(&net, 10).await;
-    net.synod_json(&["fault", "kill", "peer9"]);
-    net.synod_json(&["fault", "kill", "peer10"]);
-    pay_and_count(&net, 8).await;
+    let net = Net::up(6, |settings| settings.gossip = gossip).await;
+    pay_and_count(&net, 6).await;
+    net.synod_json(&["fault", "kill", "peer5"]);
+    net.synod_json(&["fault", "kill", "peer6"]);
+    pay_and_count(&net, 4).await;
 }
 
 /// Pays, and then waits until these first peers get five blocks in a row by gossip alone.

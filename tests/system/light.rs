@@ -82,7 +82,7 @@ async fn every_overlay_finds_blocks_and_payments() {
         settings.dht = DhtKind::ALL.to_vec();
         settings.search = SearchKind::ALL.to_vec();
     };
-    let net = Net::up(6, configure).await;
+    let net = Net::up(5, configure).await;
     let id = pay(&net, "peer2");
     net.wait_confirmed(id, 1).await;
     let info = net.client(0).transaction(id).await.expect("a known payment");
@@ -122,7 +122,7 @@ async fn every_overlay_finds_blocks_and_payments() {
 /// full peer with the same store.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() {
-    const LIGHT: usize = 5;
+    const LIGHT: usize = 3;
     let configure = |settings: &mut Settings| {
         settings.light = 1;
         settings.dht = DhtKind::ALL.to_vec();

@@ -267,9 +267,19 @@ wallet show VALUE";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_argument_makes_a_command_panic() {
+    assert_no_panic(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_sixth_of_the_arguments_makes_a_command_panic() {
+    assert_no_panic(6).await;
+}
+
+/// Gives each command one of every `step` values, and the next command others.
+async fn assert_no_panic(step: usize) {
     let net = Net::up(2, |_| {}).await;
-    for line in COMMANDS.lines() {
-        for value in VALUES {
+    for (number, line) in COMMANDS.lines().enumerate() {
+        for value in VALUES.into_iter().skip(number % step).step_by(step) {
             let word =
                 |word| if word == "VALUE" { OsStr::from_bytes(value) } else { OsStr::new(word) };
             let args: Vec<&OsStr> =

@@ -110,24 +110,32 @@ async fn fetch(net: &Net, index: usize, answer: &FindAnswer, item: &ItemInfo) ->
     fetched.expect("a holder that sends the item").0
 }
 
-/// Every overlay finds every item on twenty peers. Right after five peers are killed, a lookup in a
-/// DHT may fail with a reason; once the DHTs are repaired, they find all items again.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_peers_is_killed() {
-    const PEERS: usize = 20;
-    const ITEMS: usize = 8;
-    let mut net = Net::up(PEERS, enable_all_overlays).await;
-    let all_peers: Vec<usize> = (0..PEERS).collect();
+async fn eight_peers_find_every_item_and_dhts_recover_when_two_are_killed() {
+    check_items_are_found(8, 3, &[4, 7]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn twenty_peers_find_every_item_and_dhts_recover_when_five_are_killed() {
+    check_items_are_found(20, 8, &[4, 7, 11, 13, 18]).await;
+}
+
+/// Every overlay finds every item. Right after peers are killed, a lookup in a DHT may fail with a
+/// reason; once the DHTs are repaired, they find all items again.
+async fn check_items_are_found(peers: usize, item_count: usize, killed: &[usize]) {
+    let mut net = Net::up(peers, enable_all_overlays).await;
+    let all_peers: Vec<usize> = (0..peers).collect();
     wait_settled(&net, &all_peers).await;
     let mut items = Vec::new();
-    for number in 0..ITEMS {
-        // Each item is on three peers. At least one of them is not killed.
-        items.push(share(&net, number, &[number + 1, number + 9, (number + 15) % PEERS]).await);
+    for number in 0..item_count {
+        let holders = [1, 6, 11].map(|offset| (number + offset) % peers);
+        assert!(holders.iter().any(|holder| !killed.contains(holder)), "item {number}");
+        items.push(share(&net, number, &holders).await);
     }
     wait_settled(&net, &all_peers).await;
     for mode in FindMode::ALL {
         for (number, item) in items.iter().enumerate() {
-            let searcher = (number * 7 + 4) % PEERS;
+            let searcher = (number * 7 + 4) % peers;
             let question = FindQuestion::Name(item.name.clone());
             let answer = wait_found(&net, searcher, mode, &question).await;
             assert_eq!(
@@ -156,8 +164,7 @@ async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_p
         assert!(answer.failure.is_some_and(|failure| !failure.is_empty()), "{}", mode.name());
     }
 
-    let killed = [4, 7, 11, 13, 18];
-    for index in killed {
+    for &index in killed {
         net.network.kill(index).await.expect("a running peer");
     }
     let alive: Vec<usize> = all_peers.into_iter().filter(|index| !killed.contains(index)).collect();

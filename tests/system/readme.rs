@@ -7,6 +7,16 @@ use crate::support::program;
 
 #[test]
 fn the_tour_of_the_readme_works_as_written() {
+    run(&blocks().concat());
+}
+
+#[test]
+fn the_network_to_play_with_of_the_readme_works_as_written() {
+    run(blocks().iter().find(|block| block.contains("--dir play")).expect("the tour has one"));
+}
+
+/// The tour's blocks of commands.
+fn blocks() -> Vec<&'static str> {
     let readme = include_str!("../../README.md");
     let tour = readme
         .split("## A tour")
@@ -16,9 +26,13 @@ fn the_tour_of_the_readme_works_as_written() {
     let blocks: Vec<&str> =
         tour.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     assert!(blocks.len() >= 3, "the tour must have at least 3 blocks of commands: {tour}");
+    blocks
+}
+
+fn run(commands: &str) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let _cleanup = StopNetworks(folder.path());
-    let output = shell(folder.path(), &blocks.concat());
+    let output = shell(folder.path(), commands);
     let text = [output.stdout, output.stderr].concat();
     assert!(
         output.status.success(),

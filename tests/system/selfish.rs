@@ -9,11 +9,9 @@ use synod_localnet::settings::{Consensus, Settings};
 
 use crate::support::{Net, program, wait};
 
-/// Configures fast blocks with a constant, low difficulty, so that one core suffices for an
-/// attacker with 80 % of the hash power.
+/// Configures fast blocks with a constant difficulty.
 fn configure_fast_blocks(settings: &mut Settings) {
     settings.block_time = Duration::from_millis(500);
-    settings.hash_rate = 10_000;
     settings.retarget_window = 0;
 }
 
@@ -75,35 +73,40 @@ async fn a_selfish_majority_earns_nearly_all_rewards_and_the_network_recovers() 
     check_healthy(&net, own + others).await;
     let left = std::fs::read_dir(net.network.dir().join("attackers")).map_or(0, Iterator::count);
     assert_eq!(left, 0, "the folder of the attacker's node must be removed");
+}
 
-    // An interrupted attack reports the blocks until then.
-    let mut command = Command::new(program());
-    let command =
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_attack_reports_the_blocks_until_then() {
+    let net = Net::up(2, configure_fast_blocks).await;
+    net.wait_same_tip(12).await;
+    let height = async || net.status(0).await.height.0;
+    // On a busy machine, the signal may come before the attack has counted a block.
+    wait("an attack that is interrupted after its first block", async || {
+        let before = height().await;
+        let mut command = Command::new(program());
         command.args(["attack", "selfish-mining", "--share", "0.3", "--blocks", "10000", "--json"]);
-    let command =
         command.env("SYNOD_DIR", net.network.dir()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let attack = command.spawn().expect("the program runs");
-    let before = net.status(0).await.height.0;
-    wait("eight blocks during the attack", async || net.status(0).await.height.0 > before + 8)
-        .await;
-    let pid = nix::unistd::Pid::from_raw(attack.id().cast_signed());
-    nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGINT).expect("a running process");
-    let output = attack.wait_with_output().expect("an exit status");
-    let report: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
-    assert_eq!(
-        (output.status.code(), &report["is_complete"]),
-        (Some(8), &Value::Bool(false)),
-        "{report:#}"
-    );
-    // The height is not read exactly when the attack begins and ends, so up to 8 more blocks are
-    // accepted.
-    let counted = u64_field(&report, "own_main") + u64_field(&report, "others_main");
-    let height = net.status(0).await.height.0;
-    assert!(
-        (1..=height - before + 8).contains(&counted),
-        "blocks from before the attack must not count: {report:#}"
-    );
-    check_healthy(&net, before + 8).await;
+        let attack = command.spawn().expect("the program runs");
+        wait("the attacker's node to join", async || net.status(0).await.peers == 2).await;
+        let joined = height().await;
+        wait("eight blocks during the attack", async || height().await > joined + 8).await;
+        let pid = nix::unistd::Pid::from_raw(attack.id().cast_signed());
+        nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGINT).expect("a running process");
+        let output = attack.wait_with_output().expect("an exit status");
+        let report: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
+        assert_eq!(output.status.code(), Some(8), "{report:#}");
+        check_healthy(&net, joined + 8).await;
+        if report["error"]["code"] == "interrupted" {
+            return false;
+        }
+        assert_eq!(report["is_complete"], false, "{report:#}");
+        let counted = u64_field(&report, "own_main") + u64_field(&report, "others_main");
+        // The first peer may lag a few blocks behind the attacker's node.
+        let grown = height().await - before + 8;
+        assert!(counted <= grown, "blocks from before the attack must not count: {report:#}");
+        counted > 0
+    })
+    .await;
 }
 
 /// A peer can be configured as a selfish miner. Its status shows this behaviour, and the peers

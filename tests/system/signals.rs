@@ -213,7 +213,6 @@ async fn a_signal_ends_attacks_on_real_peers_of_every_engine() {
 async fn network(nodes: usize, consensus: Consensus) -> Net {
     Net::up(nodes, |settings| {
         settings.consensus = consensus;
-        settings.hash_rate = 5_000;
         if consensus == Consensus::Pos {
             settings.block_time = Duration::from_secs(2);
             // Otherwise an attack could end by itself.

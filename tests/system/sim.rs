@@ -108,12 +108,25 @@ fn parallel_runs_are_listed_by_seed_and_equal_single_runs() {
     assert_eq!(runs[2]["outcome"]["trace_hash"], alone["outcome"]["trace_hash"]);
 }
 
-/// Threads share caches of signatures and connected blocks, which must not show in a result.
 #[test]
 fn every_shipped_scenario_gives_the_same_bytes_on_one_two_and_four_threads() {
-    for row in json(&sim(&["list", "--json"])).as_array().expect("a list") {
+    assert_threads_change_nothing(|_| true);
+}
+
+#[test]
+fn the_small_shipped_scenarios_give_the_same_bytes_on_one_two_and_four_threads() {
+    assert_threads_change_nothing(|peers| peers <= 20);
+}
+
+/// Threads share caches of signatures and connected blocks, which must not show in a result.
+fn assert_threads_change_nothing(has_size: fn(u64) -> bool) {
+    let peers_of = |row: &Value| row["peers"].as_u64().expect("a number");
+    let listed = json(&sim(&["list", "--json"]));
+    let rows = listed.as_array().expect("a list").iter().filter(|row| has_size(peers_of(row)));
+    assert!(rows.clone().count() >= 5, "{listed}");
+    for row in rows {
         let name = row["name"].as_str().expect("a name");
-        let peers = row["peers"].as_u64().expect("a number").min(100).to_string();
+        let peers = peers_of(row).min(100).to_string();
         let text = synod_scenario::bundled::text(name).expect("a shipped scenario");
         let end = if text.contains("[searches]") { "searches.count=20" } else { "stop.blocks=3" };
         // Each call is a process of its own.

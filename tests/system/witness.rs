@@ -49,9 +49,12 @@ async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behi
     commands.retain(|name| !lines.iter().any(|line| line.starts_with(&format!("{name}-"))));
     assert!(commands.is_empty(), "give these a line: {commands:?}");
 
-    net.up("--nodes 3 --consensus pos --search flood");
-    net.run("fault rest peer1");
+    let apis = net.up("--nodes 3 --consensus pos --block-time 2s --search flood");
+    // A single staker makes no forks, which could take back the transactions below.
+    net.run("fault rest peer1,peer3");
     net.run("fault partition peer1");
+    let height = |index: usize| get(&apis[index], "/v1/status")["height"].as_u64();
+    wait("the first peer to fall behind", async || height(1).min(height(2)) > height(0)).await;
     let paid = net.run("tx send --from alice --to bob --amount 1 --wait 1 --peer peer2");
     let file = net.path.with_file_name("file");
     fs::write(&file, "a drawing").expect("the folder is writable");
@@ -60,6 +63,7 @@ async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behi
         net.run(&line.replace("FILE", &file.to_string_lossy()))
     };
     for (line, pointer) in NAMING_THE_PEER {
+        wait("the majority to agree", async || height(1) == height(2)).await;
         let answer = run(line);
         let peer = answer.pointer(pointer).and_then(Value::as_str);
         assert!(matches!(peer, Some("peer2" | "peer3")), "`{line}`: {answer}");

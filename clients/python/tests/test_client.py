@@ -1,6 +1,7 @@
 """Tests of the client against real nodes, and of its formats against docs/wallet.md."""
 
 import json
+import os
 import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -11,6 +12,8 @@ from synod_client import ApiError, Coin, Network, Wallet, coins
 from synod_client.wallet import decode_address, encode_address
 
 DOCUMENT = Path(__file__).parents[3] / "docs" / "wallet.md"
+# `scripts/test-long clients` raises it.
+REPEATS = int(os.environ.get("SYNOD_REPEATS", "2"))
 
 
 def test_the_example_of_the_manual_is_reproduced():
@@ -35,7 +38,7 @@ def test_a_mistyped_address_is_refused():
             decode_address(wrong)
 
 
-@pytest.mark.parametrize("number", range(100))
+@pytest.mark.parametrize("number", range(10 * REPEATS))
 def test_a_payment_survives_a_reorganisation(synod_network, number):
     node, alice, shop = (
         synod_network.node,
@@ -57,7 +60,7 @@ def four_nodes(consensus):
     return pytest.param(consensus, marks=pytest.mark.synod(nodes=4, consensus=consensus))
 
 
-@pytest.mark.parametrize("number", range(10))
+@pytest.mark.parametrize("number", range(REPEATS))
 @pytest.mark.parametrize("consensus", [four_nodes("pow"), four_nodes("pos"), four_nodes("pbft")])
 def test_four_nodes_confirm_a_payment(synod_network, consensus, number):
     first, shop = synod_network.node, Wallet.seeded(number, "shop")
