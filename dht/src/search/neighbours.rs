@@ -58,6 +58,23 @@ struct SampledView {
     met: Vec<Node>,
 }
 
+impl SampledView {
+    /// The peers of the view, and the connected ones if the view has room for all of them.
+    ///
+    /// A shuffle takes its partner out of the view, and in a small network brings nobody new. The
+    /// view alone would then miss peers that are one hop away.
+    fn peers_with(&self, connections: &[PeerId]) -> Vec<PeerId> {
+        let mut peers: Vec<PeerId> = self.view.peers().map(|node| node.peer).collect();
+        let room = self.sampling.view_max - peers.len();
+        let others = connections.iter().filter(|peer| !peers.contains(peer));
+        let others: Vec<PeerId> = others.copied().take(room + 1).collect();
+        if others.len() <= room {
+            peers.extend(others);
+        }
+        peers
+    }
+}
+
 impl SearchNeighbours {
     pub(super) fn new(own: Node, sampling: Option<Sampling>, rng: &mut Rng) -> Self {
         let sampled = sampling.map(|sampling| {
@@ -81,18 +98,14 @@ impl SearchNeighbours {
         cache_lines(&self.connections)
     }
 
-    /// The neighbours, without `except`. A shuffle takes its partner out of the view, and in a tiny
-    /// network brings nobody new. The connections stand in for a view that is left empty.
+    /// The neighbours, without `except`.
     pub(super) fn peers(&self, except: Option<PeerId>) -> Vec<PeerId> {
-        match self.sampled.as_ref().filter(|sampled| !sampled.view.is_empty()) {
-            Some(sampled) => sampled
-                .view
-                .peers()
-                .map(|node| node.peer)
-                .filter(|peer| Some(*peer) != except)
-                .collect(),
-            None => self.connections.iter().copied().filter(|peer| Some(*peer) != except).collect(),
-        }
+        let mut peers = match self.sampled.as_ref().filter(|sampled| !sampled.view.is_empty()) {
+            Some(sampled) => sampled.peers_with(&self.connections),
+            None => self.connections.to_vec(),
+        };
+        peers.retain(|peer| Some(*peer) != except);
+        peers
     }
 
     /// A random neighbour. It is `except` only if there is no other neighbour.

@@ -287,16 +287,34 @@ fn the_number_of_waiting_walkers_is_bounded_and_old_ones_are_dropped() {
     );
 }
 
-#[test]
-fn a_shuffle_with_the_only_other_peer_leaves_it_a_neighbour() {
-    let sampling = Some(Sampling::new(vec![node(1)]));
+/// Peer 0 with the first peers in its view, and connected to the first `connected` peers.
+fn sampling_peer(in_view: u32, connected: u32) -> FloodSearch {
+    let sampling = Some(Sampling::new((1..=in_view).map(node).collect()));
     let params = Params { sampling, ..Params::new(node(0), Rng::new(1, 0, "flood")) };
     let mut peer = FloodSearch::restore(params, core::iter::empty());
-    step(&mut peer, NOW, Input::PeerUp(PeerId(1)));
-    for _ in 0..3 {
-        step(&mut peer, NOW, Input::Timer(Timer::Shuffle));
-        assert_eq!(peer.neighbours(), [PeerId(1)]);
+    for other in 1..=connected {
+        step(&mut peer, NOW, Input::PeerUp(PeerId(other)));
     }
+    peer
+}
+
+#[test]
+fn in_a_small_network_the_partner_of_a_shuffle_stays_a_neighbour() {
+    for others in 1..=8 {
+        let mut peer = sampling_peer(others, others);
+        for _ in 0..10 {
+            step(&mut peer, NOW, Input::Timer(Timer::Shuffle));
+            let mut neighbours = peer.neighbours();
+            neighbours.sort_unstable();
+            assert_eq!(neighbours, Vec::from_iter((1..=others).map(PeerId)));
+        }
+    }
+}
+
+#[test]
+fn connections_that_do_not_all_fit_into_the_view_are_no_neighbours() {
+    assert_eq!(sampling_peer(2, 8).neighbours().len(), 8);
+    assert_eq!(sampling_peer(2, 9).neighbours(), [1, 2].map(PeerId));
 }
 
 #[test]
