@@ -22,15 +22,18 @@ pub(crate) const CERTIFICATE_BYTES_MAX: usize = 9 + 1 + VOTES_MAX * (1 + 65);
 ///
 /// A block can have several valid certificates, from different views or with votes of different
 /// validators. The block's id therefore does not depend on the certificate.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct Certificate(Arc<Content>);
 
 /// The content of a certificate, as it is encoded.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(rename = "Certificate")]
 struct Content {
     view: u64,
     votes: Vec<(u8, Signature)>,
+    /// The block for which the maker has verified each vote.
+    #[serde(skip)]
+    verified_for: Option<(Height, BlockId)>,
 }
 
 /// Returns the digest that a vote signs. It covers the chain, the view, the height and the block's
@@ -51,7 +54,19 @@ impl Certificate {
     /// Creates a certificate. Each vote is the index of a validator in the genesis and its
     /// signature of [`commit_digest`]. Checks nothing.
     pub fn new(view: u64, votes: Vec<(u8, Signature)>) -> Self {
-        Self(Arc::new(Content { view, votes }))
+        Self(Arc::new(Content { view, votes, verified_for: None }))
+    }
+
+    /// Like [`new`](Self::new), for votes whose signatures the caller has verified under the keys
+    /// of the block's chain. [`verify`](Self::verify) does not verify them again for this block.
+    /// The encoding is the same, so a peer that decodes the certificate verifies all of it.
+    pub fn of_verified_votes(
+        view: u64,
+        height: Height,
+        id: BlockId,
+        votes: Vec<(u8, Signature)>,
+    ) -> Self {
+        Self(Arc::new(Content { view, votes, verified_for: Some((height, id)) }))
     }
 
     /// Creates a certificate without votes, for a block that is only proposed.
@@ -91,6 +106,9 @@ impl Certificate {
         if votes.len() < quorum || !votes.is_sorted_by(|left, right| left.0 < right.0) {
             return false;
         }
+        if self.0.verified_for == Some((height, id)) {
+            return votes.iter().all(|(index, _)| usize::from(*index) < validators.len());
+        }
         let message = commit_digest(chain, self.view(), height, id);
         let mut batch = SignatureBatch::new();
         for (index, signature) in votes {
@@ -100,6 +118,15 @@ impl Certificate {
         batch.verify()
     }
 }
+
+impl PartialEq for Certificate {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+            || (self.view(), self.votes()) == (other.view(), other.votes())
+    }
+}
+
+impl Eq for Certificate {}
 
 impl Default for Certificate {
     fn default() -> Self {
@@ -134,6 +161,8 @@ impl<'de> Deserialize<'de> for Certificate {
 
 #[cfg(test)]
 mod tests {
+    use synod_machine::wire;
+
     use super::*;
     use crate::testing::key;
 
@@ -150,6 +179,21 @@ mod tests {
 
     fn is_valid(certificate: &Certificate) -> bool {
         certificate.verify(&validators(), 3, CHAIN, Height(5), ID)
+    }
+
+    #[test]
+    fn votes_that_the_maker_has_verified_are_trusted_only_by_it_and_for_that_block() {
+        let unsigned = |indices: &[u8]| indices.iter().map(|it| (*it, Signature::NONE)).collect();
+        let own = |indices| Certificate::of_verified_votes(2, Height(5), ID, unsigned(indices));
+        let certificate = own(&[0, 1, 2]);
+        assert!(is_valid(&certificate));
+        assert!(!certificate.verify(&validators(), 3, CHAIN, Height(6), ID));
+        assert!(!certificate.verify(&validators(), 3, CHAIN, Height(5), BlockId(Bytes::ZERO)));
+        assert!(![&[0, 1][..], &[0, 1, 1], &[0, 1, 4]].map(own).iter().any(is_valid));
+        let received: Certificate =
+            wire::decode_value(&wire::encode(&certificate)).expect("an encoding decodes");
+        assert_eq!(received, certificate);
+        assert!(!is_valid(&received));
     }
 
     #[test]

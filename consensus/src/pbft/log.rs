@@ -111,7 +111,12 @@ impl<P> Slot<P> {
         let matching = self.commits.values().filter(|commit| *commit.body() == expected);
         let votes: Vec<(u8, Signature)> =
             matching.map(|commit| (commit.by().0, commit.signature())).take(quorum).collect();
-        (votes.len() == quorum).then(|| (order.id, Certificate::new(order.view.0, votes)))
+        if votes.len() < quorum {
+            return None;
+        }
+        let certificate =
+            Certificate::of_verified_votes(order.view.0, order.height, order.id, votes);
+        Some((order.id, certificate))
     }
 
     /// Removes the pre-prepare of the view that the replica leaves, and the judgement about it.
