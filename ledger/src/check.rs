@@ -84,7 +84,7 @@ pub(crate) fn check_form(rules: &Rules, tx: &Tx) -> Result<(), TxError> {
 pub(crate) fn check_coins(
     view: &impl CoinView,
     rules: &Rules,
-    payment: &Payment,
+    payment: &Tx,
     height: Height,
     mut spend: impl FnMut(OutPoint, Coin),
 ) -> Result<Amount, TxError> {
@@ -96,7 +96,7 @@ pub(crate) fn check_coins(
         if height < mature {
             return Err(TxError::Immature { coin: input.coin, expected: mature, got: height });
         }
-        if input.key.address() != coin.output.to {
+        if payment.address_of(input) != coin.output.to {
             return Err(TxError::Key { input: index });
         }
         available = available.checked_add(coin.output.amount).ok_or(TxError::AmountOverflow)?;
@@ -136,11 +136,8 @@ pub(crate) fn check_signatures_batched(payments: &[Tx]) -> Result<(), (usize, Tx
         let mut end = first;
         while let Some(tx) = payments.get(end).filter(|_| batch.len() < BATCH_MAX) {
             end += 1;
-            if tx.has_verified_signatures() {
-                continue;
-            }
-            for input in &tx.inputs {
-                batch.queue(input.key, input.signature, tx.id().0.as_slice());
+            if !tx.has_verified_signatures() {
+                batch.queue_payment(tx);
             }
         }
         let members = &payments[first..end];

@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 use synod_machine::Bytes;
 use zeroize::Zeroizing;
 
-use crate::{Address, digest, keyed_hash, signature_count};
+use crate::{Address, Tx, digest, keyed_hash, signature_count};
 
 /// An ed25519 public key. Bytes that do not encode a point of the curve are allowed, but no
 /// signature is valid under them.
@@ -137,16 +137,24 @@ impl SignatureBatch {
 
     /// Adds one signature.
     pub fn queue(&mut self, key: PublicKey, signature: Signature, message: &[u8]) {
-        self.len += 1;
-        if keyed_hash::is_valid(&key, message, &signature) {
-            return;
+        self.queue_unseeded(key, signature, message);
+        if self.needs_verifier {
+            self.seed.update(key.0);
+            self.seed.update(signature.0);
+            self.seed.update((message.len() as u64).to_le_bytes());
+            self.seed.update(message);
         }
-        self.needs_verifier = true;
-        self.seed.update(key.0);
-        self.seed.update(signature.0);
-        self.seed.update((message.len() as u64).to_le_bytes());
-        self.seed.update(message);
-        self.verifier.queue((VerificationKeyBytes::from(key.0.0), signature.to_zebra(), message));
+    }
+
+    /// Adds the signatures of a payment. Its fingerprint covers them with their keys and message,
+    /// and a block needs it anyway.
+    pub(crate) fn queue_payment(&mut self, tx: &Tx) {
+        for input in &tx.inputs {
+            self.queue_unseeded(input.key, input.signature, tx.id().0.as_slice());
+        }
+        if self.needs_verifier {
+            self.seed.update(tx.fingerprint());
+        }
     }
 
     /// Returns the number of queued signatures.
@@ -168,6 +176,15 @@ impl SignatureBatch {
         }
         let rng = ChaCha20Rng::from_seed(self.seed.finalize().into());
         self.verifier.verify(rng).is_ok()
+    }
+
+    fn queue_unseeded(&mut self, key: PublicKey, signature: Signature, message: &[u8]) {
+        self.len += 1;
+        if keyed_hash::is_valid(&key, message, &signature) {
+            return;
+        }
+        self.needs_verifier = true;
+        self.verifier.queue((VerificationKeyBytes::from(key.0.0), signature.to_zebra(), message));
     }
 }
 

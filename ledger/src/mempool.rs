@@ -123,6 +123,7 @@ impl Mempool {
     /// malformed payments, and those whose coins are known to be missing.
     pub fn check_signatures_ahead(&self, state: &State, rules: &Rules, payments: &[Tx]) {
         let mut seen = IdSet::default();
+        seen.reserve(payments.len());
         let needs_check = |tx: &&Tx| {
             let is_new = !self.contains(&tx.id()) && seen.insert(tx.id());
             let may_exist = |coin: &OutPoint| {
@@ -141,11 +142,12 @@ impl Mempool {
     }
 
     /// Marks the signatures of a payment in a block as verified if the mempool contains the same
-    /// payment with the same signatures.
+    /// payment with the same signatures. It also gets that payment's hashes, so call this early.
     pub fn mark_verified(&self, payments: &[Tx]) {
         for tx in payments.iter().filter(|tx| !tx.has_verified_signatures()) {
-            if self.get(&tx.id()) == Some(tx) {
-                tx.mark_signatures_verified();
+            // A search by the id would have to hash the payment.
+            if let Some(entry) = tx.inputs.first().and_then(|it| self.entries.spender(&it.coin)) {
+                tx.learn_from(&entry.tx);
             }
         }
     }

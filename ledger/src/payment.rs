@@ -133,8 +133,8 @@ impl Serialize for Unsigned<'_> {
 /// A shared, immutable payment. A clone only increments a reference count. On the wire it is a
 /// [`Payment`].
 ///
-/// The id, the Merkle leaf and the encoded length are computed at most once, and valid signatures
-/// are verified only once, for all clones together.
+/// Its hashes and its encoded length are computed at most once, and valid signatures are verified
+/// only once, for all clones together.
 #[derive(Clone)]
 pub struct Tx(Arc<Shared>);
 
@@ -142,6 +142,8 @@ struct Shared {
     payment: Payment,
     id: Once<TxId>,
     leaf: Once<Bytes<32>>,
+    /// The address of the first input's key.
+    payer: Once<Address>,
     len: OnceNonZeroUsize,
     signatures_verified: AtomicBool,
 }
@@ -188,6 +190,28 @@ impl Tx {
             .map(move |(index, output)| (OutPoint { tx, index }, *output))
     }
 
+    /// Returns the address of an input's key. Most payments have only one key.
+    pub(crate) fn address_of(&self, input: &TxInput) -> Address {
+        if self.inputs.first().is_some_and(|first| first.key == input.key) {
+            *self.0.payer.call_once(|| input.key.address())
+        } else {
+            input.key.address()
+        }
+    }
+
+    /// Takes over what `other` has computed and verified, if it is the same payment.
+    pub(crate) fn learn_from(&self, other: &Self) {
+        if self != other {
+            return;
+        }
+        copy_if_known(&other.0.id, &self.0.id);
+        copy_if_known(&other.0.leaf, &self.0.leaf);
+        copy_if_known(&other.0.payer, &self.0.payer);
+        if other.has_verified_signatures() {
+            self.mark_signatures_verified();
+        }
+    }
+
     /// Returns whether all signatures are known to be valid because this or another clone has
     /// verified them.
     pub(crate) fn has_verified_signatures(&self) -> bool {
@@ -200,12 +224,19 @@ impl Tx {
     }
 }
 
+fn copy_if_known<T: Copy>(from: &Once<T>, to: &Once<T>) {
+    if let Some(value) = from.get() {
+        to.call_once(|| *value);
+    }
+}
+
 impl From<Payment> for Tx {
     fn from(payment: Payment) -> Self {
         Self(Arc::new(Shared {
             payment,
             id: Once::new(),
             leaf: Once::new(),
+            payer: Once::new(),
             len: OnceNonZeroUsize::new(),
             signatures_verified: AtomicBool::new(false),
         }))

@@ -208,6 +208,7 @@ impl Context<'_> {
     pub fn validate(&mut self, block: &Block) -> Option<bool> {
         let rule = self.chain().other()?;
         let rules = self.chain().rules();
+        self.mempool().mark_verified(block.payments());
         // A block that is decided must still be valid with the votes that decide it.
         let votes = quorum(self.chain().genesis().engine.validators().len());
         if block.header().parent != self.tip().id()
@@ -220,7 +221,6 @@ impl Context<'_> {
         if !self.load_coins_of(self.state(), block) {
             return None;
         }
-        self.mempool().mark_verified(block.payments());
         let Ok(connected) = block.connect(self.state(), rules, Signatures::Check) else {
             return Some(false);
         };

@@ -222,6 +222,9 @@ impl Engine for PbftEngine {
                 self.step(Input::Command(Command::Authenticated { peer, validator }), cx);
             }
             ChainEvent::Message(from, Message::Agreement(message)) => {
+                if let pbft::Message::PrePrepare { proposal, .. } = &message {
+                    cx.mempool().mark_verified(proposal.payments());
+                }
                 self.step(Input::Message { from, message }, cx);
             }
             ChainEvent::Message(from, Message::Client(key)) => self.on_client(from, key, cx),

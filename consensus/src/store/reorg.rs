@@ -162,6 +162,7 @@ impl ChainStore {
             return self.read(Record::body_key(id), out);
         };
         let block = cached.block.clone();
+        mempool.mark_verified(block.payments());
         if !self.load_coins_of(&block, out) {
             if self.reorg.connect.is_empty() {
                 self.reorg.connect.push_back(id);
@@ -169,7 +170,6 @@ impl ChainStore {
             return Change::Waiting;
         }
         let signatures = if was_valid { Signatures::Trust } else { Signatures::Check };
-        mempool.mark_verified(block.payments());
         let seed = self.headers.chain.rule().seed_after(self.tree(), &block.header().parent);
         let connected = match block.connect_with_seed(&self.state, self.rules(), signatures, &seed)
         {

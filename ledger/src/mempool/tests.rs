@@ -94,11 +94,16 @@ fn signatures_in_a_block_are_marked_as_verified_if_the_mempool_contains_the_same
     pool.insert(&state, &rules, tx.clone(), false).expect("the payment is valid");
     let mut forged = (*tx).clone();
     forged.inputs[0].signature.0.0[0] ^= 1;
+    assert_ne!(tx.leaf(), Tx::from(forged.clone()).leaf(), "the leaf must cover signatures");
     let unrelated = pay(&rules, 3, coin(&state, 3, 0), 2, 10, 1);
     let in_block = [unverified(&tx), Tx::from(forged), unverified(&unrelated)];
-    assert_eq!(in_block[1].id(), tx.id(), "the id must not cover signatures");
     pool.mark_verified(&in_block);
     assert_eq!(in_block.each_ref().map(Tx::has_verified_signatures), [true, false, false]);
+    assert_eq!(in_block[1].id(), tx.id(), "the id must not cover signatures");
+    for tx in &in_block {
+        let fresh = unverified(tx);
+        assert_eq!((tx.id(), tx.leaf()), (fresh.id(), fresh.leaf()), "hashes must be its own");
+    }
 }
 
 #[test]
