@@ -276,7 +276,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             }
             Message::Endorsement(all) if all.len() > RESENT_MAX => return Err(Reject::TooMany),
             Message::Endorsement(all) => {
-                for endorsement in all {
+                for endorsement in all.iter() {
                     self.core.blocks.on_endorsement(from, endorsement, self.host)?;
                 }
             }
@@ -298,7 +298,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let mut endorsements = self.core.blocks.own_endorsements_above(height);
         endorsements.drain(..endorsements.len().saturating_sub(RESENT_MAX));
         if !endorsements.is_empty() {
-            self.host.send(from, MessageOf::<P>::Endorsement(endorsements));
+            self.host.send(from, MessageOf::<P>::Endorsement(endorsements.into()));
         }
         if height < self.host.tip().height() {
             return self.host.send(from, MessageOf::<P>::Ahead);

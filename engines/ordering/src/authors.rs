@@ -2,7 +2,10 @@
 
 use crate::ValidatorId;
 
-/// A set of validators, one bit for each. It leaves out ids from 128 on, which no validator has.
+/// No validator has an id from this on.
+pub(crate) const AUTHORS_MAX: usize = u128::BITS as usize;
+
+/// A set of validators, one bit for each. It leaves out ids from [`AUTHORS_MAX`] on.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Authors(u128);
 
@@ -13,6 +16,23 @@ impl Authors {
         let before = self.0;
         self.0 |= bit(author);
         self.0 != before
+    }
+
+    /// The members that `other` lacks, in their order.
+    #[inline]
+    pub(crate) fn without(self, other: Self) -> impl Iterator<Item = ValidatorId> {
+        let mut rest = self.0 & !other.0;
+        core::iter::from_fn(move || {
+            let author = (rest != 0).then(|| ValidatorId(rest.trailing_zeros() as u8))?;
+            rest &= rest - 1;
+            Some(author)
+        })
+    }
+
+    /// The members that `other` has, too.
+    #[inline]
+    pub(crate) const fn common(self, other: Self) -> Self {
+        Self(self.0 & other.0)
     }
 
     /// The number of members with a lower id. In a sorted list that has each member once, that is

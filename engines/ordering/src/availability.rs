@@ -253,7 +253,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     fn is_complete(&self, vertex: &Vertex<P::Data>) -> bool {
         vertex.batches.iter().all(|id| self.core.batches.get(id).is_some())
-            && !vertex.parents.iter().any(|parent| self.core.dag.lacks(parent))
+            && !self.core.dag.lacks_parent_of(vertex)
     }
 
     fn has(&self, item: &Item) -> bool {

@@ -4,16 +4,20 @@
 
 mod maker;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
+use once_cell::race::OnceBox;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use synod_consensus::engine::{Bytes, Context, IdMap, IdSet, Reject, Tx, ValidatorId, digest};
+use synod_consensus::engine::{
+    Bytes, Context, IdMap, IdSet, Reject, Tx, ValidatorId, digest, wire,
+};
 
 pub(crate) use self::maker::Maker;
-use crate::records::{Numbers, Record};
+use crate::records::{Numbers, encode_batch};
 
 pub(crate) type BatchId = Bytes<32>;
 
@@ -38,6 +42,8 @@ pub struct Batch {
     nonce: u64,
     pub(crate) payments: Arc<[Tx]>,
     bytes: usize,
+    /// Simulated receivers share a batch, so only the first encodes it for its disk.
+    encoding: Arc<OnceBox<Vec<u8>>>,
 }
 
 impl Batch {
@@ -49,7 +55,12 @@ impl Batch {
             nonce,
             payments: payments.into(),
             bytes,
+            encoding: Arc::default(),
         }
+    }
+
+    pub(crate) fn encoding(&self) -> &[u8] {
+        self.encoding.get_or_init(|| Box::new(wire::encode(self)))
     }
 }
 
@@ -148,7 +159,7 @@ impl Batches {
         for id in ids {
             if let Some(held) = self.held.get_mut(id).filter(|held| held.record.is_none()) {
                 let number = *held.record.insert(numbers.next());
-                cx.save(number, &Record::<(), ()>::Batch(number, held.batch.clone()));
+                cx.save_encoded(number, encode_batch(number, &held.batch));
             }
         }
     }

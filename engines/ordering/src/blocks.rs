@@ -82,7 +82,7 @@ impl Blocks {
         &mut self,
         me: ValidatorId,
         cx: &mut Context<'_>,
-    ) -> Option<Vec<Endorsement>> {
+    ) -> Option<Arc<[Endorsement]>> {
         while self.uncertified.len() < UNCERTIFIED_MAX {
             let commit = self.commits.front()?;
             let last = &self.position.frontier;
@@ -114,7 +114,7 @@ impl Blocks {
     pub(crate) fn on_endorsement(
         &mut self,
         from: ValidatorId,
-        endorsement: Endorsement,
+        endorsement: &Endorsement,
         cx: &mut Context<'_>,
     ) -> Result<(), Reject> {
         let Signed { height, id, ref signature, ref verified } = *endorsement.0;
@@ -125,7 +125,7 @@ impl Blocks {
                 let is_signed = cx.verify(from, &digest_of(height, id, cx), signature);
                 if is_signed { Ok(()) } else { Err(Reject::VoteSignature) }
             })?;
-            self.endorsements.entry(height).or_default().insert(from, endorsement);
+            self.endorsements.entry(height).or_default().insert(from, endorsement.clone());
         }
         Ok(())
     }
@@ -136,7 +136,11 @@ impl Blocks {
         let all = self.endorsements.get(&block.height()).filter(|all| all.len() >= quorum)?;
         let matching = all.iter().filter(|(_, it)| it.0.id == block.id()).take(quorum);
         let votes: Vec<_> = matching.map(|(by, it)| (by.0, it.0.signature)).collect();
-        (votes.len() == quorum).then(|| block.with_certificate(Certificate::new(0, votes)))
+        if votes.len() < quorum {
+            return None;
+        }
+        let certificate = Certificate::of_verified_votes(0, block.height(), block.id(), votes);
+        Some(block.with_certificate(certificate))
     }
 
     /// Follows a new tip. Returns whether it contradicts a block of this validator, whose commits

@@ -4,11 +4,9 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use crate::authors::Authors;
 use crate::frontier::Frontier;
 use crate::{Ref, RefMap, ValidatorId, Vertex};
-
-/// A walk through the DAG remembers the last parent of this many authors.
-const REMEMBERED: usize = 128;
 
 #[derive(Debug)]
 pub(crate) struct Dag<D> {
@@ -50,6 +48,17 @@ impl<D> Dag<D> {
         !self.certified.covers(reference) && !self.vertices.contains(reference)
     }
 
+    /// Whether it [lacks](Self::lacks) a parent of a vertex that has passed its checks.
+    pub(crate) fn lacks_parent_of(&self, vertex: &Vertex<D>) -> bool {
+        // Nearly all are of the round before, and in the order of its vertices.
+        let mut before = self.vertices.of_round(vertex.round - 1).iter();
+        let mut needed = vertex.parents.iter().filter(|parent| !self.certified.covers(parent));
+        !needed.all(|parent| match parent.round + 1 == vertex.round {
+            true => before.any(|(reference, _)| reference == parent),
+            false => self.vertices.contains(parent),
+        })
+    }
+
     pub(crate) fn of_round(&self, round: u64) -> impl Iterator<Item = &Vertex<D>> {
         self.vertices.of_round(round).iter().map(|(_, stored)| &stored.vertex)
     }
@@ -74,19 +83,26 @@ impl<D> Dag<D> {
 
     /// These vertices and their ancestors, as far as they are not ordered, the oldest first.
     pub(crate) fn history(&self, last: &[Ref]) -> Vec<&Vertex<D>> {
-        let is_open = |reference: &&Ref| !self.decided.covers(reference);
-        let mut open: BTreeSet<&Ref> = last.iter().filter(is_open).collect();
+        let mut open: BTreeSet<&Ref> = last.iter().filter(|it| !self.decided.covers(it)).collect();
         let mut history = Vec::new();
-        // The vertices of a round have mostly the same parents, and the set is slow to notice that.
-        let mut last_of_author = [None; REMEMBERED];
+        // The vertices of a round have mostly the same parents. For these authors, the round before
+        // has nothing left to find.
+        let mut exhausted = Authors::default();
+        let mut round = 0;
         // Parents are of earlier rounds, so no vertex comes twice.
         while let Some(reference) = open.pop_last() {
             let Some(vertex) = self.get(reference) else { continue };
-            for parent in vertex.parents.iter().filter(is_open) {
-                let last = &mut last_of_author[usize::from(parent.author.0) % REMEMBERED];
-                if *last != Some(parent) {
-                    *last = Some(parent);
+            if vertex.round != round {
+                round = vertex.round;
+                exhausted = Authors::default();
+            }
+            for parent in vertex.parents_except(exhausted) {
+                let is_ordered = self.decided.covers(parent);
+                if !is_ordered {
                     open.insert(parent);
+                }
+                if parent.round + 1 == round && (is_ordered || !self.has_twin(parent)) {
+                    exhausted.insert(parent.author);
                 }
             }
             history.push(vertex);
@@ -112,5 +128,72 @@ impl<D> Dag<D> {
     pub(crate) fn certify(&mut self, frontier: Frontier) -> Vec<Stored<D>> {
         self.certified = frontier;
         self.vertices.remove_if(|reference| self.certified.covers(reference))
+    }
+
+    /// Whether another vertex of the same round and author is here.
+    fn has_twin(&self, reference: &Ref) -> bool {
+        self.at(reference.round, reference.author).any(|vertex| vertex.reference() != *reference)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_consensus::engine::Rng;
+
+    use super::*;
+
+    const AUTHORS: [u8; 5] = [0, 1, 2, 64, 127];
+
+    /// Six rounds with twins, weak parents and gaps. The DAG lacks some of these vertices.
+    fn draw_vertices(rng: &mut Rng) -> Vec<Vertex<u8>> {
+        let mut all: Vec<Vertex<u8>> = Vec::new();
+        for (round, author) in (1..=6).flat_map(|round| AUTHORS.map(|author| (round, author))) {
+            for twin in 0..rng.below(3) as u8 {
+                let parent_by = |author| {
+                    let oldest = round - 1 - rng.below(2).min(round - 1);
+                    let is_eligible =
+                        |it: &Ref| it.author.0 == author && (oldest..round).contains(&it.round);
+                    let eligible =
+                        Vec::from_iter(all.iter().map(Vertex::reference).filter(is_eligible));
+                    rng.pick(&eligible).copied()
+                };
+                let parents = AUTHORS.into_iter().filter_map(parent_by).collect();
+                all.push(Vertex::unsigned(round, author, parents, twin));
+            }
+        }
+        all
+    }
+
+    fn add_history(dag: &Dag<u8>, last: Ref, history: &mut BTreeSet<Ref>) {
+        if let Some(vertex) = dag.get(&last).filter(|_| !dag.decided.covers(&last))
+            && history.insert(last)
+        {
+            vertex.parents.iter().for_each(|parent| add_history(dag, *parent, history));
+        }
+    }
+
+    #[test]
+    fn histories_and_missing_parents_are_those_of_a_plain_search() {
+        for seed in 0..200 {
+            let rng = &mut Rng::new(seed, 0, "test");
+            let all = draw_vertices(rng);
+            let mut dag = Dag::new();
+            all.iter().filter(|_| rng.below(8) > 0).for_each(|it| dag.insert(it.clone(), 0));
+            let ordered =
+                Vec::from_iter(all.iter().take(rng.below(8) as usize).map(Vertex::reference));
+            let frontier = Frontier::default().after_history(Ref::first_of(3), &ordered, 128);
+            dag.decide(frontier.clone());
+            if seed % 2 == 0 {
+                dag.certify(frontier);
+            }
+            for vertex in &all {
+                let mut expected = BTreeSet::new();
+                add_history(&dag, vertex.reference(), &mut expected);
+                let history = dag.history(&[vertex.reference()]);
+                assert!(history.into_iter().map(Vertex::reference).eq(expected), "seed {seed}");
+                let lacks_one = vertex.parents.iter().any(|parent| dag.lacks(parent));
+                assert_eq!(dag.lacks_parent_of(vertex), lacks_one, "seed {seed}");
+            }
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The messages of the adapter, around those of its protocol.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde::de::DeserializeOwned;
@@ -22,7 +23,7 @@ pub enum Message<M, D: Serialize> {
     /// The sender's new payments, or a batch that was fetched.
     Batch(Batch),
     /// The sender has executed these blocks.
-    Endorsement(Vec<Endorsement>),
+    Endorsement(Arc<[Endorsement]>),
     /// The sender, whose tip has this height, lacks these items.
     Fetch(Height, Vec<Item>),
     /// A vertex that was fetched.

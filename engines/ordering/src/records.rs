@@ -10,9 +10,9 @@ use crate::{Ordering, Vertex};
 
 /// A record. Batches and vertices carry their numbers, by which they are deleted.
 #[derive(Debug, Serialize, Deserialize)]
-pub enum Record<R, V> {
+pub enum Record<R, V, B = Batch> {
     /// A batch to which a stored vertex refers.
-    Batch(u64, Batch),
+    Batch(u64, B),
     /// A record of the protocol.
     Protocol(R),
     /// A vertex beyond the last certified block's frontier.
@@ -21,13 +21,22 @@ pub enum Record<R, V> {
 
 pub(crate) type RecordOf<P> = Record<<P as Ordering>::Record, Vertex<<P as Ordering>::Data>>;
 
+/// Encodes the record of a batch, without encoding the batch again.
+pub(crate) fn encode_batch(number: u64, batch: &Batch) -> Vec<u8> {
+    encode_with(&Record::Batch(number, ()), batch.encoding())
+}
+
 /// Encodes the record of a vertex, without encoding the vertex again.
 pub(crate) fn encode_vertex<D: Serialize>(number: u64, vertex: &Vertex<D>) -> Vec<u8> {
+    encode_with(&Record::Vertex(number, ()), vertex.encoding())
+}
+
+fn encode_with(head: &Record<(), (), ()>, content: &[u8]) -> Vec<u8> {
     /// The variant's tag, and the number.
     const HEAD_BYTES_MAX: usize = 10;
-    let mut bytes = Vec::with_capacity(HEAD_BYTES_MAX + vertex.encoding().len());
-    wire::encode_into(&Record::<(), ()>::Vertex(number, ()), &mut bytes);
-    bytes.extend_from_slice(vertex.encoding());
+    let mut bytes = Vec::with_capacity(HEAD_BYTES_MAX + content.len());
+    wire::encode_into(head, &mut bytes);
+    bytes.extend_from_slice(content);
     bytes
 }
 

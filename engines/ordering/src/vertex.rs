@@ -13,7 +13,7 @@ use synod_consensus::engine::{
 };
 
 use crate::Shape;
-use crate::authors::Authors;
+use crate::authors::{AUTHORS_MAX, Authors};
 use crate::batches::BatchId;
 
 /// The most batches of a vertex.
@@ -71,6 +71,10 @@ struct Signed<D> {
     signature: Signature,
     id: Bytes<32>,
     parent_authors: Authors,
+    /// The authors of the [strong parents](Vertex::strong_parents).
+    strong_authors: Authors,
+    /// For each author of a parent, its index in the parents.
+    parent_places: [u8; AUTHORS_MAX],
     /// Simulated receivers share a vertex, so only the first checks it and encodes it for its disk.
     verified: Verified,
     encoding: OnceBox<Vec<u8>>,
@@ -105,13 +109,23 @@ impl<D> Vertex<D> {
 
     /// Its parent of this round and author, if it has one.
     pub fn parent_at(&self, round: u64, author: ValidatorId) -> Option<Ref> {
-        let parent = self.parents.get(self.0.parent_authors.count_before(author))?;
-        (parent.author == author && parent.round == round).then_some(*parent)
+        self.parent_by(author).filter(|parent| parent.round == round).copied()
     }
 
     /// Its parents of the round just before its own.
     pub fn strong_parents(&self) -> impl Iterator<Item = &Ref> {
         self.parents.iter().filter(|parent| parent.round + 1 == self.round)
+    }
+
+    /// Its parents, without the strong ones of these authors.
+    pub(crate) fn parents_except(&self, authors: Authors) -> impl Iterator<Item = &Ref> {
+        let skipped = self.0.strong_authors.common(authors);
+        self.0.parent_authors.without(skipped).filter_map(|author| self.parent_by(author))
+    }
+
+    fn parent_by(&self, author: ValidatorId) -> Option<&Ref> {
+        let place = *self.0.parent_places.get(usize::from(author.0))?;
+        self.parents.get(usize::from(place)).filter(|parent| parent.author == author)
     }
 }
 
@@ -123,8 +137,19 @@ impl<D: Serialize> Vertex<D> {
     }
 
     fn new(content: Content<D>, signature: Signature, id: Bytes<32>) -> Self {
+        // The form of the content is not checked yet.
+        let strong =
+            content.parents.iter().filter(|it| Some(it.round) == content.round.checked_sub(1));
+        let mut parent_places = [0; AUTHORS_MAX];
+        for (index, parent) in (0..=u8::MAX).zip(&content.parents) {
+            if let Some(place) = parent_places.get_mut(usize::from(parent.author.0)) {
+                *place = index;
+            }
+        }
         Self(Arc::new(Signed {
             parent_authors: content.parents.iter().map(|parent| parent.author).collect(),
+            strong_authors: strong.map(|parent| parent.author).collect(),
+            parent_places,
             content,
             signature,
             id,
@@ -160,6 +185,18 @@ impl<D: Serialize> Vertex<D> {
             && self.parents.is_sorted_by(|one, other| one.author < other.author)
             && self.parents.iter().all(is_possible);
         if has_form { Ok(()) } else { Err(Reject::VoteProposal) }
+    }
+}
+
+#[cfg(test)]
+impl Vertex<u8> {
+    /// Twins differ in their `data`.
+    pub(crate) fn unsigned(round: u64, author: u8, parents: Vec<Ref>, data: u8) -> Self {
+        let author = ValidatorId(author);
+        let content =
+            Content { round, author, parents, data, batches: Vec::new(), time: Time::ZERO };
+        let id = digest("vertex", &content);
+        Self::new(content, Signature::NONE, id)
     }
 }
 
