@@ -29,7 +29,7 @@ use crate::oracle::{CUT_SHORT, RunReport, Verdict, run_with_budget};
 /// The events after which a quick swarm cuts a run short. Half of all runs have fewer than 20,000.
 /// A few have fifty times as many, because on fast links each transaction gets rounds of its own,
 /// and would take most of a swarm's time to repeat the same steps.
-pub const EVENT_BUDGET: u64 = 160_000;
+pub const EVENT_BUDGET: u64 = 170_000;
 
 /// One of this many seeds signs with ed25519, unless that would take fifty times as long: with more
 /// than [`REAL_SIGNATURES_PEERS_MAX`] peers, or with peers that share no decoded payments.
