@@ -19,8 +19,8 @@ use std::process::{Command, Output};
 use synod_scenario::swarm::Swarm;
 
 /// The crates that are copied.
-const CRATES: [&str; 8] =
-    ["consensus", "dht", "engines", "ledger", "machine", "peer", "scenario", "sim"];
+const CRATES: [&str; 9] =
+    ["consensus", "dht", "engines", "ledger", "machine", "peer", "scenario", "sim", "tables"];
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
 /// The patches that plain `cargo test` tries.
@@ -275,13 +275,14 @@ fn collect_files(folder: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) {
     }
 }
 
-/// Returns the workspace's manifest with only the copied crates as members.
+/// Returns the workspace's manifest with only the copied crates as members. They are compiled
+/// incrementally, because a patch changes only a few lines.
 fn trim_manifest(manifest: &str) -> String {
     let members = format!("members = {CRATES:?}").replace("engines", "engines/*");
     let line = |line: &str| match line.split(" = ").next() {
         Some("members") => members.clone(),
         Some("default-members") => String::new(),
-        Some(_) | None => line.to_string(),
+        Some(_) | None => line.replace(", codegen-units = 1, incremental = false", ""),
     };
     manifest.lines().map(line).collect::<Vec<_>>().join("\n")
 }
