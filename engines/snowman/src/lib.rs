@@ -121,13 +121,17 @@ impl Ordering for Snowman {
 
     fn advance(&mut self, cx: &mut Cx<'_, '_>) {
         let tip = self.preferred_tip(cx);
+        let timeouts = cx.timeouts();
+        let mut has_polled = false;
         while let Some(votes) = self.polls.take_finished(tip, cx) {
             self.record(&votes, cx);
+            has_polled = true;
         }
         let accepted = cx.last_committed();
         self.contests.retain(|parent, _| parent.round >= accepted.round);
         cx.set_round(accepted.round + 1, proposer(accepted.round + 1, cx));
-        let tip = self.preferred_tip(cx);
+        let tip =
+            if has_polled || cx.timeouts() != timeouts { self.preferred_tip(cx) } else { tip };
         // A turn that has passed without a block goes to the next validator.
         let passed = if tip == accepted { cx.timeouts() } else { 0 };
         let proposer = proposer(tip.round + 1 + u64::from(passed), cx);
