@@ -1,5 +1,4 @@
-//! The `synod` program. It has the engines of `engines/` and the overlays of `classics/`, which are
-//! added as in any other program.
+//! The `synod` program. It adds the overlays of `classics/` as any other program would.
 
 use std::process::ExitCode;
 
@@ -15,7 +14,6 @@ fn main() -> ExitCode {
 }
 
 pub(crate) fn program() -> Program {
-    synod_engines::register_all();
     Program::new()
         .overlay::<synod_classics::Can>()
         .overlay::<synod_classics::Pastry>()

@@ -20,12 +20,13 @@ use synod_dht::added::{self, Overlay};
 pub struct Program;
 
 impl Program {
-    /// The program with the built-in protocols only.
+    /// The program with synod's twelve engines and its built-in overlays. Without the feature
+    /// `engines` it builds faster, and has only `pow`, `pos` and `pbft`.
     pub const fn new() -> Self {
         Self
     }
 
-    /// Adds a consensus engine.
+    /// Adds a consensus engine. It replaces one from `engines/` that has the same name.
     ///
     /// # Panics
     ///
@@ -57,6 +58,13 @@ impl Program {
 
     /// Runs the command line of this process.
     pub fn run(self) -> ExitCode {
+        self.add_shipped_engines();
         crate::run(std::env::args_os()).into()
+    }
+
+    /// They come last, so that the program's own engines have the first choice of names.
+    pub(crate) fn add_shipped_engines(self) {
+        #[cfg(feature = "engines")]
+        synod_engines::register_all();
     }
 }

@@ -53,11 +53,11 @@ fn the_swarm_passes() {
 }
 
 #[test]
-fn a_comparison_has_it_beside_pbft() {
+fn a_comparison_has_it_beside_pbft_and_jolteon() {
     let program = Program::new(RAFFLE, "compared");
     assert_has(
-        &program.run("compare consensus --only engine=raffle,pbft --only peers=4,8,16"),
-        &["raffle", "pbft"],
+        &program.run("compare consensus --only engine=raffle,pbft,jolteon --only peers=4,8,16"),
+        &["raffle", "pbft", "jolteon"],
     );
     let report = std::fs::read_to_string(program.folder.join("runs/consensus/latest/report.html"))
         .expect("a report");

@@ -5,10 +5,11 @@
 
 #![no_std]
 
-use synod_consensus::engine::register;
+use synod_consensus::engine::{self, Addable};
 use synod_ordering::Ordered;
 
-/// Adds all engines that come with synod. Doing it again has no effect.
+/// Adds all engines that come with synod, except those whose names the program has used already.
+/// Doing it again has no effect.
 pub fn register_all() {
     register::<synod_raft::Raft>();
     register::<synod_tendermint::Tendermint>();
@@ -19,4 +20,10 @@ pub fn register_all() {
     register::<Ordered<synod_bullshark::Bullshark>>();
     register::<Ordered<synod_mysticeti::Mysticeti>>();
     register::<Ordered<synod_snowman::Snowman>>();
+}
+
+fn register<E: Addable>() {
+    if engine::find(E::ABOUT.name).is_none() {
+        engine::register::<E>();
+    }
 }
