@@ -19,12 +19,8 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use synod_consensus::engine::Makers;
-use synod_consensus::pow::target_for;
 use synod_consensus::{Chain, PaymentRoute};
-use synod_ledger::{
-    Amount, Balance, CompactTarget, Engine, Genesis, Lottery, PbftParams, PosParams, PowParams,
-    PublicKey, Retarget, SecretKey, Validator, VersionedGenesis,
-};
+use synod_ledger::{Amount, Balance, Genesis, PublicKey, SecretKey, Validator, VersionedGenesis};
 use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind,
 };
@@ -36,7 +32,7 @@ use crate::lock::{LOCK, NetworkLock};
 use crate::manifest::{MANIFEST, Manifest, PeerEntry, SCHEMA};
 use crate::ports;
 use crate::scenario::Blueprint;
-use crate::settings::{Consensus, Settings, Transport, peer_name};
+use crate::settings::{Settings, Transport, peer_name};
 use crate::wallets::{Wallets, new_key};
 
 /// The name of the genesis file.
@@ -407,75 +403,15 @@ fn stake_of(peer: &str, key: PublicKey, amount: Amount) -> Balance {
     Balance { name: miner_wallet(peer), address: key.address(), amount, stake: amount, coins: 1 }
 }
 
-/// The genesis of a new network. `validators` are all peers; the first of them become the
-/// validators, if the engine has any.
+/// The genesis of a new network with these peers.
 fn make_genesis(
     settings: &Settings,
     balances: Vec<Balance>,
-    mut validators: Vec<Validator>,
+    mut peers: Vec<Validator>,
 ) -> VersionedGenesis {
-    let block_time_ms =
-        u64::try_from(settings.block_time.as_millis()).expect("the block time is at most a day");
+    peers.truncate(settings.validator_count());
+    let engine = settings.engine(peers).expect("the settings are checked");
     let is_play = settings.play.is_some();
-    let retarget = match settings.retarget_window {
-        0 => Retarget::Off,
-        _ if is_play => Retarget::Off,
-        window => Retarget::Lwma { window },
-    };
-    validators.truncate(settings.validator_count());
-    let engine = match settings.consensus {
-        Consensus::Other(engine) => {
-            let params = engine.complete(&settings.params).expect("the settings are checked");
-            Engine::Other(engine.genesis(params, validators, block_time_ms))
-        }
-        Consensus::Pbft => {
-            Engine::Pbft(PbftParams {
-                validators,
-                // The defaults of a genesis file.
-                view_timeout_ms: 2_000,
-                batch_delay_ms: 10,
-                batch_max: 1_000,
-                checkpoint_interval: 100,
-                watermark_window: 200,
-            })
-        }
-        Consensus::Pos => Engine::Pos(PosParams {
-            // With this difficulty, all stakes together produce one block per block time.
-            // In a network to play with, every stake wins each second.
-            difficulty: if is_play {
-                1
-            } else {
-                settings.stake.0.saturating_mul(settings.nodes as u64).saturating_mul(block_time_ms)
-                    / 1_000
-            },
-            block_time_ms,
-            retarget,
-            stake_depth: match settings.lottery {
-                // Three epochs of 64 blocks. Of the 64 bits of a seed, honest stakers with a
-                // majority give more than 32.
-                Lottery::Epoch => 192,
-                Lottery::Parent => 32,
-            },
-            // The defaults of a genesis file.
-            unbonding: 256,
-            future_max_ms: PosParams::future_max_ms_for(block_time_ms),
-            slasher: settings.slasher,
-            finder_share: 10,
-        }),
-        Consensus::Pow => Engine::Pow(PowParams {
-            target: if is_play {
-                CompactTarget::MAX
-            } else {
-                target_for(
-                    settings.hash_rate.saturating_mul(settings.full_count() as u64),
-                    settings.block_time,
-                )
-            },
-            block_time_ms,
-            retarget,
-            declared: false,
-        }),
-    };
     let now =
         SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("the clock is after 1970");
     let now = if is_play { PLAY_START } else { now };

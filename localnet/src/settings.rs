@@ -2,6 +2,7 @@
 //! default.
 
 mod consensus;
+mod engine;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,6 +21,7 @@ use synod_scenario::{input, real};
 use synod_sim::model::Links;
 
 pub use self::consensus::Consensus;
+pub(crate) use self::engine::params_of;
 use crate::error::LocalnetError;
 use crate::files;
 
@@ -89,7 +91,7 @@ pub struct Settings {
     pub search: Vec<SearchKind>,
     /// The dishonest validators, stakers or miners by peer name, with their behaviour.
     pub adversaries: BTreeMap<String, String>,
-    /// The parameters of an added engine. Those that are left out have the engine's defaults.
+    /// The parameters of the engine. Those that are left out have the engine's defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub params: EngineFields,
     /// What a network to play with needs. Other networks have no such section.
@@ -411,12 +413,13 @@ impl Settings {
                 new.validator_count().to_string(),
             );
         }
-        let with_defaults = |settings: &Self| self.consensus.complete(&settings.params);
-        if new.consensus == self.consensus && with_defaults(new) != with_defaults(self) {
-            let show = |settings| {
-                serde_json::to_string(&with_defaults(settings)).expect("they are JSON values")
+        // Some defaults follow from other settings, whose changes are reported below.
+        let with_new_params = Self { params: new.params.clone(), ..self.clone() };
+        if new.consensus == self.consensus && with_new_params.all_params() != self.all_params() {
+            let show = |settings: &Self| {
+                serde_json::to_string(&settings.all_params()).expect("they are JSON values")
             };
-            return contradiction("params", show(self), show(new));
+            return contradiction("params", show(self), show(&with_new_params));
         }
         if new.block_time != self.block_time {
             let show = |duration| humantime::format_duration(duration).to_string();

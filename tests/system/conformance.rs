@@ -20,7 +20,7 @@ fn proof_of_stake_conforms() {
 
 #[test]
 fn pbft_conforms() {
-    conforms("pbft", &[]);
+    conforms("pbft", &["--param", "batch_delay_ms=2"]);
 }
 
 #[test]

@@ -84,8 +84,7 @@ pub(super) struct UpArgs {
     /// Disable slashing: with --consensus pos, signing two blocks of one slot costs no stake
     #[arg(long)]
     no_slasher: bool,
-    /// Set a parameter of an engine that is not built in; can be repeated. An unknown name lists
-    /// the known ones
+    /// Set a parameter of the engine; can be repeated. An unknown name lists the known ones
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = units::assignment)]
     params: Vec<(String, String)>,
     /// The number of validators, unless --consensus is pow or pos [default: all peers, up to 128]

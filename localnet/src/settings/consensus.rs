@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::{self, About, EngineError, EngineType, Makers};
-use synod_ledger::{EngineFields, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN};
+use synod_ledger::{STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN};
 use synod_node::api::types::ChainInfo;
 
 use super::Settings;
@@ -57,20 +57,14 @@ impl Consensus {
     pub fn has_validators(self) -> bool {
         self.makers() == Makers::Validators
     }
-
-    /// The given parameters, and the engine's defaults for the others.
-    pub(super) fn complete(self, given: &EngineFields) -> EngineFields {
-        match self {
-            Self::Other(engine) => engine.complete(given).unwrap_or_else(|_| given.clone()),
-            Self::Pbft | Self::Pos | Self::Pow => given.clone(),
-        }
-    }
 }
 
 impl Settings {
     /// Checks that the engine can run a network with these settings.
     pub(super) fn check_engine(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        let invalid =
+            |error: EngineError| LocalnetError::InvalidRequest { message: error.to_string() };
         let validators = self.validator_count();
         let has_room = validators <= self.full_count().min(VALIDATORS_MAX);
         match self.consensus {
@@ -87,9 +81,7 @@ impl Settings {
                  engine whose blocks are final at once",
                 )
             }
-            Consensus::Other(engine) => engine
-                .check(&self.params, validators)
-                .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
+            Consensus::Other(engine) => engine.check(&self.params, validators).map_err(invalid),
             Consensus::Pbft if !has_room || validators < VALIDATORS_MIN => setting(
                 "validators",
                 "pbft needs from 4 to 128 validators, and each must be a full peer; change \
@@ -106,10 +98,9 @@ impl Settings {
                     "proof of stake needs 2s or more, because stakers have one attempt per second",
                 )
             }
-            _ if !self.params.is_empty() => {
-                setting("params", "pow, pos and pbft take no engine parameters; remove them")
+            Consensus::Pbft | Consensus::Pos | Consensus::Pow => {
+                self.engine(Vec::new()).map(drop).map_err(invalid)
             }
-            Consensus::Pbft | Consensus::Pos | Consensus::Pow => Ok(()),
         }
     }
 }
