@@ -1,4 +1,5 @@
-//! The `synod` program. It adds the overlays of `classics/` as any other program would.
+//! The `synod` program. It has the engines of `engines/` and the overlays of `classics/`, which are
+//! added as in any other program.
 
 use std::process::ExitCode;
 
@@ -14,6 +15,7 @@ fn main() -> ExitCode {
 }
 
 pub(crate) fn program() -> Program {
+    synod_engines::register_all();
     Program::new()
         .overlay::<synod_classics::Can>()
         .overlay::<synod_classics::Pastry>()

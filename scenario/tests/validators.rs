@@ -3,7 +3,7 @@
 
 use synod_consensus::pbft::PIPELINE_DEPTH_MAX;
 use synod_consensus::{Command as ReplicaCommand, SafetyViolation};
-use synod_ledger::{Amount, Height, PaymentBuilder, Seal, Tx};
+use synod_ledger::{Amount, Certificate, Height, PaymentBuilder, Seal, Tx};
 use synod_machine::{PeerId, Time};
 use synod_peer::{Command, Peer};
 use synod_scenario::{Scenario, Trial, payer};
@@ -137,6 +137,8 @@ fn f_colluders_cannot_fork_the_chain_but_f_plus_one_can_and_both_certificates_ar
             let Seal::Agreed { certificate } = &header.seal else {
                 panic!("the block has a certificate")
             };
+            // The validator that has made it would not verify its signatures again.
+            let certificate = Certificate::new(certificate.view(), certificate.votes().to_vec());
             let keys = agreed.validators();
             let quorum = agreed.quorum();
             assert!(

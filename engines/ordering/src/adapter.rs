@@ -9,9 +9,9 @@ use core::cell::OnceCell;
 use core::time::Duration;
 
 use synod_consensus::engine::{
-    About, Adversary, Block, BlockTree, ChainEvent, Config, Context, Description, Engine,
-    EngineState, EventOf, HeaderError, Height, Key, Oracle, Params, Reject, Rng, SharedHeader,
-    Time, ValidatorId, quorum, seal_of,
+    About, Adversary, Block, BlockTree, Certificate, ChainEvent, Config, Context, Description,
+    Engine, EngineState, EventOf, HeaderError, Height, Key, Oracle, Params, Reject, Rng,
+    SharedHeader, Time, ValidatorId, quorum, seal_of,
 };
 
 use crate::availability::{Incomplete, Item, WANTED_MAX};
@@ -375,6 +375,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             self.host.broadcast(MessageOf::<P>::Endorsement(endorsement));
         }
         if let Some(block) = self.core.blocks.next_certified(self.quorum()) {
+            debug_assert!(self.is_certified(&block), "a validator must verify each endorsement");
             self.host.add_block(block);
         }
         self.core.pacemaker.set_running(self.core.has_work, self.host);
@@ -392,6 +393,13 @@ impl<P: Ordering> Validator<'_, '_, P> {
         if !is_busy {
             self.core.waited_ticks = 0;
         }
+    }
+
+    /// Verifies a certificate of this validator, as a peer would that has decoded it.
+    fn is_certified(&self, block: &Block) -> bool {
+        let votes = block.header().seal.certificate().map(|it| it.votes().to_vec());
+        let decoded = block.with_certificate(Certificate::new(0, votes.unwrap_or_default()));
+        self.core.config.signers(decoded.shared_header()).is_some()
     }
 
     /// Lets the protocol apply its rules and read its own messages, until nothing changes.

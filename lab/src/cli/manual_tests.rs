@@ -109,7 +109,7 @@ struct Failure {
 impl Review {
     fn new() -> Self {
         // The parser accepts the names of the engines and overlays that `main.rs` adds.
-        program::program().add_shipped_engines();
+        let _ = program::program();
         let mut program = super::definition();
         program.build();
         Self { program, found: BTreeMap::new(), failures: Vec::new() }

@@ -15,9 +15,7 @@ use super::{INPUTS, Layout, SCENARIO};
 use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::files;
-use crate::settings::{
-    Consensus, Gossip, LedgerSettings, Settings, WalletSettings, params_of, peer_name,
-};
+use crate::settings::{Consensus, Gossip, LedgerSettings, Settings, WalletSettings, peer_name};
 
 /// The mean hashes per second of a peer. A hundred such peers use a sixth of a core.
 const HASH_RATE: u64 = 20_000;
@@ -97,7 +95,7 @@ impl Blueprint {
         &self.scenario
     }
 
-    /// The settings of the network.
+    /// The settings of the network. The genesis has the engine's further parameters.
     pub(crate) fn settings(&self) -> Settings {
         let Self { scenario, plan, gossip, .. } = self;
         let chain = &scenario.chain;
@@ -115,10 +113,7 @@ impl Blueprint {
             validators: chain.engine.validator_count(scenario.peers) as usize,
             consensus: Consensus::named(plan.chain.about().name)
                 .expect("the chain has this engine"),
-            params: match chain.engine.added_params() {
-                Some(params) => params.clone(),
-                None => params_of(&plan.chain.genesis().engine),
-            },
+            params: chain.engine.added_params().cloned().unwrap_or_default(),
             hash_rate: HASH_RATE,
             block_time: chain.block_time.duration(),
             lottery: chain.lottery.into(),

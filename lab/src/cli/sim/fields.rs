@@ -66,7 +66,7 @@ mod tests {
 
     /// Asserts that options turn one engine into another, and returns the notes.
     fn assert_set(before: &str, options: &[&str], after: &str) -> Vec<String> {
-        program().add_shipped_engines();
+        let _ = program();
         let before = text(before);
         let scenario = Scenario::parse(&before).expect("a valid scenario");
         let options = options.iter().map(|it| units::assignment(it).expect("an assignment"));
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn every_engine_keeps_the_validators_of_every_other() {
-        program().add_shipped_engines();
+        let _ = program();
         let added = synod_consensus::engine::added().map(|engine| engine.about().name);
         let engines = Vec::from_iter(added.chain(["pbft"]));
         for (old, new) in engines.iter().flat_map(|old| engines.iter().map(move |it| (old, it))) {
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn a_parameter_in_both_spellings_is_refused() {
-        program().add_shipped_engines();
+        let _ = program();
         let text = text("kind = 'jolteon', timeout-ms = 70, timeout_ms = 80");
         let error = Scenario::parse(&text).expect_err("one of them would be ignored").to_string();
         assert!(error.contains("`timeout_ms` and `timeout-ms` are one parameter"), "{error}");

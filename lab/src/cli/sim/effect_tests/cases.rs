@@ -46,7 +46,7 @@ pub(super) struct Comparison {
 
 impl Cases {
     pub(super) fn read() -> Self {
-        program().add_shipped_engines();
+        let _ = program();
         let path =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("src/cli/sim/effect_tests/cases.toml");
         let text = fs::read_to_string(path).expect("the file exists");
