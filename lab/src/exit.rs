@@ -54,6 +54,7 @@ impl From<&LocalnetError> for Exit {
             | E::NetworkExists { .. }
             | E::NoStakes { .. }
             | E::Schema { .. }
+            | E::Parameter(_)
             | E::Setting { .. }
             | E::Toml { .. }
             | E::Unreal { .. } => Self::Config,

@@ -93,6 +93,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::Payment(_)
         | E::Api { .. }
         | E::Running { .. }
+        | E::Parameter(_)
         | E::Setting { .. }
         | E::Slurm { .. }
         | E::Toml { .. }

@@ -317,6 +317,9 @@ pub enum LocalnetError {
         /// The version of the file.
         got: u32,
     },
+    /// A parameter that a built-in engine lacks, or a value of another type.
+    #[error("invalid setting `params`: {0}")]
+    Parameter(synod_consensus::engine::EngineError),
     /// An invalid setting.
     #[error("invalid setting `{name}`: {expected}")]
     Setting {
@@ -485,7 +488,7 @@ impl LocalnetError {
             Self::PeerStopped { .. } => "peer_stopped",
             Self::Running { .. } => "running",
             Self::Schema { .. } => "schema",
-            Self::Setting { .. } => "setting",
+            Self::Parameter(_) | Self::Setting { .. } => "setting",
             Self::Slurm { .. } => "slurm",
             Self::Stake { .. } => "insufficient_stake",
             Self::StoresDamaged { .. } => "store_damaged",

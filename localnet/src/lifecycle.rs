@@ -83,8 +83,8 @@ impl Network {
         choose: impl Fn(Option<&Settings>) -> Settings,
     ) -> Result<PreparedNetwork, LocalnetError> {
         let choose_checked = |network: &Self| {
-            let current = &network.manifest().settings;
-            let settings = choose(Some(current));
+            let current = network.settings_with_params()?;
+            let settings = choose(Some(&current));
             current.check_change(&settings)?;
             placement.check(&settings).map(|()| settings)
         };

@@ -43,7 +43,8 @@ fn a_wrong_engine_or_parameter_is_named_and_no_network_is_made() {
             "`epoch_slots` is 1, but must be 3 to 1024",
         ),
         (&["--consensus", "slots", "--param", "epoch_slots=many"], "`epoch_slots`: invalid type"),
-        (&["--consensus", "pbft", "--param", "batch_max=0"], "batch_max"),
+        (&["--consensus", "pbft", "--param", "batch_max=0"], "`batch_max` is 0"),
+        (&["--consensus", "pow", "--param", "target=1"], "unknown parameter `target`; it has none"),
     ] {
         let net = Net(tempfile::tempdir().expect("a temporary folder"));
         let output = synod_in(&net.dir(), &[&["up", "--detach"], args].concat());

@@ -16,7 +16,7 @@ use crate::create::{LOOPBACK, check_route, node_config, read_config, save_config
 use crate::error::LocalnetError;
 use crate::manifest::{MANIFEST, Manifest};
 use crate::ports;
-use crate::settings::{Settings, Transport};
+use crate::settings::{Settings, Transport, params_of};
 
 /// The time for killed peers to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
@@ -33,6 +33,16 @@ impl Network {
             check_route(&load_genesis(&self.genesis_path())?, settings.payments)?;
         }
         self.change(Manifest { settings, ..self.manifest.clone() })
+    }
+
+    /// The settings. In a network from a scenario, only the genesis has the parameters of a
+    /// built-in engine, so they are read from there.
+    pub(crate) fn settings_with_params(&self) -> Result<Settings, LocalnetError> {
+        let mut settings = self.manifest.settings.clone();
+        if self.manifest.layout.is_some() && settings.params.is_empty() {
+            settings.params = params_of(&load_genesis(&self.genesis_path())?.engine);
+        }
+        Ok(settings)
     }
 
     /// Like [`reconfigure`](Self::reconfigure), but the next command that starts peers restores the

@@ -63,8 +63,6 @@ impl Settings {
     /// Checks that the engine can run a network with these settings.
     pub(super) fn check_engine(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
-        let invalid =
-            |error: EngineError| LocalnetError::InvalidRequest { message: error.to_string() };
         let validators = self.validator_count();
         let has_room = validators <= self.full_count().min(VALIDATORS_MAX);
         match self.consensus {
@@ -81,7 +79,9 @@ impl Settings {
                  engine whose blocks are final at once",
                 )
             }
-            Consensus::Other(engine) => engine.check(&self.params, validators).map_err(invalid),
+            Consensus::Other(engine) => engine
+                .check(&self.params, validators)
+                .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
             Consensus::Pbft if !has_room || validators < VALIDATORS_MIN => setting(
                 "validators",
                 "pbft needs from 4 to 128 validators, and each must be a full peer; change \
@@ -99,7 +99,7 @@ impl Settings {
                 )
             }
             Consensus::Pbft | Consensus::Pos | Consensus::Pow => {
-                self.engine(Vec::new()).map(drop).map_err(invalid)
+                self.engine(Vec::new()).map(drop).map_err(LocalnetError::Parameter)
             }
         }
     }
