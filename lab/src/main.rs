@@ -15,6 +15,7 @@ fn main() -> ExitCode {
 }
 
 pub(crate) fn program() -> Program {
+    // For the tests and examples that need the protocols, and do not run the program.
     synod_engines::register_all();
     Program::new()
         .overlay::<synod_classics::Can>()

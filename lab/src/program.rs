@@ -30,7 +30,8 @@ impl Program {
     ///
     /// # Panics
     ///
-    /// If its name is taken, or has other characters than lower-case letters, digits and `-`.
+    /// If a built-in protocol or another added one has its name, or if that has other characters
+    /// than lower-case letters, digits and `-`.
     pub fn engine<E: Addable>(self) -> Self {
         engine::register::<E>();
         self
@@ -58,13 +59,9 @@ impl Program {
 
     /// Runs the command line of this process.
     pub fn run(self) -> ExitCode {
-        self.add_shipped_engines();
-        crate::run(std::env::args_os()).into()
-    }
-
-    /// They come last, so that the program's own engines have the first choice of names.
-    pub(crate) fn add_shipped_engines(self) {
+        // They come last, so that the program's own engines have the first choice of names.
         #[cfg(feature = "engines")]
         synod_engines::register_all();
+        crate::run(std::env::args_os()).into()
     }
 }

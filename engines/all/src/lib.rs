@@ -8,8 +8,11 @@
 use synod_consensus::engine::{self, Addable};
 use synod_ordering::Ordered;
 
-/// Adds all engines that come with synod, except those whose names the program has used already.
-/// Doing it again has no effect.
+/// [`engine::register`] takes no more.
+const ADDED_MAX: usize = 32;
+
+/// Adds all engines that come with synod, except those whose names the program has used already,
+/// and as far as the table of engines has room. Doing it again has no effect.
 pub fn register_all() {
     register::<synod_raft::Raft>();
     register::<synod_tendermint::Tendermint>();
@@ -23,7 +26,7 @@ pub fn register_all() {
 }
 
 fn register<E: Addable>() {
-    if engine::find(E::ABOUT.name).is_none() {
+    if engine::find(E::ABOUT.name).is_none() && engine::added().count() < ADDED_MAX {
         engine::register::<E>();
     }
 }
