@@ -40,8 +40,7 @@ pub trait Equivocable: Proposal {
     /// New implementations must provide this method, because the default only calls the old method
     /// `sibling`.
     fn conflicting(&self) -> Self {
-        #[expect(deprecated, reason = "implementations of the old method still take effect")]
-        self.sibling()
+        crate::compat::old_methods::sibling(self)
     }
 
     /// The old name of [`conflicting`](Self::conflicting).

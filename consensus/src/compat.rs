@@ -22,6 +22,31 @@ use crate::{
     Rule, Timer, TxStatus, ValidatorTimer,
 };
 
+/// The defaults of renamed methods of traits.
+#[expect(deprecated, reason = "implementations of the old methods still take effect")]
+pub(crate) mod old_methods {
+    use synod_machine::Reject;
+
+    use crate::adversary::Equivocable;
+    use crate::pbft::{Proposal, Statement, ValidatorId, VotingRules};
+
+    pub(crate) fn sibling<P: Equivocable>(proposal: &P) -> P {
+        proposal.sibling()
+    }
+
+    pub(crate) fn holds(
+        statement: &impl Statement,
+        by: ValidatorId,
+        rules: &VotingRules,
+    ) -> Result<(), Reject> {
+        statement.holds(by, rules)
+    }
+
+    pub(crate) fn is_whole(proposal: &impl Proposal) -> bool {
+        proposal.is_whole()
+    }
+}
+
 /// Names at the root of the crate.
 pub(crate) mod root {
     #[deprecated(note = "renamed to `PbftRule`")]

@@ -8,6 +8,15 @@ use crate::{
     TreeError, Tx, TxError, TxId, U256,
 };
 
+/// Names at the root of the crate.
+pub(crate) mod root {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::{
+    Batch, Connected, Inserted, Loss, Node, Outcome, Outlook, Overlay, Place, Status, WINDOW_MAX,
+    check_alone, kernel, remember_valid_signatures, seal, threshold,
+};
+}
+
 /// The old name of [`SignatureBatch`].
 #[deprecated(note = "renamed to `SignatureBatch`")]
 #[doc(hidden)]
@@ -145,6 +154,20 @@ impl Coinbase {
     #[doc(hidden)]
     pub fn made(&self) -> impl Iterator<Item = (OutPoint, Output)> + '_ {
         self.created_outputs()
+    }
+}
+
+impl crate::Engine {
+    /// Like [`as_str`](Self::as_str), but returns `other` for all engines that are not built in.
+    #[deprecated(note = "use `as_str`")]
+    #[doc(hidden)]
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Other(_) => "other",
+            Self::Pbft(_) => "pbft",
+            Self::Pos(_) => "pos",
+            Self::Pow(_) => "pow",
+        }
     }
 }
 

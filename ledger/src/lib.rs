@@ -55,11 +55,7 @@ pub use check::{
     CoinView, INPUTS_MAX, OUTPUTS_MAX, check_payment, check_without_coins, payment_bytes_max,
 };
 pub use coinbase::Coinbase;
-#[expect(deprecated, reason = "previous names stay available")]
-pub use compat::{
-    Batch, Connected, Inserted, Loss, Node, Outcome, Outlook, Overlay, Place, Status, WINDOW_MAX,
-    check_alone, kernel, remember_valid_signatures, seal, threshold,
-};
+pub use compat::root::*;
 pub use connect_cache::ConnectedBlock;
 pub use errors::{BlockError, TxError};
 pub use evidence::{EVIDENCE_MAX, Evidence, EvidenceError};

@@ -5,6 +5,32 @@ use crate::{
     TrafficTable,
 };
 
+/// The defaults of renamed items of traits.
+#[expect(deprecated, reason = "implementations of the old items still take effect")]
+pub(crate) mod old_items {
+    use crate::{Parent, PrefetchHint, Protocol};
+
+    #[inline]
+    pub(crate) fn foresee<P: Protocol>(
+        protocol: &P,
+        message: &P::Message,
+        hint: PrefetchHint,
+        prefetch: impl FnMut(*const u8),
+    ) {
+        protocol.foresee(message, hint, prefetch);
+    }
+
+    pub(crate) const fn shelf<P: Parent<C>, C: Protocol>() -> u8 {
+        P::SHELF
+    }
+}
+
+/// Names at the root of the crate.
+pub(crate) mod root {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::{Count, Folded, Glance, Traffics, lines};
+}
+
 /// The old name of [`MessageCount`].
 #[deprecated(note = "renamed to `MessageCount`")]
 #[doc(hidden)]

@@ -158,8 +158,7 @@ mod time;
 pub mod wire;
 
 pub use bytes::{Bytes, ParseBytesError};
-#[expect(deprecated, reason = "old names stay reachable at their old paths")]
-pub use compat::{Count, Folded, Glance, Traffics, lines};
+pub use compat::root::*;
 pub use counters::{Counters, MessageCount, Traffic, TrafficTable};
 pub use decimal::Decimal;
 pub use host::Host;

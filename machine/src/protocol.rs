@@ -71,8 +71,7 @@ pub trait Protocol: Sized {
         hint: PrefetchHint,
         prefetch: impl FnMut(*const u8),
     ) {
-        #[expect(deprecated, reason = "implementations of the old method still take effect")]
-        self.foresee(message, hint, prefetch);
+        crate::compat::old_items::foresee(self, message, hint, prefetch);
     }
 
     /// As [`prefetch`](Self::prefetch), for the timer that is due next.
@@ -159,8 +158,7 @@ pub enum Effect<P: Protocol> {
 pub trait Parent<C: Protocol>: Protocol {
     /// The offset that is added to the keyspace of each of the child's keys. Children with
     /// different ranges of keyspaces never write the same key.
-    #[expect(deprecated, reason = "implementations that define the old constant still work")]
-    const KEYSPACE: u8 = Self::SHELF;
+    const KEYSPACE: u8 = crate::compat::old_items::shelf::<Self, C>();
 
     /// The old name of [`KEYSPACE`](Self::KEYSPACE).
     #[deprecated(note = "renamed to `KEYSPACE`")]

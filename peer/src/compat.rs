@@ -7,6 +7,12 @@ use synod_machine::PeerId;
 
 use crate::{ChainNode, ChainNodeParams, GossipRouter, Peer};
 
+/// Names at the root of the crate.
+pub(crate) mod root {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::{Carrier, Keeper, KeeperParams};
+}
+
 /// The old name of [`GossipRouter`].
 #[deprecated(note = "renamed to `GossipRouter`")]
 #[doc(hidden)]

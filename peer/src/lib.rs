@@ -47,8 +47,7 @@ use synod_machine::{
 pub use self::behaviour::Behaviour;
 use self::chain_node::to_light_input;
 pub use self::chain_node::{ChainNode, ChainNodeParams};
-#[expect(deprecated, reason = "old names stay reachable at their old paths")]
-pub use self::compat::{Carrier, Keeper, KeeperParams};
+pub use self::compat::root::*;
 use self::gossip_router::{GossipInput, to_replica_input};
 pub use self::gossip_router::{GossipParams, GossipRouter, Item};
 pub use self::interface::{Command, Event, Message, Record, Timer};

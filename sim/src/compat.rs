@@ -14,6 +14,24 @@ use crate::{
     UnsyncedWrites,
 };
 
+/// Names at the root of the crate.
+pub(crate) mod root {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::{Filter, Happening, Passed, Recorder, Status, Tail, Tally, What};
+}
+
+/// Names in [`model`](crate::model).
+pub(crate) mod model {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::{Draw, End, LatencyIs, Quantiles, Schedule, Turn};
+}
+
+/// Names in [`trace`](crate::trace).
+pub(crate) mod trace {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::{Filter, Happening, Loss, PEERS_MAX, Recorder, What, chrome, shiviz};
+}
+
 /// The old name of [`CounterRng`].
 #[deprecated(note = "renamed to `CounterRng`")]
 #[doc(hidden)]

@@ -25,8 +25,7 @@ mod testing;
 pub mod trace;
 mod world;
 
-#[expect(deprecated, reason = "old names stay reachable at their old paths")]
-pub use compat::{Filter, Happening, Passed, Recorder, Status, Tail, Tally, What};
+pub use compat::root::*;
 pub use disk::{Disk, UnsyncedWrites};
 pub use experiment::{Experiment, NetOf};
 pub use net::{CutId, Direction, LinkShape, Net, NetStats, PeerTraffic, Setup, Shapes};

@@ -17,8 +17,7 @@ mod regions;
 mod topology;
 mod units;
 
-#[expect(deprecated, reason = "old names stay reachable at their old paths")]
-pub use crate::compat::{Draw, End, LatencyIs, Quantiles, Schedule, Turn};
+pub use crate::compat::model::*;
 pub use churn::{Churn, ChurnEvent, ChurnModel, ChurnProcess};
 pub use distribution::Distribution;
 pub use error::ModelError;

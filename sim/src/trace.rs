@@ -10,8 +10,7 @@ mod text;
 
 use synod_machine::{PeerId, Time};
 
-#[expect(deprecated, reason = "old names stay reachable at their old paths")]
-pub use crate::compat::{Filter, Happening, Loss, PEERS_MAX, Recorder, What, chrome, shiviz};
+pub use crate::compat::trace::*;
 pub use chrome::chrome_trace;
 pub use event::{LossCause, TEXT_MAX, TraceEvent, TraceEventKind};
 pub use filter::{TRACED_PEERS_MAX, TraceFilter};

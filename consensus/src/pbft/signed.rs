@@ -28,8 +28,7 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
     /// Every new statement must implement this method: its default calls the old method, whose
     /// default calls this one.
     fn check_content(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
-        #[expect(deprecated, reason = "implementations of the old method still take effect")]
-        self.holds(by, rules)
+        crate::compat::old_methods::holds(self, by, rules)
     }
 
     /// The number of votes in it that [`check_content`](Self::check_content) checks.

@@ -25,8 +25,7 @@ pub trait Proposal: Wire + PartialEq {
     /// Whether the content matches [`id`](Self::id). Without this check, a relay could attach other
     /// content to a valid id.
     fn matches_id(&self) -> bool {
-        #[expect(deprecated, reason = "implementations of the old method still take effect")]
-        self.is_whole()
+        crate::compat::old_methods::is_whole(self)
     }
 
     /// The old name of [`matches_id`](Self::matches_id).

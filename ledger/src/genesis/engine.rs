@@ -48,16 +48,8 @@ impl Engine {
 
     /// Returns the name of the engine in a genesis file.
     pub fn as_str(&self) -> &str {
-        #[expect(deprecated, reason = "it has the names of the built-in engines")]
-        if let Self::Other(other) = self { &other.name } else { self.name() }
-    }
-
-    /// Like [`as_str`](Self::as_str), but returns `other` for all engines that are not built in.
-    #[deprecated(note = "use `as_str`")]
-    #[doc(hidden)]
-    pub const fn name(&self) -> &'static str {
         match self {
-            Self::Other(_) => "other",
+            Self::Other(other) => &other.name,
             Self::Pbft(_) => "pbft",
             Self::Pos(_) => "pos",
             Self::Pow(_) => "pow",
