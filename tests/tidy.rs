@@ -334,13 +334,12 @@ fn added_engines_are_short_and_no_other_crate_names_them() {
 
 /// The code that makes a genesis, or must know the rules on its own: the simulator's miners,
 /// oracles and forgers, benchmarks, and helpers of tests.
-const MAY_NAME_ENGINES: [&str; 22] = [
+const MAY_NAME_ENGINES: [&str; 21] = [
     "classics/src/state/ledger_snapshot.rs",
     "consensus",
     "fuzz",
     "ledger",
     "localnet/src/bench",
-    "localnet/src/episode/description.rs",
     "localnet/src/settings.rs",
     "localnet/src/settings",
     "node/src/api/testing.rs",

@@ -143,7 +143,12 @@ impl Chain {
 
     fn new(genesis: VersionedGenesis, relay: BlockRelay) -> Result<Self, ChainError> {
         genesis.check()?;
-        let rule = Rule::checked(&genesis.engine, genesis.version(), genesis.lottery())?;
+        let rule = Rule::checked(
+            &genesis.engine,
+            genesis.version(),
+            genesis.lottery(),
+            genesis.further_params(),
+        )?;
         let block = genesis.block();
         let first = block.shared_header();
         Ok(Self {

@@ -10,6 +10,7 @@
 //! engine needs, and `docs/your-own-engine.md` leads through one.
 
 mod about;
+pub(crate) mod built_in;
 mod context;
 mod description;
 mod state;
@@ -27,6 +28,7 @@ pub use synod_ledger::{
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
 
 pub use self::about::{About, Faults, HeaderProof, Makers, all, find};
+pub use self::built_in::params_of;
 pub use self::context::Context;
 pub(crate) use self::context::Request;
 pub use self::description::{Description, Mark, VertexFacts, VoteCount};

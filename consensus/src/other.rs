@@ -34,6 +34,7 @@ use synod_machine::{Key, Reject, Time, wire};
 pub use self::adversary::Adversary;
 pub use self::builder::{Executed, Selection, Stamp};
 pub use self::config::{Config, Parameters, SwarmSetting};
+pub(crate) use self::config::{fields_of, parse_own};
 use self::host::Host;
 pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};

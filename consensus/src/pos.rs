@@ -38,6 +38,7 @@
 mod engine;
 mod minting;
 mod offences;
+mod parameters;
 mod slashing;
 
 use alloc::vec::Vec;
@@ -53,6 +54,7 @@ use synod_machine::{Bytes, Time};
 
 pub(crate) use self::engine::PosEngine;
 pub use self::offences::{PENDING_EVIDENCE_MAX, PendingEvidence, SEARCHED_BRANCHES_MAX};
+pub(crate) use self::parameters::PosParameters;
 use crate::HeaderError;
 use crate::retarget::Intervals;
 use crate::rule::check_successor;

@@ -6,13 +6,14 @@
 use core::time::Duration;
 
 use synod_ledger::{
-    BlockId, BlockTree, Engine as EngineParams, Header, Lottery, RulesVersion, SharedHeader, U256,
+    BlockId, BlockTree, Engine as EngineParams, EngineFields, Header, Lottery, RulesVersion,
+    SharedHeader, U256,
 };
 use synod_machine::{Bytes, Reject, Time};
 
-use crate::engine::{About, Engine, EngineError, HeaderProof, OtherRule};
+use crate::engine::{About, Engine, EngineError, HeaderProof, OtherRule, built_in};
 use crate::pbft::PbftEngine;
-use crate::pos::PosEngine;
+use crate::pos::{PosEngine, PosParameters};
 use crate::pow::PowEngine;
 use crate::{PbftRule, PosRule, PowRule};
 
@@ -129,21 +130,40 @@ impl Rule {
     /// If the program lacks the engine, or the engine refuses its parameters.
     /// [`Chain`](crate::Chain) returns an error.
     pub fn with_version(engine: &EngineParams, version: RulesVersion, lottery: Lottery) -> Self {
-        Self::checked(engine, version, lottery).unwrap_or_else(|error| panic!("{error}"))
+        let rule = Self::checked(engine, version, lottery, &EngineFields::new());
+        rule.unwrap_or_else(|error| panic!("{error}"))
     }
 
     pub(crate) fn checked(
         engine: &EngineParams,
         version: RulesVersion,
         lottery: Lottery,
+        further: &EngineFields,
     ) -> Result<Self, EngineError> {
+        let wrong = |about: &About, reason| EngineError::Params { engine: about.name, reason };
         Ok(match engine {
-            EngineParams::Other(params) => Self::Other(OtherRule::new(params)?),
-            EngineParams::Pbft(params) => Self::Pbft(PbftRule::new(params.clone())),
+            EngineParams::Other(params) => {
+                let rule = OtherRule::new(params)?;
+                if !further.is_empty() {
+                    let reason = "its parameters belong in the section `engine.params`".into();
+                    return Err(wrong(rule.engine().about(), reason));
+                }
+                Self::Other(rule)
+            }
+            EngineParams::Pbft(params) => {
+                let rule = PbftRule::with_further_params(params.clone(), further);
+                Self::Pbft(rule.map_err(|reason| wrong(&PbftEngine::ABOUT, reason))?)
+            }
             EngineParams::Pos(params) => {
+                built_in::read::<PosParameters>(params, further)
+                    .map_err(|reason| wrong(&PosEngine::ABOUT, reason))?;
                 Self::Pos(PosRule::with_version(params.clone(), version).with_lottery(lottery))
             }
-            EngineParams::Pow(params) => Self::Pow(PowRule::with_version(params.clone(), version)),
+            EngineParams::Pow(params) => {
+                built_in::read::<()>(params, further)
+                    .map_err(|reason| wrong(&PowEngine::ABOUT, reason))?;
+                Self::Pow(PowRule::with_version(params.clone(), version))
+            }
         })
     }
 

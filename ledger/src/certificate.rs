@@ -93,7 +93,9 @@ impl Certificate {
     /// of `chain`.
     ///
     /// The votes must be sorted by validator index without duplicates. All of them must be valid,
-    /// including those beyond the quorum.
+    /// including those beyond the quorum. The signatures of a certificate that
+    /// [`of_verified_votes`](Self::of_verified_votes) made for this block are trusted, whatever the
+    /// chain and the keys. Simulated peers share such a certificate without decoding it.
     pub fn verify(
         &self,
         validators: &[PublicKey],
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn votes_that_the_maker_has_verified_are_trusted_only_by_it_and_for_that_block() {
+    fn votes_that_the_maker_has_verified_are_trusted_only_for_that_block_and_until_decoded() {
         let unsigned = |indices: &[u8]| indices.iter().map(|it| (*it, Signature::NONE)).collect();
         let own = |indices| Certificate::of_verified_votes(2, Height(5), ID, unsigned(indices));
         let certificate = own(&[0, 1, 2]);

@@ -12,9 +12,9 @@ use crate::{
 pub(crate) mod root {
     #[expect(deprecated, reason = "old names stay exported")]
     pub use super::{
-    Batch, Connected, Inserted, Loss, Node, Outcome, Outlook, Overlay, Place, Status, WINDOW_MAX,
-    check_alone, kernel, remember_valid_signatures, seal, threshold,
-};
+        Batch, Connected, Inserted, Loss, Node, Outcome, Outlook, Overlay, Place, Status,
+        WINDOW_MAX, check_alone, kernel, remember_valid_signatures, seal, threshold,
+    };
 }
 
 /// The old name of [`SignatureBatch`].

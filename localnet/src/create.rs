@@ -16,16 +16,17 @@ use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::time::{Duration, SystemTime};
 
-use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, PaymentRoute};
-use synod_ledger::{Amount, Balance, Genesis, PublicKey, SecretKey, Validator, VersionedGenesis};
+use synod_ledger::{Amount, Balance, PublicKey, SecretKey, Validator, VersionedGenesis};
 use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind,
 };
 use synod_node::net::{Identity, IdentityError, Multiaddr};
+use synod_scenario::Scenario;
+use synod_scenario::config::Founders;
 
+use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::files;
 use crate::lock::{LOCK, NetworkLock};
@@ -172,19 +173,24 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
 /// The overlays of the network, which all peers join. The first peer is the server of the central
 /// index.
 pub fn overlays_config(manifest: &Manifest) -> OverlaysConfig {
-    let Settings { transport, dht, search, gossip, .. } = &manifest.settings;
+    let Settings { transport, dht, search, .. } = &manifest.settings;
     let index = manifest.peers[0].addresses(*transport).into_iter().take(1);
-    let defaults = OverlaysConfig::default();
-    let has_overlays = !dht.is_empty() || !search.is_empty() || gossip.table().is_some();
-    let members = if has_overlays { manifest.peers.len() } else { 0 };
     OverlaysConfig {
         dht: dht.clone(),
         index: if search.contains(&SearchKind::Index) { index.collect() } else { Vec::new() },
         round_ms: (manifest.layout.as_ref().and_then(|layout| layout.round_ms))
-            .unwrap_or(defaults.round_ms.max(ROUND_MS_PER_PEER * members as u64)),
+            .unwrap_or_else(|| overlay_round_ms(&manifest.settings)),
         search: search.clone(),
-        ..defaults
+        ..OverlaysConfig::default()
     }
+}
+
+/// The time between two rounds of the overlays' maintenance.
+pub(crate) fn overlay_round_ms(settings: &Settings) -> u64 {
+    let Settings { dht, search, gossip, nodes, .. } = settings;
+    let has_overlays = !dht.is_empty() || !search.is_empty() || gossip.table().is_some();
+    let members = if has_overlays { *nodes } else { 0 };
+    OverlaysConfig::default().round_ms.max(ROUND_MS_PER_PEER * members as u64)
 }
 
 /// The peers share one machine, so the upkeep of more than twenty is slowed down to cost no more
@@ -277,19 +283,20 @@ pub(crate) fn fill(
         balances.push(balance);
     }
     let peers = make_peers(dir, settings, &wallets)?;
-    if settings.consensus.makers() == Makers::Stakers {
-        balances
-            .extend(peers.iter().map(|(entry, key)| stake_of(&entry.name, *key, settings.stake)));
-    }
     let validators: Vec<Validator> = peers
         .iter()
         .map(|(entry, key)| Validator { name: entry.name.clone(), key: *key })
         .collect();
     let peers = peers.into_iter().map(|(entry, _)| entry).collect();
-    let genesis = match blueprint {
-        Some(blueprint) => blueprint.genesis(&validators, &balances),
-        None => make_genesis(settings, balances, validators),
+    // A scenario's hash rate is divided among its miners, so it counts light peers too.
+    let (scenario, miners) = match blueprint {
+        Some(blueprint) => (blueprint.scenario().clone(), settings.nodes),
+        None => (settings.scenario()?, settings.full_count()),
     };
+    let mut founders = founders(&scenario, settings, balances, validators);
+    founders.hash_rate = Some(settings.hash_rate.saturating_mul(miners as u64));
+    let genesis = scenario.chain.genesis(scenario.peers, &founders);
+    let genesis = genesis.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
     genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
     check_route(&genesis, settings.payments)?;
     let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
@@ -390,7 +397,7 @@ fn seeded_key(purpose: &'static str, seed: u64, name: &str) -> [u8; 32] {
 
 /// The name of the wallet that receives a peer's block rewards.
 pub fn miner_wallet(peer: &str) -> String {
-    format!("miner-{peer}")
+    format!("{MINER_PREFIX}{peer}")
 }
 
 /// The run file in a data folder, if there is one. A killed node leaves its run file behind.
@@ -398,37 +405,30 @@ pub fn run_file(data: &Path) -> Option<RunFile> {
     RunFile::read(data).ok().flatten()
 }
 
-/// A peer's stake in the genesis, owned by the wallet that receives its block rewards.
-fn stake_of(peer: &str, key: PublicKey, amount: Amount) -> Balance {
-    Balance { name: miner_wallet(peer), address: key.address(), amount, stake: amount, coins: 1 }
+/// What the genesis of real nodes has beside their scenario.
+fn founders(
+    scenario: &Scenario,
+    settings: &Settings,
+    wallets: Vec<Balance>,
+    nodes: Vec<Validator>,
+) -> Founders {
+    let is_devnet = settings.play.is_some();
+    let time_unix_ms = if is_devnet { PLAY_START_UNIX_MS } else { now_unix_ms() };
+    let mut founders = Founders::simulated(&scenario.chain, time_unix_ms);
+    founders.name.clone_from(&settings.name);
+    founders.wallets = wallets;
+    founders.nodes = nodes;
+    founders.stake_prefix = MINER_PREFIX;
+    founders.is_devnet = is_devnet;
+    founders
 }
 
-/// The genesis of a new network with these peers.
-fn make_genesis(
-    settings: &Settings,
-    balances: Vec<Balance>,
-    mut peers: Vec<Validator>,
-) -> VersionedGenesis {
-    peers.truncate(settings.validator_count());
-    let engine = settings.engine(peers).expect("the settings are checked");
-    let is_play = settings.play.is_some();
-    let now =
-        SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("the clock is after 1970");
-    let now = if is_play { PLAY_START } else { now };
-    let genesis = Genesis {
-        name: settings.name.clone(),
-        time_unix_ms: u64::try_from(now.as_millis()).expect("the time fits into 64 bits"),
-        engine,
-        ledger: settings.ledger.params(),
-        balances,
-    };
-    let genesis = VersionedGenesis::newest(genesis).with_lottery(settings.lottery);
-    if is_play { genesis.for_play() } else { genesis }
-}
+/// How the names of the wallets begin that have the peers' stakes and block rewards.
+const MINER_PREFIX: &str = "miner-";
 
 /// The time at which all chains to play with begin: 1 January 2026, since 1970. Their time moves by
 /// their blocks.
-const PLAY_START: Duration = Duration::from_secs(1_767_225_600);
+const PLAY_START_UNIX_MS: u64 = 1_767_225_600_000;
 
 /// The name of a node's store in its data folder.
 pub(crate) const STORE: &str = synod_node::store::FILE;

@@ -2,7 +2,7 @@
 //! default.
 
 mod consensus;
-mod engine;
+mod scenario;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,7 +21,6 @@ use synod_scenario::{input, real};
 use synod_sim::model::Links;
 
 pub use self::consensus::Consensus;
-pub(crate) use self::engine::params_of;
 use crate::error::LocalnetError;
 use crate::files;
 
@@ -417,7 +416,8 @@ impl Settings {
         let with_new_params = Self { params: new.params.clone(), ..self.clone() };
         if new.consensus == self.consensus && with_new_params.all_params() != self.all_params() {
             let show = |settings: &Self| {
-                serde_json::to_string(&settings.all_params()).expect("they are JSON values")
+                serde_json::to_string(&settings.all_params().unwrap_or_default())
+                    .expect("they are JSON values")
             };
             return contradiction("params", show(self), show(&with_new_params));
         }

@@ -252,6 +252,34 @@ pub(crate) mod overlay {
     }
 }
 
+/// Names in [`real`](crate::real).
+pub(crate) mod real {
+    use synod_ledger::{Address, Validator, VersionedGenesis};
+
+    use crate::Scenario;
+    use crate::config::Founders;
+
+    /// The genesis of a scenario's real nodes. `nodes` has the names and keys of all peers, `users`
+    /// the addresses of the eight wallets, and `hash_rate` the hashes per second of all miners.
+    #[deprecated(note = "use `ChainConfig::genesis`")]
+    #[doc(hidden)]
+    pub fn genesis(
+        scenario: &Scenario,
+        (nodes, users): (&[Validator], &[Address]),
+        hash_rate: u64,
+        time_unix_ms: u64,
+    ) -> VersionedGenesis {
+        let mut founders = Founders::simulated(&scenario.chain, time_unix_ms);
+        founders.name.clone_from(&scenario.name);
+        founders.nodes = nodes.to_vec();
+        founders.hash_rate = Some(hash_rate);
+        for (wallet, user) in founders.wallets.iter_mut().zip(users) {
+            wallet.address = *user;
+        }
+        scenario.chain.genesis(scenario.peers, &founders).expect("the scenario was checked")
+    }
+}
+
 /// Names in [`swarm`](crate::swarm).
 pub(crate) mod swarm {
     use std::ops::Range;

@@ -8,11 +8,13 @@ mod actions;
 mod adversaries;
 mod chain;
 mod error;
+mod genesis;
 mod gossip;
 mod kinds;
 mod mining;
 mod other_engine;
 mod overlays;
+mod params;
 mod peer_selection;
 mod places;
 mod reference;
@@ -37,9 +39,9 @@ use crate::{ChurnSchedule, Load, Plan, RunPlan, Stop, input, twins};
 pub use crate::compat::config::*;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
-pub(crate) use chain::Founders;
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
 pub use error::{ScenarioError, TextPosition};
+pub use genesis::Founders;
 pub use gossip::{
     FloodConfig, GossipConfig, Interest, KadcastConfig, MeshConfig, Mode, Phase, PlumtreeConfig,
     RumourConfig,
@@ -363,7 +365,7 @@ impl Scenario {
             absent: self.absent.draw(self.peers, seed, "absent")?,
             adversaries: adversaries::draw(
                 &self.adversaries,
-                &self.chain.engine,
+                &self.chain.with_params_in_place().map_err(|it| it.within("chain"))?.engine,
                 self.peers,
                 seed,
             )?,

@@ -1,33 +1,19 @@
 //! What real nodes make of a scenario: the fields that they refuse, and those that they only
 //! approximate. `synod-localnet` runs the rest.
 
-use synod_ledger::{Address, Validator, VersionedGenesis};
 use synod_machine::PeerId;
 
 pub use crate::by_role::{Roles, Standing};
 pub use crate::chain_experiment::START_SPREAD;
+pub use crate::compat::real::*;
 use crate::config::{
-    Action, Check, Founders, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail,
-    ValidatorBehaviour,
+    Action, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail, ValidatorBehaviour,
 };
 use crate::twins::TWINS;
 use crate::{RunPlan, Scenario};
 
 /// The maximum number of peers on one machine. Each needs about 40 MB of memory.
 pub const PEERS_MAX: usize = 500;
-
-/// The genesis of a scenario's real nodes. `nodes` has the names and keys of all peers, `users` the
-/// addresses of the eight wallets, and `hash_rate` the hashes per second of all miners.
-pub fn genesis(
-    scenario: &Scenario,
-    (nodes, users): (&[Validator], &[Address]),
-    hash_rate: u64,
-    time_unix_ms: u64,
-) -> VersionedGenesis {
-    let founders =
-        Founders { peers: scenario.peers, users, nodes, real_hash_rate: Some(hash_rate) };
-    scenario.chain.genesis(&scenario.name, time_unix_ms, &founders)
-}
 
 /// All fields of a scenario that real nodes cannot run, each with the reason. `plan` is the
 /// scenario's.

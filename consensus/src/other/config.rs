@@ -14,7 +14,7 @@ use synod_machine::Rng;
 
 use crate::pbft::ValidatorId;
 
-/// The parameters of an added engine: a struct whose fields a genesis, a scenario or
+/// The parameters of an engine: a struct whose fields a genesis, a scenario or
 /// `synod up --param` can set. A field that nobody sets has its default.
 pub trait Parameters:
     Serialize + DeserializeOwned + Clone + Debug + Default + Send + Sync + 'static
@@ -107,7 +107,7 @@ fn is_early_max(name: &str) -> bool {
 }
 
 /// The fields of parameters. TOML has no null, so those without a value are left out.
-pub(super) fn fields_of<P: Parameters>(params: &P) -> EngineFields {
+pub(crate) fn fields_of<P: Parameters>(params: &P) -> EngineFields {
     let mut fields = all_fields_of(params);
     fields.retain(|_, value| !value.is_null());
     fields
@@ -121,18 +121,24 @@ fn all_fields_of<P: Parameters>(params: &P) -> EngineFields {
     }
 }
 
+/// Like [`parse_own`], but checks and skips [`EARLY_MAX`], unless the engine has it itself.
+pub(super) fn parse<P: Parameters>(given: &EngineFields) -> Result<P, String> {
+    let mut own = given.clone();
+    if !all_fields_of(&P::default()).keys().any(|name| is_early_max(name)) {
+        early_max_ms(given)?;
+        own.retain(|name, _| !is_early_max(name));
+    }
+    parse_own(&own)
+}
+
 /// The defaults with the `given` values. Names may have `-` or `_`, because scenarios use one and a
 /// genesis the other.
-pub(super) fn parse<P: Parameters>(given: &EngineFields) -> Result<P, String> {
+pub(crate) fn parse_own<P: Parameters>(given: &EngineFields) -> Result<P, String> {
     let mut params = P::default();
     let mut fields = all_fields_of(&P::default());
     for (name, value) in given {
         let is_meant = |known: &&String| known.replace('-', "_") == name.replace('-', "_");
         let Some(known) = fields.keys().find(is_meant).cloned() else {
-            if is_early_max(name) {
-                early_max_ms(given)?;
-                continue;
-            }
             let names: Vec<&str> = fields.keys().map(String::as_str).collect();
             let expected = if names.is_empty() {
                 "it has none".to_string()

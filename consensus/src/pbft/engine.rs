@@ -22,8 +22,7 @@ use synod_machine::{Input, Key, Out, Parent, Protocol, Time};
 use super::reply::{Clients, Replies};
 use super::rule::PbftRule;
 use super::{
-    Agreement, Command, Decision, Event as Voted, Proposal, RequestId, Settings, ValidatorIdentity,
-    View,
+    Agreement, Command, Decision, Event as Voted, Proposal, RequestId, ValidatorIdentity, View,
 };
 use crate::engine::{
     About, ChainEvent, Context, Description, Engine, EngineState, Faults, HeaderProof, Role,
@@ -150,15 +149,7 @@ impl Engine for PbftEngine {
     }
 
     fn restore(rule: &PbftRule, params: &Params, _: &BlockTree, disk: Vec<(Key, Record)>) -> Self {
-        let rule = rule.params();
-        let settings = Settings {
-            view_timeout: Duration::from_millis(rule.view_timeout_ms),
-            batch_delay: Duration::from_millis(rule.batch_delay_ms),
-            batch_max: rule.batch_max,
-            checkpoint_interval: rule.checkpoint_interval,
-            window: rule.watermark_window,
-            ..Settings::default()
-        };
+        let settings = rule.settings();
         let rules = params.chain.voting_rules().expect("the chain has validators");
         let signer = params.signer.clone();
         let identity = signer

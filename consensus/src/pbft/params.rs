@@ -4,6 +4,7 @@ use core::time::Duration;
 
 use synod_ledger::SecretKey;
 
+use super::PbftParameters;
 use super::types::VotingRules;
 use super::view_change::PIPELINE_DEPTH_MAX;
 
@@ -36,24 +37,7 @@ pub struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        Self {
-            // PBFT libraries of 1999 waited some seconds on a LAN. Two seconds are enough for four
-            // of the longest round trips between continents, and for the transfer of a full block.
-            view_timeout: Duration::from_secs(2),
-            // Half a round trip between nearby data centres. A longer wait would cost more time
-            // than a larger batch saves.
-            batch_delay: Duration::from_millis(2),
-            batch_max: 1_000,
-            // TOCS 2002, section 8: K = 128, and L = 2K.
-            checkpoint_interval: 128,
-            window: 256,
-            // A height takes three message delays. With three proposals in flight, each can be in a
-            // different phase, and the fourth is ready to follow.
-            in_flight_max: 4,
-            is_rejoining: false,
-            // Longer than a round trip around the world, and a quarter of the view timeout.
-            resend: Duration::from_millis(500),
-        }
+        PbftParameters::default().settings()
     }
 }
 

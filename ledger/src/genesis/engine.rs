@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::other::canonical_params;
 use super::{GenesisError, OtherParams, check_name};
 use crate::{CompactTarget, PublicKey, StakeRules, VOTES_MAX};
 
@@ -228,12 +229,12 @@ pub(super) enum CanonicalRetarget {
 impl Engine {
     pub(super) fn canonical(&self) -> Canonical<'_> {
         match self {
-            Self::Other(other @ OtherParams { name, block_time_ms, validators, .. }) => {
+            Self::Other(OtherParams { name, block_time_ms, validators, params }) => {
                 Canonical::Other {
                     name,
                     block_time_ms: *block_time_ms,
                     validators,
-                    params: other.canonical_params(),
+                    params: canonical_params(params),
                 }
             }
             Self::Pbft(pbft) => Canonical::Pbft(pbft),

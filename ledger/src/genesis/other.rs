@@ -36,14 +36,13 @@ impl OtherParams {
         check_block_time(self.block_time_ms)?;
         check_validators(&self.validators, 1)
     }
+}
 
-    /// The engine's own parameters as JSON with sorted keys, which is what the chain's id depends
-    /// on.
-    pub(super) fn canonical_params(&self) -> String {
-        let mut params = FieldValue::Object(self.params.clone().into_iter().collect());
-        params.sort_all_objects();
-        params.to_string()
-    }
+/// Parameters as JSON with sorted keys, which is what the chain's id depends on.
+pub(super) fn canonical_params(params: &EngineFields) -> String {
+    let mut params = FieldValue::Object(params.clone().into_iter().collect());
+    params.sort_all_objects();
+    params.to_string()
 }
 
 impl Serialize for Engine {

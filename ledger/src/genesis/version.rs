@@ -8,7 +8,8 @@ use core::ops::Deref;
 use serde::{Deserialize, Serialize};
 use synod_machine::Bytes;
 
-use super::{Balance, Engine, Genesis, chain_id_of};
+use super::other::canonical_params;
+use super::{Balance, Engine, EngineFields, Genesis, chain_id_of};
 use crate::{Block, ChainId, LedgerParams, Rules, digest};
 
 /// A version of the rules by which blocks are valid.
@@ -106,12 +107,14 @@ pub struct VersionedGenesis {
     version: RulesVersion,
     lottery: Lottery,
     is_play: bool,
+    further_params: EngineFields,
 }
 
 impl VersionedGenesis {
     /// Returns the genesis of a chain with this version of the rules.
     pub const fn new(genesis: Genesis, version: RulesVersion) -> Self {
-        Self { genesis, version, lottery: version.lottery(), is_play: false }
+        let further_params = EngineFields::new();
+        Self { genesis, version, lottery: version.lottery(), is_play: false, further_params }
     }
 
     /// Returns the genesis of a new chain, which has the newest version of the rules.
@@ -134,6 +137,19 @@ impl VersionedGenesis {
         self
     }
 
+    /// Returns the same genesis with parameters of a built-in engine for which its struct in
+    /// [`Engine`] has no field. These structs cannot grow, because programs build them field by
+    /// field. In a genesis file, the parameters are the section `params`.
+    pub fn with_further_params(mut self, params: EngineFields) -> Self {
+        self.further_params = params;
+        self
+    }
+
+    /// Returns the parameters of [`with_further_params`](Self::with_further_params).
+    pub const fn further_params(&self) -> &EngineFields {
+        &self.further_params
+    }
+
     /// Returns whether this is a chain to play with, as tests and demonstrations do: its blocks are
     /// made when somebody asks for them, and its time moves by its blocks instead of by a clock.
     pub const fn is_play(&self) -> bool {
@@ -150,9 +166,14 @@ impl VersionedGenesis {
         self.lottery
     }
 
-    /// Returns the digest of all fields, the version, the lottery, and whether it is for play.
+    /// Returns the digest of all fields, the version, the lottery, the further parameters, and
+    /// whether it is for play.
     pub fn digest(&self) -> Bytes<32> {
-        let digest = self.rules_digest();
+        let mut digest = self.rules_digest();
+        if !self.further_params.is_empty() {
+            let params = canonical_params(&self.further_params);
+            digest = crate::digest("genesis with parameters", &(digest, params));
+        }
         if self.is_play { crate::digest("play genesis", &digest) } else { digest }
     }
 
@@ -223,6 +244,8 @@ struct GenesisFile {
     name: String,
     time_unix_ms: u64,
     engine: Engine,
+    #[serde(default, skip_serializing_if = "EngineFields::is_empty")]
+    params: EngineFields,
     ledger: LedgerParams,
     balances: Vec<Balance>,
 }
@@ -231,23 +254,33 @@ impl TryFrom<GenesisFile> for VersionedGenesis {
     type Error = &'static str;
 
     fn try_from(file: GenesisFile) -> Result<Self, &'static str> {
-        let GenesisFile { rules, lottery, play, name, time_unix_ms, engine, ledger, balances } =
-            file;
+        let GenesisFile {
+            rules,
+            lottery,
+            play,
+            name,
+            time_unix_ms,
+            engine,
+            params,
+            ledger,
+            balances,
+        } = file;
         if rules.is_first() && lottery == Some(Lottery::Epoch) {
             return Err("`lottery = \"epoch\"` needs `rules = 2`");
         }
         let genesis = Self::new(Genesis { name, time_unix_ms, engine, ledger, balances }, rules);
         let genesis = genesis.with_lottery(lottery.unwrap_or_else(|| rules.lottery()));
+        let genesis = genesis.with_further_params(params);
         Ok(if play { genesis.for_play() } else { genesis })
     }
 }
 
 impl From<VersionedGenesis> for GenesisFile {
-    fn from(
-        VersionedGenesis { genesis, version, lottery, is_play: play }: VersionedGenesis,
-    ) -> Self {
+    fn from(versioned: VersionedGenesis) -> Self {
+        let VersionedGenesis { genesis, version, lottery, is_play: play, further_params: params } =
+            versioned;
         let Genesis { name, time_unix_ms, engine, ledger, balances } = genesis;
         let lottery = Some(lottery).filter(|lottery| *lottery != version.lottery());
-        Self { rules: version, lottery, play, name, time_unix_ms, engine, ledger, balances }
+        Self { rules: version, lottery, play, name, time_unix_ms, engine, params, ledger, balances }
     }
 }

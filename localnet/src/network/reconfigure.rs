@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::{Duration, Instant};
 
+use synod_consensus::engine::params_of;
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
 
@@ -16,7 +17,7 @@ use crate::create::{LOOPBACK, check_route, node_config, read_config, save_config
 use crate::error::LocalnetError;
 use crate::manifest::{MANIFEST, Manifest};
 use crate::ports;
-use crate::settings::{Settings, Transport, params_of};
+use crate::settings::{Settings, Transport};
 
 /// The time for killed peers to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
@@ -40,7 +41,7 @@ impl Network {
     pub(crate) fn settings_with_params(&self) -> Result<Settings, LocalnetError> {
         let mut settings = self.manifest.settings.clone();
         if self.manifest.layout.is_some() && settings.params.is_empty() {
-            settings.params = params_of(&load_genesis(&self.genesis_path())?.engine);
+            settings.params = params_of(&load_genesis(&self.genesis_path())?);
         }
         Ok(settings)
     }

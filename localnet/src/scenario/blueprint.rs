@@ -3,7 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use synod_ledger::{Address, Balance, Validator, VersionedGenesis};
+use synod_consensus::engine::params_of;
+use synod_ledger::EngineFields;
 use synod_machine::PeerId;
 use synod_node::config::{DhtKind, SearchKind};
 use synod_scenario::config::{GossipConfig, Retarget};
@@ -12,7 +13,6 @@ use synod_scenario::payer::PEOPLE;
 use synod_scenario::{RunPlan, Scenario, real};
 
 use super::{INPUTS, Layout, SCENARIO};
-use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::files;
 use crate::settings::{Consensus, Gossip, LedgerSettings, Settings, WalletSettings, peer_name};
@@ -95,7 +95,7 @@ impl Blueprint {
         &self.scenario
     }
 
-    /// The settings of the network. The genesis has the engine's further parameters.
+    /// The settings of the network.
     pub(crate) fn settings(&self) -> Settings {
         let Self { scenario, plan, gossip, .. } = self;
         let chain = &scenario.chain;
@@ -113,7 +113,11 @@ impl Blueprint {
             validators: chain.engine.validator_count(scenario.peers) as usize,
             consensus: Consensus::named(plan.chain.about().name)
                 .expect("the chain has this engine"),
-            params: chain.engine.added_params().cloned().unwrap_or_default(),
+            params: match chain.engine.added_params() {
+                Some(_) => params_of(plan.chain.genesis()),
+                // The genesis has those of a built-in engine, as in earlier releases.
+                None => EngineFields::new(),
+            },
             hash_rate: HASH_RATE,
             block_time: chain.block_time.duration(),
             lottery: chain.lottery.into(),
@@ -140,13 +144,6 @@ impl Blueprint {
         let overlays = plan.overlays().filter(|_| scenario.overlays.is_some());
         overlays.iter().flat_map(|it| it.modes()).for_each(|overlay| settings.join(*overlay));
         settings
-    }
-
-    /// The genesis for nodes with these keys. `balances` begins with those of the wallets.
-    pub(crate) fn genesis(&self, nodes: &[Validator], balances: &[Balance]) -> VersionedGenesis {
-        let users: Vec<Address> = balances.iter().map(|balance| balance.address).collect();
-        let hash_rate = HASH_RATE * nodes.len() as u64;
-        real::genesis(&self.scenario, (nodes, &users), hash_rate, now_unix_ms())
     }
 
     pub(crate) fn layout(&self) -> Layout {

@@ -98,9 +98,7 @@ impl Settings {
                     "proof of stake needs 2s or more, because stakers have one attempt per second",
                 )
             }
-            Consensus::Pbft | Consensus::Pos | Consensus::Pow => {
-                self.engine(Vec::new()).map(drop).map_err(LocalnetError::Parameter)
-            }
+            Consensus::Pbft | Consensus::Pos | Consensus::Pow => self.chain().map(drop),
         }
     }
 }

@@ -1,22 +1,18 @@
 //! The chain of a scenario.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::{self, About};
-use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode, pow};
-use synod_ledger::{
-    Address, Amount, Balance, Engine, EngineFields, Genesis, LedgerParams, PbftParams, PosParams,
-    PowParams, VALIDATORS_MAX, Validator, VersionedGenesis,
-};
-use synod_machine::PeerId;
+use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode};
+use synod_ledger::{Amount, EngineFields, VALIDATORS_MAX};
 use synod_sim::model::{Span, number_or_text};
 
-use super::{OtherEngine, ScenarioError};
-use crate::payer::{balances, signer};
+use super::{Founders, OtherEngine, ScenarioError};
 
 /// An amount in coins with up to eight decimals, such as `"12.5"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,6 +30,11 @@ pub struct ChainConfig {
     #[serde(with = "super::other_engine")]
     #[schemars(with = "EngineConfig")]
     pub engine: EngineConfig,
+    /// Parameters of any engine, with the names that `synod up --param` takes, such as
+    /// `batch_delay_ms = 10`. None by default.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "serde_json::Value")]
+    pub params: EngineFields,
     /// The mean time between blocks, in whole milliseconds. The default is Bitcoin's ten minutes.
     pub block_time: Span,
     /// The maximum size of a block in bytes. The default is Bitcoin's 1 MB.
@@ -94,22 +95,22 @@ pub enum EngineConfig {
         /// How long a payment may wait before the validators replace the primary. Doubles with each
         /// view without progress. The default is enough for a few round trips between continents.
         /// Rounded up to milliseconds, like `batch-delay`.
-        #[serde(default = "two_seconds")]
+        #[serde(default = "defaults::view_timeout")]
         view_timeout: Span,
         /// How long the primary collects payments for a proposal while another proposal is in
         /// progress.
-        #[serde(default = "two_milliseconds")]
+        #[serde(default = "defaults::batch_delay")]
         batch_delay: Span,
         /// The maximum number of payments in a proposal.
-        #[serde(default = "a_thousand")]
+        #[serde(default = "defaults::batch_max")]
         batch_max: u32,
         /// The number of blocks between checkpoints. The default is from Castro and Liskov (TOCS
         /// 2002, section 8).
-        #[serde(default = "checkpoint_interval")]
+        #[serde(default = "defaults::checkpoint_interval")]
         checkpoint_interval: u64,
         /// The number of blocks after the last checkpoint that validators may vote on, at least
         /// `checkpoint-interval`. The default is from the same article.
-        #[serde(default = "watermark_window")]
+        #[serde(default = "defaults::watermark_window")]
         watermark_window: u64,
     },
     /// Proof of stake. The first peers have a stake, which changes during the run only if it is
@@ -129,14 +130,14 @@ pub enum EngineConfig {
         slasher: bool,
         /// The share of a slashed stake that goes to the producer of the block with the evidence,
         /// in 256ths. The default is the same as in a genesis file.
-        #[serde(default = "ten_parts")]
+        #[serde(default = "defaults::finder_share")]
         finder_share: u8,
         /// The depth below a block's parent at which stakes are read.
-        #[serde(default = "ten_blocks")]
+        #[serde(default = "defaults::stake_depth")]
         stake_depth: u32,
         /// The number of blocks between the unlocking of a stake and the first block in which it
         /// can be spent.
-        #[serde(default = "a_hundred_blocks")]
+        #[serde(default = "defaults::unbonding")]
         unbonding: u64,
     },
     /// Proof of work.
@@ -148,36 +149,50 @@ const fn a_thousand_coins() -> Coins {
     Coins(Amount::from_coins(1_000))
 }
 
-const fn ten_parts() -> u8 {
-    10
-}
+/// The defaults that the engines themselves have.
+mod defaults {
+    use serde::de::DeserializeOwned;
+    use synod_consensus::engine;
+    use synod_ledger::EngineFields;
+    use synod_sim::model::Span;
 
-const fn ten_blocks() -> u32 {
-    10
-}
+    pub(super) fn view_timeout() -> Span {
+        Span::from_millis(of("pbft", "view_timeout_ms"))
+    }
 
-const fn a_hundred_blocks() -> u64 {
-    100
-}
+    pub(super) fn batch_delay() -> Span {
+        Span::from_millis(of("pbft", "batch_delay_ms"))
+    }
 
-const fn two_seconds() -> Span {
-    Span::from_millis(2_000)
-}
+    pub(super) fn batch_max() -> u32 {
+        of("pbft", "batch_max")
+    }
 
-const fn two_milliseconds() -> Span {
-    Span::from_millis(2)
-}
+    pub(super) fn checkpoint_interval() -> u64 {
+        of("pbft", "checkpoint_interval")
+    }
 
-const fn a_thousand() -> u32 {
-    1_000
-}
+    pub(super) fn watermark_window() -> u64 {
+        of("pbft", "watermark_window")
+    }
 
-const fn checkpoint_interval() -> u64 {
-    128
-}
+    pub(super) fn finder_share() -> u8 {
+        of("pos", "finder_share")
+    }
 
-const fn watermark_window() -> u64 {
-    256
+    pub(super) fn stake_depth() -> u32 {
+        of("pos", "stake_depth")
+    }
+
+    pub(super) fn unbonding() -> u64 {
+        of("pos", "unbonding")
+    }
+
+    fn of<T: DeserializeOwned>(engine: &str, name: &str) -> T {
+        let about = engine::find(engine).expect("the engine is built in");
+        let defaults = about.complete_params(&EngineFields::new()).expect("defaults are valid");
+        T::deserialize(&defaults[name]).expect("the parameter has this type")
+    }
 }
 
 /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to the
@@ -267,6 +282,7 @@ impl Default for ChainConfig {
         Self {
             enabled: true,
             engine: EngineConfig::Pow,
+            params: EngineFields::new(),
             block_time: Span::from_millis(600_000),
             block_bytes_max: 1_000_000,
             block_bytes_min: 0,
@@ -296,8 +312,8 @@ impl ChainConfig {
         }
         self.engine.check(peers)?;
         let has_lots = matches!(self.engine, EngineConfig::Other(_) | EngineConfig::Pos { .. });
-        let founders = Founders { peers, users: &[], nodes: &[], real_hash_rate: None };
-        let genesis = self.genesis("simulated", if has_lots { seed } else { 0 }, &founders);
+        let founders = Founders::simulated(self, if has_lots { seed } else { 0 });
+        let genesis = self.genesis(peers, &founders)?;
         let chain = Chain::simulated_with_relay(genesis, self.block_relay()?);
         let chain = chain.map_err(|error| match error {
             ChainError::Engine(error) => {
@@ -314,38 +330,6 @@ impl ChainConfig {
         })
     }
 
-    /// The genesis of a chain whose fields were checked.
-    pub(crate) fn genesis(
-        &self,
-        name: &str,
-        time_unix_ms: u64,
-        founders: &Founders<'_>,
-    ) -> VersionedGenesis {
-        let hash_rate = founders.real_hash_rate.unwrap_or(NOMINAL_HASH_RATE);
-        let pow_params = PowParams {
-            target: pow::target_for(hash_rate, self.block_time.duration()),
-            block_time_ms: self.block_time.nanos() / NANOS_PER_MILLI,
-            retarget: match self.retarget {
-                Retarget::Lwma { window } => synod_ledger::Retarget::Lwma { window },
-                Retarget::Off => synod_ledger::Retarget::Off,
-            },
-            declared: founders.real_hash_rate.is_none(),
-        };
-        let ledger = LedgerParams {
-            subsidy: self.subsidy.0,
-            halving_interval: self.halving_interval,
-            maturity: self.maturity,
-            block_bytes_max: self.block_bytes_max,
-            fee_min: self.fee_min.0,
-        };
-        let mut balances = balances(self.coins, self.balance.0);
-        balances.iter_mut().zip(founders.users).for_each(|(it, user)| it.address = *user);
-        balances.extend(self.engine.stakes(founders));
-        let engine = self.engine.engine(founders, pow_params);
-        let genesis = Genesis { name: name.to_owned(), time_unix_ms, engine, ledger, balances };
-        VersionedGenesis::newest(genesis).with_lottery(self.lottery.into())
-    }
-
     fn block_relay(&self) -> Result<BlockRelay, ScenarioError> {
         if self.block_bytes_min > self.block_bytes_max {
             let expected = format!("at most block-bytes-max, which is {}", self.block_bytes_max);
@@ -358,25 +342,6 @@ impl ChainConfig {
             Relay::Push => RelayMode::Push,
         };
         Ok(BlockRelay { mode, bytes_min: self.block_bytes_min })
-    }
-}
-
-/// Who has a part in a genesis. Those that are not listed have the simulator's keys.
-pub(crate) struct Founders<'a> {
-    pub(crate) peers: u32,
-    /// The owners of the eight wallets.
-    pub(crate) users: &'a [Address],
-    /// The names and keys of the first peers.
-    pub(crate) nodes: &'a [Validator],
-    /// The hashes per second of all miners, unless proofs of work are simulated.
-    pub(crate) real_hash_rate: Option<u64>,
-}
-
-impl Founders<'_> {
-    fn peer(&self, peer: u32) -> Validator {
-        let simulated =
-            || Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
-        self.nodes.get(peer as usize).cloned().unwrap_or_else(simulated)
     }
 }
 
@@ -419,51 +384,6 @@ impl EngineConfig {
         }
     }
 
-    /// The engine and its parameters in the genesis. Proof of stake has the block time and the
-    /// retarget rule of `pow_params`.
-    fn engine(&self, founders: &Founders<'_>, pow_params: PowParams) -> Engine {
-        let count = self.validator_count(founders.peers);
-        let validators = (0..count).map(|peer| founders.peer(peer)).collect();
-        match *self {
-            Self::Other(OtherEngine { engine, ref params, .. }) => {
-                Engine::Other(engine.genesis(params.clone(), validators, pow_params.block_time_ms))
-            }
-            Self::Pbft {
-                view_timeout,
-                batch_delay,
-                batch_max,
-                checkpoint_interval,
-                watermark_window,
-                ..
-            } => Engine::Pbft(PbftParams {
-                validators,
-                view_timeout_ms: view_timeout.nanos().div_ceil(NANOS_PER_MILLI),
-                batch_delay_ms: batch_delay.nanos().div_ceil(NANOS_PER_MILLI),
-                batch_max,
-                checkpoint_interval,
-                watermark_window,
-            }),
-            Self::Pos { stake_depth, unbonding, slasher, finder_share, .. } => {
-                let stakes = self.stakes(founders);
-                let total_stake: u128 =
-                    stakes.iter().map(|balance| u128::from(balance.stake.0)).sum();
-                let difficulty = total_stake * u128::from(pow_params.block_time_ms) / 1_000;
-                Engine::Pos(PosParams {
-                    // On average, all stakes together win one block per block time.
-                    difficulty: u64::try_from(difficulty).unwrap_or(u64::MAX),
-                    block_time_ms: pow_params.block_time_ms,
-                    retarget: pow_params.retarget,
-                    stake_depth,
-                    unbonding,
-                    future_max_ms: PosParams::future_max_ms_for(pow_params.block_time_ms),
-                    slasher,
-                    finder_share,
-                })
-            }
-            Self::Pow => Engine::Pow(pow_params),
-        }
-    }
-
     /// The engine's description.
     pub fn about(&self) -> &'static About {
         let name = match self {
@@ -488,25 +408,9 @@ impl EngineConfig {
             Self::Pos { .. } | Self::Pow => 0,
         }
     }
-
-    /// The stakes in the genesis.
-    fn stakes(&self, founders: &Founders<'_>) -> Vec<Balance> {
-        let balance = |peer: u32, amount: Amount| {
-            let Validator { name, key } = founders.peer(peer);
-            Balance { name, address: key.address(), amount, stake: amount, coins: 1 }
-        };
-        let Self::Pos { minters, stake, shares, .. } = self else { return Vec::new() };
-        let share = |peer: u32| u64::from(shares.get(peer as usize).copied().unwrap_or(1));
-        (0..*minters)
-            .map(|peer| balance(peer, Amount(stake.0.0.saturating_mul(share(peer)))))
-            .collect()
-    }
 }
 
-const NANOS_PER_MILLI: u64 = 1_000_000;
-/// The hash rate, in hashes per second, from which the first target is computed. As nothing is
-/// hashed, the rate only has to be high enough for precise targets.
-const NOMINAL_HASH_RATE: u64 = 1_000_000;
+pub(super) const NANOS_PER_MILLI: u64 = 1_000_000;
 
 impl fmt::Display for Coins {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

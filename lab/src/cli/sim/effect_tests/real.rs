@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use synod_localnet::LocalnetError;
 use synod_localnet::network::Network;
 use synod_localnet::scenario::{Blueprint, emulation, first_peers};
+use synod_scenario::config::Founders;
 use synod_scenario::{Scenario, real};
 
 use super::cases::{Cases, parse};
@@ -54,7 +55,7 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
     let prepared = Network::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &blueprint);
     let network = prepared.unwrap_or_else(|it| panic!("{it}: {}", scenario.to_toml())).network;
     let manifest = network.manifest();
-    let genesis = real::genesis(scenario, (&[], &[]), 1_000, 0);
+    let genesis = scenario.chain.genesis(scenario.peers, &Founders::simulated(&scenario.chain, 0));
     let mut text = format!("{:?}", (&manifest.settings, &manifest.layout, genesis));
     for index in network.indices() {
         let mut emulation = emulation(&network.config_path(index)).expect("the files are whole");

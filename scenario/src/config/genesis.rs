@@ -1,0 +1,162 @@
+//! The one way from a scenario's chain to a genesis, for simulated peers and for real nodes.
+
+use synod_consensus::pow;
+use synod_ledger::{
+    Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PbftParams, PosParams,
+    PowParams, Validator, VersionedGenesis,
+};
+use synod_machine::PeerId;
+
+use super::chain::NANOS_PER_MILLI;
+use super::{ChainConfig, EngineConfig, OtherEngine, Retarget, ScenarioError};
+use crate::payer::{balances, signer};
+
+/// What a genesis has beside the scenario: its name and time, and the keys of wallets and peers.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Founders {
+    /// The chain's name.
+    pub name: String,
+    /// The time of the first block.
+    pub time_unix_ms: u64,
+    /// The balances of the wallets.
+    pub wallets: Vec<Balance>,
+    /// The names and keys of the first peers. The others have the simulator's.
+    pub nodes: Vec<Validator>,
+    /// The name of a stake is this text and the name of its peer.
+    pub stake_prefix: &'static str,
+    /// The hashes per second of all miners. Without it, proofs of work are simulated.
+    pub hash_rate: Option<u64>,
+    /// Whether the chain is a devnet's, on which every attempt makes a block.
+    pub is_devnet: bool,
+}
+
+impl Founders {
+    /// The simulator's users and peers.
+    pub fn simulated(chain: &ChainConfig, time_unix_ms: u64) -> Self {
+        Self {
+            name: "simulated".to_owned(),
+            time_unix_ms,
+            wallets: balances(chain.coins, chain.balance.0),
+            nodes: Vec::new(),
+            stake_prefix: "",
+            hash_rate: None,
+            is_devnet: false,
+        }
+    }
+
+    fn peer(&self, peer: u32) -> Validator {
+        let simulated =
+            || Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
+        self.nodes.get(peer as usize).cloned().unwrap_or_else(simulated)
+    }
+}
+
+impl ChainConfig {
+    /// The genesis for a network of this many peers. The result still needs
+    /// [its own check](Genesis::check).
+    pub fn genesis(
+        &self,
+        peers: u32,
+        founders: &Founders,
+    ) -> Result<VersionedGenesis, ScenarioError> {
+        let chain = self.with_params_in_place()?;
+        let stakes = chain.stakes(founders);
+        let genesis = Genesis {
+            name: founders.name.clone(),
+            time_unix_ms: founders.time_unix_ms,
+            engine: chain.engine_in_genesis(peers, founders, &stakes),
+            ledger: LedgerParams {
+                subsidy: self.subsidy.0,
+                halving_interval: self.halving_interval,
+                maturity: self.maturity,
+                block_bytes_max: self.block_bytes_max,
+                fee_min: self.fee_min.0,
+            },
+            balances: [founders.wallets.clone(), stakes].concat(),
+        };
+        let genesis = VersionedGenesis::newest(genesis)
+            .with_lottery(self.lottery.into())
+            .with_further_params(chain.params);
+        Ok(if founders.is_devnet { genesis.for_play() } else { genesis })
+    }
+
+    fn engine_in_genesis(&self, peers: u32, founders: &Founders, stakes: &[Balance]) -> Engine {
+        let count = self.engine.validator_count(peers);
+        let validators = (0..count).map(|peer| founders.peer(peer)).collect();
+        let block_time_ms = self.block_time.nanos() / NANOS_PER_MILLI;
+        let retarget = match self.retarget {
+            Retarget::Lwma { window } => synod_ledger::Retarget::Lwma { window },
+            Retarget::Off => synod_ledger::Retarget::Off,
+        };
+        match self.engine {
+            EngineConfig::Other(OtherEngine { engine, ref params, .. }) => {
+                Engine::Other(engine.genesis(params.clone(), validators, block_time_ms))
+            }
+            EngineConfig::Pbft {
+                view_timeout,
+                batch_delay,
+                batch_max,
+                checkpoint_interval,
+                watermark_window,
+                ..
+            } => Engine::Pbft(PbftParams {
+                validators,
+                view_timeout_ms: view_timeout.nanos().div_ceil(NANOS_PER_MILLI),
+                batch_delay_ms: batch_delay.nanos().div_ceil(NANOS_PER_MILLI),
+                batch_max,
+                checkpoint_interval,
+                watermark_window,
+            }),
+            EngineConfig::Pos { stake_depth, unbonding, slasher, finder_share, .. } => {
+                Engine::Pos(PosParams {
+                    difficulty: if founders.is_devnet {
+                        1
+                    } else {
+                        difficulty(stakes, block_time_ms)
+                    },
+                    block_time_ms,
+                    retarget,
+                    stake_depth,
+                    unbonding,
+                    future_max_ms: PosParams::future_max_ms_for(block_time_ms),
+                    slasher,
+                    finder_share,
+                })
+            }
+            EngineConfig::Pow => {
+                let hash_rate = founders.hash_rate.unwrap_or(NOMINAL_HASH_RATE);
+                let target = match founders.is_devnet {
+                    true => CompactTarget::MAX,
+                    false => pow::target_for(hash_rate, self.block_time.duration()),
+                };
+                let declared = founders.hash_rate.is_none();
+                Engine::Pow(PowParams { target, block_time_ms, retarget, declared })
+            }
+        }
+    }
+
+    fn stakes(&self, founders: &Founders) -> Vec<Balance> {
+        let EngineConfig::Pos { minters, stake, shares, .. } = &self.engine else {
+            return Vec::new();
+        };
+        let stake_of = |peer: u32| {
+            let Validator { name, key } = founders.peer(peer);
+            let share = shares.get(peer as usize).copied().unwrap_or(1);
+            let amount = Amount(stake.0.0.saturating_mul(share.into()));
+            let name = format!("{}{name}", founders.stake_prefix);
+            Balance { name, address: key.address(), amount, stake: amount, coins: 1 }
+        };
+        (0..*minters).map(stake_of).collect()
+    }
+}
+
+/// The difficulty at which all stakes together win one block per block time, on average.
+fn difficulty(stakes: &[Balance], block_time_ms: u64) -> u64 {
+    let total: u128 = stakes.iter().map(|balance| u128::from(balance.stake.0)).sum();
+    u64::try_from(total * u128::from(block_time_ms) / 1_000).unwrap_or(u64::MAX)
+}
+
+/// The hash rate, in hashes per second, from which the first target of a simulated chain is
+/// computed. As nothing is hashed, the rate only has to be high enough for precise targets.
+const NOMINAL_HASH_RATE: u64 = 1_000_000;
