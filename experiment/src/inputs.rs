@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_scenario::{RunPlan, input};
+use synod_scenario::{ScenarioPlan, input};
 
 use crate::ExperimentError;
 use crate::definition::digest;
@@ -68,8 +68,8 @@ impl GridCell {
     }
 
     /// The plan of the cell's scenario.
-    pub(crate) fn plan(&self, seed: u64) -> Result<RunPlan, String> {
+    pub(crate) fn plan(&self, seed: u64) -> Result<ScenarioPlan, String> {
         let scenario = self.scenario().ok_or("the cell has no scenario")?;
-        scenario.run_plan(seed, |name| self.read(name)).map_err(|it| it.unplaced().to_string())
+        scenario.draw(seed, |name| self.read(name)).map_err(|it| it.unplaced().to_string())
     }
 }

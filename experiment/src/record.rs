@@ -15,7 +15,7 @@ use synod_scenario::measure::{
     MeasuredPayment, MetricInfo, RECOVERY, SAFETY_AGAINST_PRE_MINING, THEORY_METRICS,
     TRAFFIC_METRICS, measure_with_energy,
 };
-use synod_scenario::{RunPlan, Watch};
+use synod_scenario::{ScenarioPlan, Watch};
 
 use crate::config::Section;
 use crate::grid::{GridCell, Workload};
@@ -203,7 +203,7 @@ fn measure_scenario(
         joules_per_hash: experiment.energy.joules_per_hash,
     };
     let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
-    let measure = |plan: RunPlan| {
+    let measure = |plan: ScenarioPlan| {
         let measured = measure_with_energy(plan, &params, &experiment.energy, &mut &watch);
         measured.map_err(|broken| broken.to_string())
     };

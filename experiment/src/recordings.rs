@@ -1,7 +1,7 @@
 //! The runs of an experiment that can be recorded for the live page: the first of each small,
 //! simulated cell with a chain.
 
-use synod_scenario::{RunPlan, Scenario};
+use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::ExperimentError;
 use crate::folder::ExperimentFolder;
@@ -32,7 +32,7 @@ pub struct RecordableRun<'a> {
 
 impl RecordableRun<'_> {
     /// The plan that was measured.
-    pub fn plan(&self) -> Result<RunPlan, String> {
+    pub fn plan(&self) -> Result<ScenarioPlan, String> {
         let mut plan = self.cell.plan(self.seed)?;
         plan.load.rate = self.rate.unwrap_or(plan.load.rate);
         Ok(plan)

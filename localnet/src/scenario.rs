@@ -16,7 +16,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_node::config::{Config, MiningConfig, NetworkConfig};
-use synod_scenario::{RunPlan, Scenario};
+use synod_scenario::{Scenario, ScenarioPlan};
 
 pub use self::blueprint::Blueprint;
 pub(crate) use self::conductor::{Clock, Conductor};
@@ -87,9 +87,9 @@ pub(crate) fn stored(dir: &Path) -> Result<Scenario, LocalnetError> {
 }
 
 /// The scenario of the network in the absolute directory `dir`, and its plan.
-fn stored_plan(dir: &Path) -> Result<(Scenario, RunPlan), LocalnetError> {
+fn stored_plan(dir: &Path) -> Result<(Scenario, ScenarioPlan), LocalnetError> {
     let scenario = stored(dir)?;
-    match scenario.run_plan_in(scenario.seed, dir) {
+    match scenario.draw_in(scenario.seed, dir) {
         Ok(plan) => Ok((scenario, plan)),
         Err(error) => {
             Err(LocalnetError::Toml { path: dir.join(SCENARIO), reason: error.to_string() })

@@ -8,7 +8,7 @@ use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_machine::PeerId;
 
-use crate::Plan;
+use crate::ScenarioPlan;
 use crate::config::{Action, PeerSelection};
 
 pub(crate) const LEADER: PeerId = PeerId(u32::MAX);
@@ -48,7 +48,12 @@ impl Roles {
     /// Replaces the roles in a drawn action by peers. It must see all actions, in order. `online`
     /// has the full peers that are up or start with the run, and is only read if the action names a
     /// role.
-    pub fn resolve(&mut self, action: &mut Action, plan: &Plan, online: &[(PeerId, Standing)]) {
+    pub fn assign(
+        &mut self,
+        action: &mut Action,
+        plan: &ScenarioPlan,
+        online: &[(PeerId, Standing)],
+    ) {
         if Self::are_in(action) {
             let is_repair = matches!(
                 action,
@@ -101,7 +106,7 @@ impl Roles {
 
 /// The online peers that may make blocks, the leader first. That is the validator that most
 /// validators name, or else the peer with the most hash power or stake.
-fn by_rank(plan: &Plan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
+fn by_rank(plan: &ScenarioPlan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
     let online = || online.iter().copied();
     let mut weights: BTreeMap<PeerId, u64> = match plan.chain.about().makers() {
         Makers::Miners => online().map(|(peer, _)| (peer, plan.power[peer.0 as usize])).collect(),

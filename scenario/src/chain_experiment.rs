@@ -23,13 +23,14 @@ use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
 use synod_ledger::{Block, BlockId, CompactTarget, PublicKey, Tx, TxId, digest};
 use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time};
-use synod_peer::{Behaviour, Command, Event, GossipParams, Message, Params, Peer, Record};
+use synod_peer::{Behaviour, Command, Event, Gossip, GossipParams, Message, Params, Peer, Record};
 use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
 use self::engine_log::EngineLog;
 use self::starts::Starts;
 use crate::by_role::Roles;
+use crate::compat::ReleasedPlan;
 use crate::mining_process::Race;
 use crate::observe::Observed;
 use crate::oracle::check_view_start;
@@ -37,7 +38,7 @@ use crate::overlay::{Overlay, OverlayHost, SearchResults};
 use crate::payer::Payer;
 use crate::reach::Reach;
 use crate::twins::Twins;
-use crate::{ChurnSchedule, Plan, RunPlan};
+use crate::{ChurnSchedule, ScenarioPlan};
 
 /// The simulated time that a peer needs to read a record from its disk.
 const LOAD_TIME: Duration = Duration::from_micros(100);
@@ -49,12 +50,12 @@ const SEARCH: Alarm = Alarm::Deed(usize::MAX);
 /// A scheduled action of the trial.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Alarm {
-    /// The peer with this index in [`Plan::churn`] goes offline or online.
+    /// The peer with this index in [`ScenarioPlan::churn`] goes offline or online.
     Churn(usize, ChurnEvent),
     /// The client with this number in the closed loop pays.
     Client(u32),
-    /// The fault action with this index in [`Plan::deeds`] is due. Greater indices stand for the
-    /// further actions of a [`RunPlan`], and the greatest for the next search.
+    /// The action with this index in [`ScenarioPlan::actions`] is due. The greatest index stands
+    /// for the next search.
     Deed(usize),
     /// The next payment of the open loop is due.
     Pay,
@@ -80,7 +81,8 @@ pub struct Acknowledged {
 
 /// The state of a run, apart from the simulated network itself.
 pub struct Trial {
-    pub(crate) plan: Arc<RunPlan>,
+    pub(crate) plan: Arc<ScenarioPlan>,
+    pub(crate) released_plan: ReleasedPlan,
     pub(crate) overlays: Option<OverlayHost>,
     /// `None` unless the run is measured.
     pub(crate) reach: Option<Reach>,
@@ -130,12 +132,12 @@ pub struct Trial {
 
 impl Trial {
     /// Creates a world at time 0 with the start of the plan scheduled.
-    pub fn world(plan: impl Into<RunPlan>) -> World<Self> {
+    pub fn world(plan: impl Into<ScenarioPlan>) -> World<Self> {
         Self::world_of(plan.into())
     }
 
     /// Like [`world`](Self::world), but compiled once, in this crate.
-    fn world_of(plan: RunPlan) -> World<Self> {
+    fn world_of(plan: ScenarioPlan) -> World<Self> {
         let setup = Setup {
             seed: plan.seed,
             graph: plan.graph.clone(),
@@ -149,7 +151,7 @@ impl Trial {
         world
     }
 
-    fn new(plan: RunPlan) -> Self {
+    fn new(plan: ScenarioPlan) -> Self {
         // This saves real time only: a peer's simulated processor pays for ed25519.
         synod_ledger::accept_keyed_hashes();
         // Only proof of work has a mining race.
@@ -188,16 +190,12 @@ impl Trial {
             reach: None,
             is_cut: false,
             plan: Arc::new(plan),
+            released_plan: ReleasedPlan::default(),
         }
     }
 
     /// The plan.
-    pub fn plan(&self) -> &Plan {
-        &self.plan
-    }
-
-    /// The whole plan.
-    pub fn run_plan(&self) -> &RunPlan {
+    pub fn scenario_plan(&self) -> &ScenarioPlan {
         &self.plan
     }
 
@@ -307,8 +305,8 @@ impl Trial {
             self.starts.schedule_first(net, start, peer);
         }
         self.schedule_search(net);
-        for number in self.plan.action_numbers() {
-            net.alarm(Time(self.plan.action(number).at().nanos()), Alarm::Deed(number));
+        for (number, action) in self.plan.actions.iter().enumerate() {
+            net.alarm(Time(action.at().nanos()), Alarm::Deed(number));
         }
         for index in 0..self.churn.len() {
             self.schedule_churn(net, index);
@@ -564,10 +562,13 @@ impl Experiment for Trial {
     /// Rumours and trees answer a duplicate.
     #[inline]
     fn flooded_id(&self, message: &Message) -> Option<u64> {
-        let is_flood = matches!(self.plan.gossip, GossipParams::Flood(_) | GossipParams::Mesh(_));
+        let is_flood = matches!(
+            self.plan.gossip,
+            Gossip::Plain(GossipParams::Flood(_) | GossipParams::Mesh(_))
+        );
         let Message::Gossip(gossip::Message::Push(item)) = message else { return None };
         let [a, b, c, d, e, f, g, h, ..] = item.fingerprint().0;
-        (is_flood && self.plan.tree.is_none()).then(|| u64::from_le_bytes([a, b, c, d, e, f, g, h]))
+        is_flood.then(|| u64::from_le_bytes([a, b, c, d, e, f, g, h]))
     }
 
     /// Equal blocks that are no clones of each other have different caches, which decide whether a

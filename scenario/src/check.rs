@@ -14,7 +14,7 @@ use crate::oracle::Verdict;
 use crate::overlay::Overlay;
 use crate::swarm::validators::with_twins;
 use crate::swarm::{EVENT_BUDGET, Swarm, failure, run_scenario, run_seeds_within};
-use crate::{Outcome, RunPlan, Scenario, Watch};
+use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 
 /// Runs the swarm's first seeds within the [`EVENT_BUDGET`], or as many whole seeds as
 /// `SYNOD_SEEDS` says. Returns what happened in at least one run, and in how many.
@@ -109,13 +109,13 @@ fn seed_range(count: u64) -> Range<u64> {
     0..count
 }
 
-fn plan(fields: &str) -> RunPlan {
+fn plan(fields: &str) -> ScenarioPlan {
     let text = format!(
         "name = 'check'\nconfirmations = 1\ntopology.kind = 'complete'\nlinks.delay = '50 \
          ms'\ngossip.kind = 'flood'\nload = {{ rate = 1.0, arrivals = 'constant', from = '2 s', \
          until = '70 s' }}\nstop.time = '80 s'\n{fields}"
     );
-    let plan = Scenario::parse(&text)
-        .and_then(|scenario| scenario.run_plan_in(1, std::path::Path::new(".")));
+    let plan =
+        Scenario::parse(&text).and_then(|scenario| scenario.draw_in(1, std::path::Path::new(".")));
     plan.unwrap_or_else(|error| panic!("{error}"))
 }

@@ -14,7 +14,7 @@ use synod_sim::{RunStatus, TraceEvent, TraceFilter, World};
 use crate::config::Check;
 use crate::oracle;
 use crate::run::{EVENTS_PER_REPORT, progress};
-use crate::{Broken, Observed, Outcome, Progress, REACHES, RunPlan, Trial, Watch, advance};
+use crate::{Broken, Observed, Outcome, Progress, REACHES, ScenarioPlan, Trial, Watch, advance};
 
 /// Options of a run.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +52,7 @@ pub struct CheckedRun {
 /// Runs a plan to its end, to the first violated invariant, or to the maximum number of steps.
 /// `watch` is called periodically with the progress and can stop the run.
 pub fn examine(
-    plan: impl Into<RunPlan>,
+    plan: impl Into<ScenarioPlan>,
     options: &RunOptions,
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> CheckedRun {
@@ -62,7 +62,7 @@ pub fn examine(
 /// Like [`examine`]. `prepare` gets the world before the run, so that it can
 /// [observe](synod_sim::Net::observe) it.
 pub fn examine_observed(
-    plan: impl Into<RunPlan>,
+    plan: impl Into<ScenarioPlan>,
     options: &RunOptions,
     prepare: &mut dyn FnMut(&mut World<Trial>),
     watch: &mut dyn FnMut(Progress) -> Watch,
@@ -76,7 +76,7 @@ pub fn examine_observed(
     if options.checks.contains(&Check::Oracles) {
         return run_with_oracles(world, options, started_at, watch);
     }
-    let until = world.experiment().plan().stop.time;
+    let until = world.experiment().scenario_plan().stop.time;
     let mut pending_trace = options.record.clone();
     let driven = drive(&mut world, until, options.steps_max, &mut pending_trace, started_at, watch);
     let (status, is_interrupted, broken) = match driven {
@@ -180,7 +180,7 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
     for check in checks {
         match check {
             Check::Agreement => {
-                let expected = trial.plan().stop.blocks;
+                let expected = trial.scenario_plan().stop.blocks;
                 let height = trial.observed().height();
                 if expected != u64::MAX && height < expected {
                     return broken(format!(

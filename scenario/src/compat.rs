@@ -1,23 +1,43 @@
 //! Deprecated names of this crate's items, for programs written against an earlier release.
 
+#[expect(deprecated, reason = "it defines a released type")]
+mod fault_action;
 #[expect(deprecated, reason = "the old hosts use each other")]
 pub(crate) mod hosts;
 #[expect(deprecated, reason = "these are names in the old hosts")]
 mod overlays;
+#[expect(deprecated, reason = "it defines released types")]
+mod plan;
 
 pub(crate) use overlays::{overlay_chord, overlay_compare, overlay_kademlia, overlay_search};
 
-use crate::{ChurnSchedule, FaultAction};
+pub(crate) use plan::ReleasedPlan;
+
+use crate::ChurnSchedule;
+
+/// Names at the root of the crate.
+#[expect(deprecated, reason = "old names stay exported")]
+pub(crate) mod root {
+    pub use super::fault_action::FaultAction;
+    pub use super::plan::{Plan, RunPlan};
+    pub use super::{Comings, duel, exam};
+
+    /// The old name of [`FaultAction`].
+    #[deprecated(note = "use `config::Action`")]
+    #[doc(hidden)]
+    pub type Deed = FaultAction;
+}
+
+/// Names in [`measure`](mod@crate::measure).
+pub(crate) mod measure {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::plan::{block_messages, gossip_messages, recovery_start};
+}
 
 /// The old name of [`ChurnSchedule`].
 #[deprecated(note = "renamed to `ChurnSchedule`")]
 #[doc(hidden)]
 pub type Comings = ChurnSchedule;
-
-/// The old name of [`FaultAction`].
-#[deprecated(note = "renamed to `FaultAction`")]
-#[doc(hidden)]
-pub type Deed = FaultAction;
 
 impl crate::Trial {
     /// The old name of [`Self::dishonest`].
@@ -170,7 +190,7 @@ pub(crate) mod oracle {
     use crate::oracle::{
         Oracles, RunReport, Verdict, VerdictKind, run_with_oracles, run_world_with_oracles,
     };
-    use crate::{Broken, Plan, Trial};
+    use crate::{Broken, Trial};
 
     /// The old name of [`Oracles`].
     #[deprecated(note = "renamed to `Oracles`")]
@@ -190,7 +210,8 @@ pub(crate) mod oracle {
     /// The old name of [`run_with_oracles`].
     #[deprecated(note = "renamed to `run_with_oracles`")]
     #[doc(hidden)]
-    pub fn judge(plan: Plan) -> RunReport {
+    #[expect(deprecated, reason = "its argument is of a released type")]
+    pub fn judge(plan: crate::Plan) -> RunReport {
         run_with_oracles(plan)
     }
 
@@ -223,6 +244,8 @@ pub(crate) mod oracle {
 
 /// Names in [`overlay`](crate::overlay).
 pub(crate) mod overlay {
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::hosts::{chord, kademlia, search};
     use crate::overlay::{Overlay, OverlayRun, OverlayVerdict, replay_command};
 
     /// The old name of [`OverlayRun`].
@@ -256,6 +279,8 @@ pub(crate) mod overlay {
 pub(crate) mod real {
     use synod_ledger::{Address, Validator, VersionedGenesis};
 
+    #[expect(deprecated, reason = "old names stay exported")]
+    pub use super::plan::refusals;
     use crate::Scenario;
     use crate::config::Founders;
 

@@ -1,7 +1,7 @@
 //! The scenario file. Unknown fields are refused, and the documentation of each field has its unit,
 //! its default and the default's source.
 //!
-//! [`Scenario::parse`] reads and checks a text, [`Scenario::run_plan`] draws everything that
+//! [`Scenario::parse`] reads and checks a text, [`Scenario::draw`] draws everything that
 //! depends on the seed, and [`Scenario::to_toml`] returns the text of a scenario file.
 
 mod actions;
@@ -30,11 +30,11 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, adversary};
 use synod_machine::{PeerId, Rng, Time};
-use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Links, Processor, Regions, Span, Topology};
 
 use crate::overlay::OverlayPlan;
-use crate::{ChurnSchedule, Load, Plan, RunPlan, Stop, input, twins};
+use crate::plan::Roster;
+use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input, twins};
 
 pub use crate::compat::config::*;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
@@ -164,7 +164,7 @@ impl Scenario {
     }
 
     /// Checks everything that depends neither on the seed nor on other files.
-    /// [`Scenario::run_plan`] does so, too.
+    /// [`Scenario::draw`] does so, too.
     pub fn check(&self) -> Result<(), ScenarioError> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
         if self.name.is_empty()
@@ -201,27 +201,18 @@ impl Scenario {
         }
         // Groups of peers are drawn with a seed, but whether that succeeds does not depend on the
         // seed.
-        self.draw(self.seed).map(|_| ())
-    }
-
-    /// Like [`Scenario::run_plan`], for a scenario of full peers without overlays or trees.
-    pub fn plan(
-        &self,
-        seed: u64,
-        read: impl Fn(&str) -> io::Result<String>,
-    ) -> Result<Plan, ScenarioError> {
-        base_of(self.run_plan(seed, read)?)
+        self.draw_peers(self.seed).map(|_| ())
     }
 
     /// Checks the scenario and draws the run for a seed. `read` returns the text of a file that the
     /// scenario names, by its path relative to the scenario's folder.
-    pub fn run_plan(
+    pub fn draw(
         &self,
         seed: u64,
         read: impl Fn(&str) -> io::Result<String>,
-    ) -> Result<RunPlan, ScenarioError> {
+    ) -> Result<ScenarioPlan, ScenarioError> {
         self.check()?;
-        let mut drawn = self.draw(seed)?;
+        let mut drawn = self.draw_peers(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
         let graph = self.topology.build_with_warnings(self.peers, &mut rng, &read);
         let (graph, mut warnings) =
@@ -245,14 +236,11 @@ impl Scenario {
         let (graph, links) = self.place_peers(seed, graph, links)?;
         let gaps = links.check_gaps(graph.peer_count(), seed);
         gaps.map_err(|error| ScenarioError::model("links", error))?;
-        let (gossip, tree) = match self.gossip.params(seed).map_err(|it| it.within("gossip"))? {
-            Gossip::Plain(params) => (params, None),
-            tree => (GossipParams::Host, Some(tree)),
-        };
+        let gossip = self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
         if let Some((overlays, searches)) = drawn.overlays.as_mut().zip(self.searches.as_ref()) {
             overlays.searches = Some(searches.plan(graph.peer_count(), &self.stop, seed));
         }
-        let base = Plan {
+        Ok(ScenarioPlan {
             name: self.name.clone(),
             seed,
             chain: self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?,
@@ -265,7 +253,7 @@ impl Scenario {
             disk_sync: self.disk.sync.duration(),
             codec: self.codec,
             load: drawn.load,
-            deeds: Vec::new(),
+            actions: drawn.actions,
             churn: drawn.churn,
             stop: Stop {
                 blocks: self.stop.blocks.unwrap_or(u64::MAX),
@@ -274,21 +262,11 @@ impl Scenario {
             absent: drawn.absent,
             confirmations: self.confirmations,
             adversaries: drawn.adversaries,
-        };
-        let has_chain = self.chain.enabled;
-        let (light, overlays) = (drawn.light, drawn.overlays);
-        let has_real_signatures = self.real_signatures;
-        let mut plan = RunPlan {
-            has_chain,
-            light,
-            tree,
-            overlays,
-            has_real_signatures,
+            roster: Roster { has_chain: self.chain.enabled, light: drawn.light },
+            overlays: drawn.overlays,
+            has_real_signatures: self.real_signatures,
             warnings,
-            ..base.into()
-        };
-        drawn.actions.into_iter().for_each(|action| plan.add_action(action));
-        Ok(plan)
+        })
     }
 
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
@@ -297,15 +275,10 @@ impl Scenario {
         self.chain.chain(self.peers, self.seed).map_err(|error| error.within("chain"))
     }
 
-    /// Like [`Scenario::plan`], with the files in `folder`.
-    pub fn plan_in(&self, seed: u64, folder: &Path) -> Result<Plan, ScenarioError> {
-        base_of(self.run_plan_in(seed, folder)?)
-    }
-
-    /// Like [`Scenario::run_plan`], with the files in `folder`, in any form that
+    /// Like [`Scenario::draw`], with the files in `folder`, in any form that
     /// [`text::decode`](synod_machine::text::decode) reads.
-    pub fn run_plan_in(&self, seed: u64, folder: &Path) -> Result<RunPlan, ScenarioError> {
-        self.run_plan(seed, |name| input::read_data(&folder.join(name)))
+    pub fn draw_in(&self, seed: u64, folder: &Path) -> Result<ScenarioPlan, ScenarioError> {
+        self.draw(seed, |name| input::read_data(&folder.join(name)))
     }
 
     /// The paths of the files that the scenario names: its regions and its list of edges.
@@ -317,7 +290,7 @@ impl Scenario {
     }
 
     /// Draws everything but the topology and the links.
-    fn draw(&self, seed: u64) -> Result<Drawn, ScenarioError> {
+    fn draw_peers(&self, seed: u64) -> Result<Drawn, ScenarioError> {
         let chain = self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?;
         self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
         let mut actions = Vec::new();
@@ -423,21 +396,11 @@ impl Scenario {
     }
 }
 
-fn base_of(plan: RunPlan) -> Result<Plan, ScenarioError> {
-    match plan.field_beyond_base() {
-        Some(field) => {
-            let expected = "its default, unless the program calls `Scenario::run_plan`";
-            Err(ScenarioError::field(field, expected, "another value"))
-        }
-        None => Ok(plan.base),
-    }
-}
-
 fn is_nobody(peers: &PeerSelection) -> bool {
     *peers == PeerSelection::no_peers()
 }
 
-/// The result of [`Scenario::draw`].
+/// The result of [`Scenario::draw_peers`].
 struct Drawn {
     power: Vec<u64>,
     light: BTreeSet<PeerId>,

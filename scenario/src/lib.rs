@@ -30,7 +30,6 @@ pub mod private_mining;
 mod reach;
 pub mod real;
 mod run;
-mod run_plan;
 pub mod shrink;
 pub mod stats;
 pub mod swarm;
@@ -38,14 +37,12 @@ mod twins;
 
 pub use chain_experiment::{Acknowledged, Alarm, Trial};
 pub use churn_schedule::ChurnSchedule;
-#[expect(deprecated, reason = "old names stay exported")]
-pub use compat::{Comings, Deed, duel, exam};
+pub use compat::root::*;
 pub use config::{Scenario, ScenarioError};
 pub use observe::{Found, Observed, REACHES};
 pub use outcome::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
-pub use plan::{Clients, FaultAction, Load, Plan, Stop};
+pub use plan::{Clients, Load, ScenarioPlan, Stop};
 pub use run::{Broken, Ended, Progress, Watch, advance, drive, run};
-pub use run_plan::RunPlan;
 
 #[cfg(test)]
 mod testing;

@@ -26,16 +26,16 @@ pub use self::client::{CERTIFICATE_DELAY, CLIENT_METRICS};
 pub use self::metrics::{
     COUNTS, GOSSIP_REACH, METRICS, MetricInfo, RECOVERY, SAFETY_AGAINST_PRE_MINING, VOTES,
 };
-pub use self::theory::{THEORY_METRICS, block_messages, gossip_messages};
+pub use self::theory::THEORY_METRICS;
 pub use self::traffic::{TRAFFIC_METRICS, traffic_figures};
 use crate::attack;
-use crate::config::Action;
+pub use crate::compat::measure::*;
 use crate::energy::{EnergyModel, Usage};
 use crate::outcome::{main_chain_blocks, stakes};
 use crate::private_mining::Wait;
 use crate::reach::Reach;
 use crate::run::EVENTS_PER_REPORT;
-use crate::{Broken, Found, Plan, RunPlan, Trial, Watch, advance};
+use crate::{Broken, Found, ScenarioPlan, Trial, Watch, advance};
 
 /// The window of a measurement, and the assumptions about the attacker and about energy.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -82,7 +82,7 @@ pub struct Measured {
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn measure(
-    plan: impl Into<RunPlan>,
+    plan: impl Into<ScenarioPlan>,
     params: &MeasureParams,
     mut watch: impl FnMut(f64) -> Watch,
 ) -> Result<Option<(Measured, World<Trial>)>, Broken> {
@@ -95,7 +95,7 @@ pub fn measure(
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn measure_with_energy(
-    plan: impl Into<RunPlan>,
+    plan: impl Into<ScenarioPlan>,
     params: &MeasureParams,
     energy: &EnergyModel,
     watch: &mut dyn FnMut(f64) -> Watch,
@@ -178,7 +178,7 @@ fn measured(
     cpu_time: Duration,
 ) -> Measured {
     let trial = world.experiment();
-    let plan = trial.plan();
+    let plan = trial.scenario_plan();
     let span = params.span();
     let main = trial.observed().main_chain();
     let heights = payment_heights(world);
@@ -275,7 +275,7 @@ fn set_block_figures(
     figures.set("votes_per_block", ratio(votes as f64, count).filter(|_| votes > 0));
     theory::set_figures(
         figures,
-        trial.run_plan(),
+        trial.scenario_plan(),
         sent,
         theory::Window { votes: votes as f64, blocks: count },
     );
@@ -305,7 +305,7 @@ fn set_block_figures(
     for (name, confirmations) in needed {
         let blocks_time = confirmations.zip(ratio(params.span(), count));
         let blocks_time = blocks_time.map(|(count, interval)| count as f64 * interval);
-        figures.set(name, safety_time(trial.plan(), params, blocks_time, latency));
+        figures.set(name, safety_time(trial.scenario_plan(), params, blocks_time, latency));
     }
 }
 
@@ -383,7 +383,7 @@ fn commits(
     main: &[&Found],
     heights: &BTreeMap<TxId, usize>,
 ) -> BTreeMap<TxId, Time> {
-    let committed_at = |height: usize| match trial.plan().blocks_above() {
+    let committed_at = |height: usize| match trial.scenario_plan().blocks_above() {
         Some(blocks_above) => main.get(height + blocks_above)?.reached_at[0],
         None => trial.observed().finality.at_half(main.get(height)?),
     };
@@ -406,7 +406,7 @@ fn mean_block_delay(blocks: &[&&Found], index: usize) -> Option<f64> {
 /// formula requires. For proof of stake, the formulas assume that the attacker produces
 /// blocks like all other stakers.
 fn safety_time(
-    plan: &Plan,
+    plan: &ScenarioPlan,
     params: &MeasureParams,
     blocks_time: Option<f64>,
     latency: Option<f64>,
@@ -423,7 +423,7 @@ fn safety_time(
 /// Half the sum, over all peers, of the absolute difference between a peer's share of the blocks
 /// and its share of the hash power or stake. It is undefined for chains with validators.
 fn reward_distance(world: &World<Trial>, main: &[&Found]) -> Option<f64> {
-    let plan = world.experiment().plan();
+    let plan = world.experiment().scenario_plan();
     let count = main.len() as f64 - 1.0;
     if count < 1.0 {
         return None;
@@ -445,30 +445,9 @@ fn reward_distance(world: &World<Trial>, main: &[&Found]) -> Option<f64> {
     Some(shares.iter().map(|(blocks, power)| (blocks - power).abs()).sum::<f64>() / 2.0)
 }
 
-/// The time from which [`RECOVERY`] counts, if a run has faults.
-pub fn recovery_start(plan: &RunPlan) -> Option<Time> {
-    let ends_faults = |action: &&Action| {
-        matches!(action, Action::Heal { .. } | Action::Reconnect { .. } | Action::Repair { .. })
-    };
-    let is_fault = |action: &&Action| {
-        matches!(
-            action,
-            Action::Crash { .. }
-                | Action::Cut { .. }
-                | Action::Omit { .. }
-                | Action::Partition { .. }
-                | Action::Pause { .. }
-                | Action::Wipe { .. }
-        )
-    };
-    let actions = plan.actions();
-    let start = actions.iter().rfind(ends_faults).or_else(|| actions.iter().find(is_fault))?;
-    Some(Time(start.at().nanos()))
-}
-
 /// See [`RECOVERY`].
 fn recovery(trial: &Trial, committed: &BTreeMap<TxId, Time>) -> Option<f64> {
-    let start = recovery_start(trial.run_plan())?;
+    let start = trial.plan.recovery_start()?;
     let later_payments = trial.acknowledged().iter().filter(|(_, payment)| payment.at >= start);
     let committed_at = later_payments.filter_map(|(id, _)| committed.get(id)).min()?;
     Some(secs(committed_at.since(start)))
@@ -500,8 +479,7 @@ pub type About = MetricInfo;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::FaultAction;
-    use crate::testing::plan;
+    use crate::testing::{action, plan};
 
     fn params(from: u64, until: u64) -> MeasureParams {
         MeasureParams {
@@ -514,14 +492,14 @@ mod tests {
     }
 
     /// Payments are made for 1,300 seconds, and the run ends after 1,600.
-    fn test_plan(seed: u64) -> Plan {
+    fn test_plan(seed: u64) -> ScenarioPlan {
         let mut plan = plan(seed, 8, u64::MAX);
         plan.load.until = Time::from_secs(1_300);
         plan.stop.time = Time::from_secs(1_600);
         plan
     }
 
-    fn run(plan: Plan, params: &MeasureParams) -> Measured {
+    fn run(plan: ScenarioPlan, params: &MeasureParams) -> Measured {
         measure(plan, params, |_| Watch::GoOn)
             .expect("no invariant is violated")
             .expect("the run is not stopped")
@@ -590,14 +568,10 @@ mod tests {
     #[test]
     fn recovery_is_measured_from_the_end_of_the_last_partition() {
         let mut plan = test_plan(3);
-        let peers = plan.graph.peer_count();
-        let cut = FaultAction::Cut {
-            peers: (0..peers / 2).map(synod_machine::PeerId).collect(),
-            direction: synod_sim::Direction::Both,
-            notice: None,
-        };
-        plan.deeds =
-            vec![(Time::from_secs(500), cut), (Time::from_secs(700), FaultAction::Reconnect)];
+        plan.actions = vec![
+            action("at = '500 s', do = 'cut', peers = [0, 1, 2, 3]"),
+            action("at = '700 s', do = 'reconnect'"),
+        ];
         let measured = run(plan, &params(300, 1_300));
         let recovery = measured.figures[RECOVERY.0];
         assert!(

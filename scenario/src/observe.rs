@@ -13,7 +13,7 @@ use synod_ledger::{Address, BlockId, Height};
 use synod_machine::{PeerId, Reject, Time};
 
 pub(crate) use self::finality::{FORK, Finality};
-use crate::RunPlan;
+use crate::ScenarioPlan;
 use crate::forge::CheapBranch;
 use crate::payer::signer;
 
@@ -109,7 +109,7 @@ pub struct Observed {
 }
 
 impl Observed {
-    pub(crate) fn new(plan: &RunPlan) -> Self {
+    pub(crate) fn new(plan: &ScenarioPlan) -> Self {
         let peers = plan.graph.peer_count();
         let genesis = Found {
             id: plan.chain.id(),

@@ -40,8 +40,9 @@ pub(crate) use self::validators::check_view_start;
 pub(crate) use self::votes::faulty_max;
 use crate::chain_experiment::FullPeers;
 pub use crate::compat::oracle::*;
+use crate::config::Action;
 use crate::payer::signer;
-use crate::{FaultAction, Plan, RunPlan, Trial};
+use crate::{ScenarioPlan, Trial};
 
 /// The oracles, by the property that each of them checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -179,7 +180,7 @@ impl fmt::Display for Verdict {
 
 /// The oracles of a run, with everything that they have observed.
 pub struct Oracles {
-    plan: Arc<RunPlan>,
+    plan: Arc<ScenarioPlan>,
     model: Model,
     /// Observations by peer.
     peers: Vec<PeerHistory>,
@@ -222,15 +223,19 @@ struct PeerHistory {
 type CheckResult = Result<(), Verdict>;
 
 impl Oracles {
-    /// The oracles for a new run of `plan`.
-    pub fn new(plan: &Arc<Plan>) -> Self {
+    /// The oracles for a run that has not begun.
+    pub fn of(trial: &Trial) -> Self {
+        Self::for_plan(Arc::clone(&trial.plan))
+    }
+
+    pub(crate) fn for_plan(plan: Arc<ScenarioPlan>) -> Self {
         let model = Model::new(&plan.chain);
         let total_work = IdMap::from_iter([(plan.chain.id(), Wide::ZERO)]);
         let peers = (0..plan.graph.peer_count()).map(|_| PeerHistory::default()).collect();
         let signers =
             (0..plan.graph.peer_count()).map(|peer| signer(PeerId(peer)).public()).collect();
         Self {
-            plan: Arc::new(Plan::clone(plan).into()),
+            plan,
             model,
             peers,
             total_work,
@@ -337,14 +342,15 @@ impl Oracles {
 
     /// Resets the history of each peer whose disk was wiped since the last check.
     fn note_wipes(&mut self, now: Time) {
-        for (at, action) in &self.plan.deeds {
-            if let FaultAction::Wipe { peers } = action
-                && (*at > self.last_check || self.last_check == Time::ZERO)
-                && *at <= now
+        for action in &self.plan.actions {
+            let at = Time(action.at().nanos());
+            if let Action::Wipe { peers, .. } = action
+                && (at > self.last_check || self.last_check == Time::ZERO)
+                && at <= now
             {
-                for peer in peers {
+                for peer in peers.listed() {
                     self.peers[peer.0 as usize] =
-                        PeerHistory { wiped: Some(*at), ..PeerHistory::default() };
+                        PeerHistory { wiped: Some(at), ..PeerHistory::default() };
                 }
             }
         }
@@ -403,11 +409,11 @@ impl Oracles {
     fn check_slashing(&self, world: &World<Trial>) -> CheckResult {
         let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
         let silence = self.plan.chain.block_time() * SILENT_BLOCK_TIMES;
-        let has_long_error = self.plan.deeds.iter().any(|(_, action)| {
+        let has_long_error = self.plan.actions.iter().any(|action| {
             matches!(
                 action,
-                FaultAction::Clock { ahead_ns, .. }
-                    if 2 * u128::from(ahead_ns.unsigned_abs()) > silence.as_nanos()
+                Action::Clock { ahead, behind, .. }
+                    if 2 * u128::from(ahead.nanos().abs_diff(behind.nanos())) > silence.as_nanos()
             )
         });
         let wiped_count = self.peers.iter().filter(|peer| peer.wiped.is_some()).count();

@@ -171,8 +171,8 @@ impl Outcome {
             *rejects.entry(reason.name().to_string()).or_default() += count;
         }
         Self {
-            scenario: trial.plan().name.clone(),
-            seed: trial.plan().seed,
+            scenario: trial.scenario_plan().name.clone(),
+            seed: trial.scenario_plan().seed,
             peers: net.len() as u32,
             ended,
             trace_hash: format!("{:016x}", net.digest()),

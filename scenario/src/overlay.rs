@@ -24,6 +24,4 @@ pub use self::results::{SearchResults, Superpeers};
 pub(crate) use self::searches::Search;
 pub use self::swarm::{Overlay, OverlayRun, OverlayVerdict, replay_command};
 pub use self::theory::SearchTheory;
-#[expect(deprecated, reason = "old names stay exported")]
-pub use crate::compat::hosts::{chord, kademlia, search};
 pub use crate::compat::overlay::*;

@@ -77,7 +77,7 @@ struct SpentCoins {
 }
 
 impl Payer {
-    pub(crate) fn new(plan: &crate::RunPlan) -> Self {
+    pub(crate) fn new(plan: &crate::ScenarioPlan) -> Self {
         let keys = std::array::from_fn(|user| plan.simulated(key(user as u8)));
         Self::with_keys(keys, plan.seed, &plan.chain, &plan.load)
     }

@@ -1,23 +1,24 @@
-//! A [`Plan`] is a validated scenario for one seed, with all random choices of the setup already
-//! made.
+//! A [`ScenarioPlan`] is a validated scenario for one seed, with all random choices of the setup
+//! already made. Both the simulator and real nodes run it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::{Chain, Limits, adversary};
+use synod_ledger::SecretKey;
 use synod_machine::{PeerId, Rng, Time};
-use synod_peer::{Behaviour, GossipParams};
+use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Graph, LinkModel};
-use synod_sim::{Direction, UnsyncedWrites};
 
 use crate::ChurnSchedule;
-use crate::config::Arrivals;
-use crate::forge::Forgery;
+use crate::config::{Action, Arrivals};
+use crate::overlay::OverlayPlan;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
-pub struct Plan {
+#[non_exhaustive]
+pub struct ScenarioPlan {
     /// The scenario's name.
     pub name: String,
     /// The seed of all random numbers.
@@ -26,7 +27,7 @@ pub struct Plan {
     pub chain: Arc<Chain>,
     /// The gossip protocol for blocks and payments. Each peer replaces the random stream and the
     /// peer id by its own.
-    pub gossip: GossipParams,
+    pub gossip: Gossip,
     /// The limits of each replica's memory.
     pub limits: Limits,
     /// Each peer's hash power, in any unit; 0 for peers that do not mine.
@@ -44,8 +45,9 @@ pub struct Plan {
     pub codec: bool,
     /// The payments to make.
     pub load: Load,
-    /// The scheduled fault actions, in order of time.
-    pub deeds: Vec<(Time, FaultAction)>,
+    /// The actions in the order in which they are due, with their peers listed. Ids above those of
+    /// all peers stand for the leader or its followers until the action is due.
+    pub actions: Vec<Action>,
     /// The peers that leave and return, with their schedules.
     pub churn: Vec<(PeerId, ChurnSchedule)>,
     /// When the run ends.
@@ -57,18 +59,116 @@ pub struct Plan {
     pub confirmations: u64,
     /// The Byzantine validators and their behaviour during the whole run.
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
+    pub(crate) roster: Roster,
+    pub(crate) overlays: Option<OverlayPlan>,
+    /// See [`Scenario::real_signatures`](crate::Scenario::real_signatures).
+    pub(crate) has_real_signatures: bool,
+    pub(crate) warnings: Vec<String>,
 }
 
-impl Plan {
+impl ScenarioPlan {
     /// How many blocks above its own confirm a payment. `None` if blocks become final later than
     /// they are made: a payment then counts when its block is final.
     pub fn blocks_above(&self) -> Option<usize> {
-        match (self.chain.has_finality(), self.chain.about().is_final()) {
-            (true, true) => Some(0),
-            (true, false) => None,
-            (false, _) => Some(self.confirmations.max(1) as usize - 1),
-        }
+        blocks_above(&self.chain, self.confirmations)
     }
+
+    /// Whether the peers have a chain.
+    pub const fn has_chain(&self) -> bool {
+        self.roster.has_chain
+    }
+
+    /// Whether a peer stores and checks whole blocks.
+    pub fn is_full(&self, peer: PeerId) -> bool {
+        self.roster.is_full(peer)
+    }
+
+    /// What the scenario's files have and is not used, such as a column of a table.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// The overlays and searches, if the peers have any.
+    pub const fn overlays(&self) -> Option<&OverlayPlan> {
+        self.overlays.as_ref()
+    }
+
+    /// The gossip of a peer, with its own random stream.
+    pub fn gossip_of(&self, peer: PeerId) -> Gossip {
+        with_own_stream(self.gossip.clone(), self.seed, peer)
+    }
+
+    /// The time from which [`RECOVERY`](crate::measure::RECOVERY) counts, if a run has faults.
+    pub fn recovery_start(&self) -> Option<Time> {
+        let ends_faults = |action: &&Action| {
+            matches!(action, Action::Heal { .. } | Action::Reconnect { .. } | Action::Repair { .. })
+        };
+        let is_fault = |action: &&Action| {
+            matches!(
+                action,
+                Action::Crash { .. }
+                    | Action::Cut { .. }
+                    | Action::Omit { .. }
+                    | Action::Partition { .. }
+                    | Action::Pause { .. }
+                    | Action::Wipe { .. }
+            )
+        };
+        let actions = &self.actions;
+        let start = actions.iter().rfind(ends_faults).or_else(|| actions.iter().find(is_fault))?;
+        Some(Time(start.at().nanos()))
+    }
+
+    /// A key as it signs in the simulator.
+    pub(crate) fn simulated(&self, key: SecretKey) -> SecretKey {
+        if self.has_real_signatures { key } else { key.simulated() }
+    }
+
+    /// The number of full peers.
+    pub(crate) fn full_count(&self) -> u32 {
+        if self.has_chain() { self.graph.peer_count() - self.roster.light.len() as u32 } else { 0 }
+    }
+}
+
+/// What each peer keeps of the chain.
+#[derive(Clone, Debug)]
+pub(crate) struct Roster {
+    /// If not, the plan's chain stays at its genesis, and no peer has it.
+    pub(crate) has_chain: bool,
+    /// The peers that store headers only.
+    pub(crate) light: BTreeSet<PeerId>,
+}
+
+impl Roster {
+    pub(crate) const ALL_FULL: Self = Self { has_chain: true, light: BTreeSet::new() };
+
+    pub(crate) fn is_full(&self, peer: PeerId) -> bool {
+        self.has_chain && !self.light.contains(&peer)
+    }
+}
+
+pub(crate) fn blocks_above(chain: &Chain, confirmations: u64) -> Option<usize> {
+    match (chain.has_finality(), chain.about().is_final()) {
+        (true, true) => Some(0),
+        (true, false) => None,
+        (false, _) => Some(confirmations.max(1) as usize - 1),
+    }
+}
+
+pub(crate) fn with_own_stream(mut gossip: Gossip, seed: u64, peer: PeerId) -> Gossip {
+    let rng = Rng::new(seed, u64::from(peer.0), "gossip");
+    match &mut gossip {
+        Gossip::Broadcast(params) => params.rng = rng,
+        Gossip::Plain(GossipParams::Flood(params)) => params.rng = rng,
+        Gossip::Plain(GossipParams::Mesh(params)) => params.rng = rng,
+        Gossip::Plain(GossipParams::Rumour(params)) => {
+            params.rng = rng;
+            params.own = peer;
+        }
+        Gossip::Plumtree(params) => params.rng = rng,
+        _ => {}
+    }
+    gossip
 }
 
 /// The payments of a run.
@@ -143,112 +243,4 @@ pub struct Stop {
     pub blocks: u64,
     /// This virtual time is reached.
     pub time: Time,
-}
-
-/// One of the kinds of [`Action`](crate::config::Action) that a [`Plan`] has, with its peers drawn.
-/// If a scenario names the leader or its followers, ids above those of all peers stand for them
-/// until the action is due.
-#[derive(Clone, Debug, PartialEq)]
-pub enum FaultAction {
-    /// Changes the offset and the drift of clocks.
-    Clock {
-        /// The peers.
-        peers: Vec<PeerId>,
-        /// The offset in nanoseconds; negative if the clock is behind.
-        ahead_ns: i64,
-        /// The drift in parts per million; negative if the clock is slow.
-        drift_ppm: i64,
-    },
-    /// Crashes peers.
-    Crash {
-        /// The peers.
-        peers: Vec<PeerId>,
-        /// What happens to writes that were not synced.
-        tail: UnsyncedWrites,
-    },
-    /// Partitions a group from the other peers.
-    Cut {
-        /// The group.
-        peers: Vec<PeerId>,
-        /// The direction in which messages are lost.
-        direction: Direction,
-        /// The delay until both ends of each connection notice; `None` if they never do.
-        notice: Option<Duration>,
-    },
-    /// Sends an invalid block, and its invalid payment if there is one, to peers.
-    Forge {
-        /// The peers.
-        peers: Vec<PeerId>,
-        /// The rule that the block violates.
-        what: Forgery,
-    },
-    /// Ends all faults: partitions, omissions, pauses, clock errors, dishonest behaviour and churn.
-    /// Starts all offline peers.
-    Heal,
-    /// Makes peers drop a share of their messages.
-    Omit {
-        /// The peers.
-        peers: Vec<PeerId>,
-        /// The share of sent messages that are dropped.
-        sent: f64,
-        /// The share of received messages that are dropped.
-        received: f64,
-    },
-    /// Pauses peers.
-    Pause {
-        /// The peers.
-        peers: Vec<PeerId>,
-    },
-    /// Submits payments to each of these peers. They spend the mature mining rewards on the peer's
-    /// own chain.
-    Reap {
-        /// The peers.
-        peers: Vec<PeerId>,
-        /// The maximum number of rewards for each peer.
-        most: usize,
-    },
-    /// Ends all partitions.
-    Reconnect,
-    /// Resumes paused peers.
-    Resume {
-        /// The peers.
-        peers: Vec<PeerId>,
-    },
-    /// Starts peers with the contents of their disks.
-    Start {
-        /// The peers.
-        peers: Vec<PeerId>,
-    },
-    /// Changes the behaviour of peers.
-    Turn {
-        /// The peers.
-        peers: Vec<PeerId>,
-        /// The new behaviour.
-        behaviour: Behaviour,
-    },
-    /// Crashes peers and erases their disks.
-    Wipe {
-        /// The peers.
-        peers: Vec<PeerId>,
-    },
-}
-
-impl FaultAction {
-    /// The peers that the action names.
-    pub(crate) fn peers_mut(&mut self) -> Option<&mut Vec<PeerId>> {
-        match self {
-            Self::Clock { peers, .. }
-            | Self::Crash { peers, .. }
-            | Self::Cut { peers, .. }
-            | Self::Forge { peers, .. }
-            | Self::Omit { peers, .. }
-            | Self::Pause { peers }
-            | Self::Reap { peers, .. }
-            | Self::Resume { peers }
-            | Self::Start { peers }
-            | Self::Turn { peers, .. }
-            | Self::Wipe { peers } => Some(peers),
-            Self::Heal | Self::Reconnect => None,
-        }
-    }
 }

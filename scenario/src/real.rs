@@ -10,14 +10,14 @@ use crate::config::{
     Action, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail, ValidatorBehaviour,
 };
 use crate::twins::TWINS;
-use crate::{RunPlan, Scenario};
+use crate::{Scenario, ScenarioPlan};
 
 /// The maximum number of peers on one machine. Each needs about 40 MB of memory.
 pub const PEERS_MAX: usize = 500;
 
 /// All fields of a scenario that real nodes cannot run, each with the reason. `plan` is the
 /// scenario's.
-pub fn refusals(scenario: &Scenario, plan: &RunPlan) -> Vec<(String, &'static str)> {
+pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, &'static str)> {
     let chain = &scenario.chain;
     let light_from = plan.full_count();
     let is_tuned = |overlays: &OverlaysConfig| {
@@ -175,17 +175,17 @@ mod tests {
     use super::*;
     use crate::bundled;
 
-    fn refused_fields(text: &str) -> Vec<String> {
+    fn refused(text: &str) -> Vec<String> {
         let scenario = Scenario::parse(text).expect("a valid scenario");
-        let plan = scenario.run_plan_in(1, ".".as_ref()).expect("a valid scenario");
-        refusals(&scenario, &plan).into_iter().map(|(field, _)| field).collect()
+        let plan = scenario.draw_in(1, ".".as_ref()).expect("a valid scenario");
+        refused_fields(&scenario, &plan).into_iter().map(|(field, _)| field).collect()
     }
 
     #[test]
     fn real_nodes_take_every_shipped_scenario_with_up_to_25_peers() {
         for (name, text) in bundled::all() {
             if Scenario::parse(text).expect("a valid scenario").peers <= 25 {
-                assert_eq!(refused_fields(text), [""; 0], "{name}");
+                assert_eq!(refused(text), [""; 0], "{name}");
             }
         }
     }
@@ -204,6 +204,6 @@ mod tests {
                 { at = '1 s', do = 'heal' },
                 { at = '2 s', do = 'reap', peers = [0], most = 1 },
             ]";
-        assert_eq!(refused_fields(text), ["gossip.kind", "light", "actions[1]"]);
+        assert_eq!(refused(text), ["gossip.kind", "light", "actions[1]"]);
     }
 }

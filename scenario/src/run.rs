@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use synod_machine::Time;
 use synod_sim::{RunStatus, TraceFilter, World};
 
-use crate::{Outcome, RunPlan, Trial};
+use crate::{Outcome, ScenarioPlan, Trial};
 
 /// The progress of a run.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +63,7 @@ pub struct Ended {
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn run(
-    plan: impl Into<RunPlan>,
+    plan: impl Into<ScenarioPlan>,
     record: Option<TraceFilter>,
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> Result<Ended, Broken> {
@@ -72,7 +72,7 @@ pub fn run(
 
 /// Like [`run`], but compiled once, in this crate.
 fn run_watched(
-    plan: RunPlan,
+    plan: ScenarioPlan,
     record: Option<TraceFilter>,
     watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> Result<Ended, Broken> {
@@ -95,7 +95,7 @@ pub fn drive(
     started_at: Instant,
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> Result<RunStatus, Broken> {
-    let until = world.experiment().plan().stop.time;
+    let until = world.experiment().scenario_plan().stop.time;
     loop {
         let status = advance(world, until, EVENTS_PER_REPORT)?;
         let progress = progress(world, started_at);
@@ -135,7 +135,7 @@ pub(crate) fn reason_of(panic: &(dyn Any + Send)) -> String {
 pub(crate) fn progress(world: &World<Trial>, started_at: Instant) -> Progress {
     let net = world.net();
     let trial = world.experiment();
-    let stop = trial.plan().stop;
+    let stop = trial.scenario_plan().stop;
     let height = trial.observed().height();
     let by_blocks = height as f64 / stop.blocks.max(1) as f64;
     let by_time = net.now().0 as f64 / stop.time.0.max(1) as f64;

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::RunPlan;
+use crate::ScenarioPlan;
 pub use crate::compat::swarm::*;
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{CUT_SHORT, RunReport, Verdict, run_with_budget};
@@ -135,9 +135,9 @@ pub fn run_scenario(scenario: &Scenario, seed: u64) -> RunReport {
     run_with_budget(plan_of(scenario, seed), u64::MAX)
 }
 
-fn plan_of(scenario: &Scenario, seed: u64) -> RunPlan {
+fn plan_of(scenario: &Scenario, seed: u64) -> ScenarioPlan {
     let no_files = |_: &str| Err(std::io::Error::other("a generated scenario refers to no files"));
-    scenario.run_plan(seed, no_files).expect("a generated scenario is valid")
+    scenario.draw(seed, no_files).expect("a generated scenario is valid")
 }
 
 /// Runs seeds on `jobs` threads, and passes the runs to `on_run` in the order of seeds. If `on_run`

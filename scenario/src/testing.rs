@@ -8,11 +8,13 @@ use synod_consensus::{Chain, Limits, pow};
 use synod_dht::mesh;
 use synod_ledger::{Amount, Engine, Genesis, LedgerParams, PowParams, Retarget};
 use synod_machine::{Rng, Time};
-use synod_peer::GossipParams;
+use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
+use crate::config::Action;
 use crate::payer::balances;
-use crate::{Load, Plan, Stop};
+use crate::plan::Roster;
+use crate::{Load, ScenarioPlan, Stop};
 
 /// A simulated chain with a block time of ten seconds and a constant target.
 pub(crate) fn chain() -> Arc<Chain> {
@@ -38,18 +40,18 @@ pub(crate) fn chain() -> Arc<Chain> {
 
 /// Peers with equal hash power and a gossip mesh, in a random regular graph with link delays of 50
 /// ms. The run ends when the chain has the height `blocks`, or after an hour.
-pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> Plan {
+pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
     let topology = Topology::RandomRegular { degree: 8.min(peers - 1) };
     let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), |_| {
         unreachable!("no file is referenced")
     });
     let links =
         Links { delay: Some(Distribution::constant(Span::from_millis(50))), ..Links::default() };
-    Plan {
+    ScenarioPlan {
         name: "test".into(),
         seed,
         chain: chain(),
-        gossip: GossipParams::Mesh(mesh::Params::new(Rng::new(seed, 0, "gossip"))),
+        gossip: Gossip::Plain(GossipParams::Mesh(mesh::Params::new(Rng::new(seed, 0, "gossip")))),
         limits: Limits::default(),
         power: vec![1; peers as usize],
         hash_rate: 1.0,
@@ -65,11 +67,21 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> Plan {
             until: Time::from_secs(3_600),
             ..Load::NONE
         },
-        deeds: Vec::new(),
+        actions: Vec::new(),
         churn: Vec::new(),
         stop: Stop { blocks, time: Time::from_secs(3_600) },
         absent: Vec::new(),
         confirmations: 6,
         adversaries: BTreeMap::new(),
+        roster: Roster::ALL_FULL,
+        overlays: None,
+        has_real_signatures: false,
+        warnings: Vec::new(),
     }
+}
+
+/// The action with these fields of a scenario file.
+pub(crate) fn action(fields: &str) -> Action {
+    let table: toml::Table = format!("action = {{ {fields} }}").parse().expect("valid TOML");
+    table["action"].clone().try_into().expect("a valid action")
 }

@@ -6,9 +6,9 @@ use synod_sim::{RunStatus, UnsyncedWrites, World};
 use crate::config::GossipConfig;
 use crate::swarm::Swarm;
 use crate::testing::plan;
-use crate::{Outcome, Plan, RunPlan, Trial, Watch, run};
+use crate::{Outcome, ScenarioPlan, Trial, Watch, run};
 
-fn outcome(plan: Plan) -> Outcome {
+fn outcome(plan: ScenarioPlan) -> Outcome {
     run(plan, None, |_| Watch::GoOn).expect("no invariant is violated").outcome
 }
 
@@ -32,12 +32,12 @@ fn runs_are_reproducible_from_the_seed() {
 #[test]
 fn encoding_and_decoding_messages_does_not_change_the_run() {
     let shared = outcome(plan(3, 12, 10));
-    let encoded = outcome(Plan { codec: true, ..plan(3, 12, 10) });
+    let encoded = outcome(ScenarioPlan { codec: true, ..plan(3, 12, 10) });
     assert_eq!(shared.trace_hash, encoded.trace_hash);
 }
 
 /// The same world twice: one skips duplicates, and the other delivers them.
-fn twin_worlds(plan: &RunPlan) -> [World<Trial>; 2] {
+fn twin_worlds(plan: &ScenarioPlan) -> [World<Trial>; 2] {
     let mut worlds = [(); 2].map(|()| Trial::world(plan.clone()));
     worlds[1].net_mut().deliver_duplicates();
     worlds.iter_mut().for_each(|world| world.net_mut().count_work());
@@ -54,14 +54,19 @@ fn assert_same_until(worlds: &mut [World<Trial>; 2], until: Time) {
         let tip = world.experiment().observed().common_tip().id;
         (status, net.now(), net.digest(), net.processor_time(), tip, counts, traffic)
     });
-    assert_eq!(skipping, delivering, "seed {} at {until}", worlds[0].experiment().plan().seed);
+    assert_eq!(
+        skipping,
+        delivering,
+        "seed {} at {until}",
+        worlds[0].experiment().scenario_plan().seed
+    );
 }
 
 #[test]
 fn skipping_duplicates_saves_events_and_changes_nothing_even_if_a_peer_crashes_in_a_flood() {
     let mut base = plan(1, 30, 5);
     base.load.rate = 20.0;
-    let mut worlds = twin_worlds(&base.into());
+    let mut worlds = twin_worlds(&base);
     let [skipping, delivering] = worlds.each_mut().map(|world| {
         assert_eq!(world.run(Time::MAX, 5_000), RunStatus::Paused);
         world.net().now()
@@ -78,7 +83,7 @@ fn skipping_duplicates_changes_no_random_run() {
     let flood = GossipConfig::Flood(Default::default());
     for (swarm, seed) in Swarm::ALL.into_iter().cycle().zip(1..=12) {
         let scenario = swarm.varied_scenario(seed, (seed % 2 == 0).then_some(&flood));
-        let plan = scenario.run_plan(seed, |_| unreachable!("no file is referenced"));
+        let plan = scenario.draw(seed, |_| unreachable!("no file is referenced"));
         let mut worlds = twin_worlds(&plan.expect("a generated scenario is valid"));
         for seconds in [3, 10, 30] {
             assert_same_until(&mut worlds, Time::from_secs(seconds));
@@ -89,7 +94,7 @@ fn skipping_duplicates_changes_no_random_run() {
 #[test]
 fn keyed_hashes_take_as_many_bytes_and_as_much_simulated_work_as_real_signatures() {
     let [keyed, real] = [false, true].map(|has_real_signatures| {
-        let mut world = Trial::world(RunPlan { has_real_signatures, ..plan(2, 6, 3).into() });
+        let mut world = Trial::world(ScenarioPlan { has_real_signatures, ..plan(2, 6, 3) });
         world.net_mut().count_work();
         world.run(Time::from_secs(9), u64::MAX);
         let trial = world.experiment();

@@ -14,7 +14,7 @@ use synod_sim::model::{Graph, ModelError};
 use synod_sim::{CutId, Direction, NetOf};
 
 use crate::chain_experiment::FullPeers;
-use crate::{Alarm, Plan, Trial};
+use crate::{Alarm, ScenarioPlan, Trial};
 
 /// The name of the behaviour.
 pub(crate) const TWINS: &str = "twins";
@@ -79,7 +79,7 @@ pub(crate) struct Twins {
 }
 
 impl Twins {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &ScenarioPlan) -> Self {
         let validators = plan.chain.genesis().engine.validators().len();
         let (originals, copies): (Vec<PeerId>, Vec<PeerId>) =
             twins_in(&plan.adversaries).partition(|peer| (peer.0 as usize) < validators);

@@ -49,12 +49,13 @@ fn network(case: u64, number: impl Fn(u32) -> u32) -> (Scenario, String) {
 fn figures((scenario, links): &(Scenario, String), seeds: u64) -> BTreeMap<&'static str, Vec<f64>> {
     let mut all: BTreeMap<_, Vec<f64>> = BTreeMap::new();
     for seed in 1..=seeds {
-        let plan = scenario.plan(seed, |_| Ok(links.clone())).expect("the plan is valid");
+        let plan = scenario.draw(seed, |_| Ok(links.clone())).expect("the plan is valid");
         let mut world = synod_scenario::Trial::world(plan);
         world.parts_mut().0.keep_arrivals();
         world.run(Time::from_secs(400), u64::MAX);
         let trial = world.experiment();
-        let miners = || world.net().peers().filter(|peer| trial.plan().power[peer.0 as usize] > 0);
+        let miners =
+            || world.net().peers().filter(|peer| trial.scenario_plan().power[peer.0 as usize] > 0);
         let main = trial.observed().main_chain();
         let delays = main[1..].iter().flat_map(|block| {
             miners().filter_map(|peer| Some(block.arrival(peer)?.since(block.at)))
@@ -105,7 +106,7 @@ fn small(name: &str, peers: u32, engine: &str) -> Scenario {
 }
 
 fn block_times(scenario: &Scenario) -> Vec<Time> {
-    let plan = scenario.plan(1, |_| unreachable!()).expect("the plan is valid");
+    let plan = scenario.draw(1, |_| unreachable!()).expect("the plan is valid");
     let ended = run(plan, None, |_| Watch::GoOn).expect("nothing breaks");
     ended.world.experiment().observed().found()[1..].iter().map(|block| block.at).collect()
 }
@@ -152,7 +153,7 @@ fn validators_on_long_links_do_not_send_again() {
     let until = Time::from_secs(180);
     let params =
         MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
-    let plan = scenario.plan(1, |_| unreachable!()).expect("the plan is valid");
+    let plan = scenario.draw(1, |_| unreachable!()).expect("the plan is valid");
     let (measured, _) = measure(plan, &params, |_| Watch::GoOn)
         .expect("nothing breaks")
         .expect("it is not stopped");
@@ -169,7 +170,7 @@ fn spreading_time(more: &str) -> f64 {
          'complete'\ngossip.kind = 'flood'\nchain = {{ block-time = '60 s', block-bytes-min = \
          100000, relay = 'announce' }}\nstop = {{ blocks = 10, time = '1 h' }}\n{more}"
     );
-    let plan = Scenario::parse(&text).expect("the scenario is valid").plan(1, |_| unreachable!());
+    let plan = Scenario::parse(&text).expect("the scenario is valid").draw(1, |_| unreachable!());
     let ended =
         run(plan.expect("the plan is valid"), None, |_| Watch::GoOn).expect("nothing breaks");
     ended.outcome.spread.delay_mean
@@ -204,7 +205,7 @@ fn a_block_that_is_downloaded_has_its_full_size_too() {
                 100000, relay = 'announce' }\nlinks = { delay = '50 ms', upload = '2 Mbit/s' \
                 }\nstop.time = '60 s'\nabsent = [19]\nactions = [{ at = '20 s', do = 'start', \
                 peers = [19] }]";
-    let plan = Scenario::parse(text).expect("the scenario is valid").plan(1, |_| unreachable!());
+    let plan = Scenario::parse(text).expect("the scenario is valid").draw(1, |_| unreachable!());
     let from = Time::from_secs(1);
     let until = Time::from_secs(50);
     let params =

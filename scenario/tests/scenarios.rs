@@ -43,7 +43,7 @@ fn outcome(name: &str) -> synod_scenario::Outcome {
     let (_, scenario) =
         passing().find(|(_, scenario)| scenario.name == name).expect("the scenario exists");
     let plan = scenario
-        .run_plan(scenario.seed, |_| panic!("the scenario refers to no files"))
+        .draw(scenario.seed, |_| panic!("the scenario refers to no files"))
         .expect("the scenario is valid");
     synod_scenario::run(plan, None, |_| synod_scenario::Watch::GoOn)
         .expect("no invariant is violated")
@@ -66,7 +66,7 @@ fn large_scenarios_can_be_planned() {
     for (path, scenario) in
         scenarios().into_iter().filter(|(_, scenario)| LARGE.contains(&scenario.name.as_str()))
     {
-        let plan = scenario.run_plan(scenario.seed, |_| panic!("the scenario refers to no files"));
+        let plan = scenario.draw(scenario.seed, |_| panic!("the scenario refers to no files"));
         let plan = plan.unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         assert_eq!(plan.graph.peer_count(), scenario.peers);
         assert!(plan.graph.is_connected(), "{}", path.display());
@@ -208,7 +208,7 @@ fn many_validators_in_many_regions_agree() {
     scenario.peers = 16;
     scenario.stop.blocks = Some(5);
     let plan = scenario
-        .run_plan(scenario.seed, |_| panic!("the scenario refers to no files"))
+        .draw(scenario.seed, |_| panic!("the scenario refers to no files"))
         .expect("the scenario is valid");
     let outcome = synod_scenario::run(plan, None, |_| synod_scenario::Watch::GoOn)
         .expect("no invariant is violated")

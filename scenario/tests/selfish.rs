@@ -38,7 +38,7 @@ fn network(gossip: &str, share: u64) -> String {
 fn run(text: &str, seed: u64) -> Ended {
     let scenario = Scenario::parse(text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let plan = scenario
-        .plan(seed, |_| panic!("the scenario refers to no files"))
+        .draw(seed, |_| panic!("the scenario refers to no files"))
         .expect("the scenario is valid");
     synod_scenario::run(plan, None, |_| Watch::GoOn)
         .unwrap_or_else(|broken| panic!("seed {seed}: {broken}"))

@@ -13,7 +13,7 @@ fn world(text: &str) -> World<Trial> {
     let scenario = Scenario::parse(text).unwrap_or_else(|error| panic!("{error}"));
     Trial::world(
         scenario
-            .plan(scenario.seed, |_| panic!("the scenario refers to no files"))
+            .draw(scenario.seed, |_| panic!("the scenario refers to no files"))
             .expect("the scenario is valid"),
     )
 }

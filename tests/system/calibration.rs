@@ -122,7 +122,7 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
         searches = {{ target = 'keys', count = {LOOKUPS} }}
         stop.time = '2 min'"
     ));
-    let plan = scenario.and_then(|it| it.run_plan_in(1, std::path::Path::new(".")));
+    let plan = scenario.and_then(|it| it.draw_in(1, std::path::Path::new(".")));
     let ended = synod_scenario::run(plan.expect("a valid scenario"), None, |_| Watch::GoOn);
     let world = ended.expect("no invariant is violated").world;
     let simulated = world.experiment().search_results(world.net()).remove(0);

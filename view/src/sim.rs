@@ -18,7 +18,7 @@ use synod_peer::observation::{
 use synod_peer::{Behaviour, Command, Peer};
 use synod_scenario::attack::script::Target;
 use synod_scenario::overlay::Overlay;
-use synod_scenario::{RunPlan, Scenario, Trial};
+use synod_scenario::{Scenario, ScenarioPlan, Trial};
 use synod_sim::{CutId, LinkShape, NetEvent, NetOf};
 
 pub use self::lesson::{Cue, Lesson, tour};
@@ -100,13 +100,13 @@ struct State {
 
 impl Recorder {
     /// Prepares to record the run of a scenario's plan.
-    pub fn new(scenario: &Scenario, plan: &RunPlan) -> Result<Self, ViewError> {
+    pub fn new(scenario: &Scenario, plan: &ScenarioPlan) -> Result<Self, ViewError> {
         Self::of_lesson(scenario, plan, None)
     }
 
     fn of_lesson(
         scenario: &Scenario,
-        plan: &RunPlan,
+        plan: &ScenarioPlan,
         lesson: Option<LessonFacts>,
     ) -> Result<Self, ViewError> {
         let details_from_ms = lesson.as_ref().map_or(0.0, |lesson| lesson.from_ms);
@@ -314,19 +314,19 @@ fn millis(time: Time) -> f64 {
 }
 
 /// The overlays of a run.
-fn modes(plan: &RunPlan) -> &[Overlay] {
+fn modes(plan: &ScenarioPlan) -> &[Overlay] {
     plan.overlays().map_or(&[], |overlays| overlays.modes())
 }
 
 /// The factor on time at which a block takes about two seconds.
-fn speed(plan: &RunPlan) -> f64 {
+fn speed(plan: &ScenarioPlan) -> f64 {
     if !plan.has_chain() {
         return 1.0;
     }
     if plan.chain.about().is_final() { 0.2 } else { plan.chain.block_time().as_secs_f64() / 2.0 }
 }
 
-fn header(scenario: &Scenario, plan: &RunPlan) -> Header {
+fn header(scenario: &Scenario, plan: &ScenarioPlan) -> Header {
     let engine = plan.chain.about().name;
     let keys = plan.chain.genesis().engine.validators();
     let validators = keys.len();

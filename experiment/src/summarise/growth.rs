@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use synod_scenario::measure::block_messages;
-use synod_scenario::{RunPlan, stats};
+use synod_scenario::{ScenarioPlan, stats};
 
 use super::Runs;
 use crate::grid::{GridCell, Workload};
@@ -123,10 +122,10 @@ const GROWTH_POINTS_MIN: usize = 3;
 /// The gossip of a block. The metric also counts messages for payments, but they grow in the same
 /// way.
 fn expected_gossip_messages(cell: &GridCell) -> Option<f64> {
-    block_messages(&plan(cell).filter(|plan| !plan.chain.about().is_final())?)
+    plan(cell).filter(|plan| !plan.chain.about().is_final())?.block_messages()
 }
 
-fn plan(cell: &GridCell) -> Option<RunPlan> {
+fn plan(cell: &GridCell) -> Option<ScenarioPlan> {
     let scenario = cell.scenario()?;
     cell.plan(scenario.seed).ok()
 }

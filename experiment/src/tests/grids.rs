@@ -240,7 +240,7 @@ fn faults_happen_within_the_measurement_window_and_name_the_leader_by_its_role()
         ..Span::from_nanos(experiment.warm_up.nanos() + experiment.duration.nanos());
     for cell in &cells {
         let plan = scenario(cell)
-            .plan(1, |_| unreachable!("the scenario names no file"))
+            .draw(1, |_| unreachable!("the scenario names no file"))
             .expect("the plan is valid");
         assert!(
             scenario(cell).actions.iter().all(|action| window.contains(&action.at())),
@@ -248,7 +248,7 @@ fn faults_happen_within_the_measurement_window_and_name_the_leader_by_its_role()
             cell.values
         );
         let fault = cell.values[1].as_str();
-        assert_eq!(plan.deeds.is_empty(), fault == "none", "{:?}", cell.values);
+        assert_eq!(plan.actions.is_empty(), fault == "none", "{:?}", cell.values);
         let actions = toml::Value::try_from(&scenario(cell).actions).expect("they are TOML");
         assert_eq!(
             actions.to_string().contains("\"leader\""),

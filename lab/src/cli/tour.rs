@@ -88,7 +88,7 @@ impl Topic {
         };
         let scenario = Scenario::parse(text).expect("a lesson is a valid scenario");
         let plan =
-            scenario.run_plan(seed.unwrap_or(scenario.seed), |_| Err(ErrorKind::NotFound.into()));
+            scenario.draw(seed.unwrap_or(scenario.seed), |_| Err(ErrorKind::NotFound.into()));
         let plan = plan.expect("a lesson needs no files");
         Lesson { scenario, plan, from: Duration::from_secs(from_s), cue }
     }

@@ -2,7 +2,7 @@
 //! protocol.
 
 use synod_scenario::averaging::average;
-use synod_scenario::{Outcome, Plan, Scenario, Stop, Watch, bundled};
+use synod_scenario::{Outcome, Scenario, Watch, bundled};
 use synod_sim::model::{Distribution, LinkModel, Links, Span};
 
 use super::{BenchReport, timed};
@@ -153,9 +153,10 @@ fn replicas(peers: u32, blocks: u64, seed: u64) -> Outcome {
     let mut scenario = Scenario::parse(text).expect("the scenario is valid");
     scenario.peers = peers;
     let plan = scenario
-        .plan(seed, |_| unreachable!("no file is referenced"))
+        .draw(seed, |_| unreachable!("no file is referenced"))
         .expect("the scenario is valid");
-    let plan = Plan { stop: Stop { blocks, ..plan.stop }, ..plan };
+    let mut plan = plan;
+    plan.stop.blocks = blocks;
     synod_scenario::run(plan, None, |_| Watch::GoOn).expect("no invariant is violated").outcome
 }
 

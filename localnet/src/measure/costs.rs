@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
-use synod_scenario::Plan;
+use synod_scenario::ScenarioPlan;
 
 /// What peers have done.
 #[derive(Clone, Debug, Default)]
@@ -130,7 +130,7 @@ pub struct MessageCosts {
 impl MeasuredSpan {
     /// The measurements of a run in which these messages were sent, without its figures.
     pub(super) fn new<'a>(
-        plan: &Plan,
+        plan: &ScenarioPlan,
         gossip: &'static str,
         extent: Extent,
         sent: impl Iterator<Item = (&'a str, &'a MessageCount)>,

@@ -7,9 +7,9 @@ use synod_consensus::engine::Makers;
 use synod_experiment::knee::carried_per_second;
 use synod_experiment::record::CORE_WAIT_METRIC;
 use synod_machine::Time;
-use synod_scenario::RunPlan;
+use synod_scenario::ScenarioPlan;
 use synod_scenario::energy::{EnergyModel, Usage};
-use synod_scenario::measure::{RECOVERY, recovery_start, traffic_figures};
+use synod_scenario::measure::{RECOVERY, traffic_figures};
 
 use super::costs::Counters;
 use crate::scenario::{Payment, Sightings};
@@ -37,7 +37,7 @@ pub(super) fn commits(seen: &Sightings) -> impl Iterator<Item = Commit> {
 
 /// The figures of a window, in which the peers have done what `counters` says.
 pub(super) fn of_chain(
-    plan: &RunPlan,
+    plan: &ScenarioPlan,
     seen: &Sightings,
     (window, counters): (&Range<Time>, &Counters),
     energy: &EnergyModel,
@@ -110,7 +110,7 @@ pub(super) fn blocks_found(seen: &Sightings, window: &Range<Time>) -> usize {
 /// Returns the number of the window's payments that were committed.
 fn set_payment_figures(
     figures: &mut Figures,
-    plan: &RunPlan,
+    plan: &ScenarioPlan,
     seen: &Sightings,
     window: &Range<Time>,
 ) -> f64 {
@@ -158,7 +158,7 @@ fn set_payment_figures(
         carried.chunk_by(|one, other| one.0 == other.0).filter_map(|step| step.last().copied());
     let rate = carried_per_second(&steps.collect::<Vec<_>>(), accepted / span, span);
     figures.insert("payments_per_second", rate);
-    let recovery = recovery_start(plan).and_then(|start| {
+    let recovery = plan.recovery_start().and_then(|start| {
         let later = all.iter().filter(|commit| commit.payment.accepted_at >= start);
         Some(seconds(later.filter_map(|commit| commit.at_half).min()?, start))
     });

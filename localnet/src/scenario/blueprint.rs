@@ -10,7 +10,7 @@ use synod_node::config::{DhtKind, SearchKind};
 use synod_scenario::config::{GossipConfig, Retarget};
 use synod_scenario::overlay::Overlay;
 use synod_scenario::payer::PEOPLE;
-use synod_scenario::{RunPlan, Scenario, real};
+use synod_scenario::{Scenario, ScenarioPlan, real};
 
 use super::{INPUTS, Layout, SCENARIO};
 use crate::error::LocalnetError;
@@ -27,7 +27,7 @@ pub struct Blueprint {
     scenario: Scenario,
     /// The path and text of each file that it names.
     inputs: Vec<(String, String)>,
-    plan: RunPlan,
+    plan: ScenarioPlan,
     gossip: Gossip,
 }
 
@@ -41,11 +41,10 @@ impl Blueprint {
         seed: u64,
         read: impl Fn(&str) -> io::Result<String>,
     ) -> Result<Self, LocalnetError> {
-        let plan =
-            scenario.run_plan(seed, &read).map_err(|error| LocalnetError::InvalidRequest {
-                message: format!("{}: {}", scenario.name, error.unplaced()),
-            })?;
-        let fields = real::refusals(scenario, &plan);
+        let plan = scenario.draw(seed, &read).map_err(|error| LocalnetError::InvalidRequest {
+            message: format!("{}: {}", scenario.name, error.unplaced()),
+        })?;
+        let fields = real::refused_fields(scenario, &plan);
         if !fields.is_empty() {
             return Err(LocalnetError::Unreal { fields });
         }
@@ -71,7 +70,7 @@ impl Blueprint {
     }
 
     /// The scenario's plan.
-    pub const fn plan(&self) -> &RunPlan {
+    pub const fn plan(&self) -> &ScenarioPlan {
         &self.plan
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use synod_machine::{PeerId, Time};
-use synod_scenario::Plan;
+use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Action;
 use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
@@ -69,7 +69,7 @@ impl Conductor {
     pub(crate) async fn advance(
         &mut self,
         network: &mut Network,
-        plan: Option<&Plan>,
+        plan: Option<&ScenarioPlan>,
         until: Time,
     ) -> Result<(), LocalnetError> {
         while let Some(due) = self.schedule.take(until) {
@@ -79,7 +79,7 @@ impl Conductor {
             if let Some(plan) = plan {
                 let has_roles = Roles::are_in(&action);
                 let online = if has_roles { standings(network, plan).await } else { Vec::new() };
-                self.roles.resolve(&mut action, plan, &online);
+                self.roles.assign(&mut action, plan, &online);
                 self.schedule.on_action(&action);
             }
             let indices = indices_in(&action);
@@ -102,7 +102,7 @@ impl Conductor {
 }
 
 /// The full peers that answer, with their stakes in the genesis and the leaders that they name.
-async fn standings(network: &Network, plan: &Plan) -> Vec<(PeerId, Standing)> {
+async fn standings(network: &Network, plan: &ScenarioPlan) -> Vec<(PeerId, Standing)> {
     let standings = network.ready(&network.indices()).into_iter().map(async |index| {
         let status = network.client(index).status().await.ok().filter(|status| !status.light)?;
         let leader = status.engine.and_then(|engine| network.find(&engine.leader?).ok());

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use synod_machine::{PeerId, Rng, Time};
-use synod_scenario::RunPlan;
+use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Action;
 use synod_scenario::real::START_SPREAD;
 use synod_sim::model::Span;
@@ -32,7 +32,7 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// The actions and the payments of a plan, under way.
 pub(crate) struct Performance<'a> {
     pub(crate) network: &'a mut Network,
-    pub(crate) plan: &'a RunPlan,
+    pub(crate) plan: &'a ScenarioPlan,
     pub(crate) conductor: Conductor,
     seen: Arc<Mutex<Sightings>>,
     /// They are aborted when this is dropped.
@@ -42,10 +42,10 @@ pub(crate) struct Performance<'a> {
 
 /// The indices of the peers that start at the beginning, in a random order. Nodes make blocks
 /// while the others start, so one that an action stops at time 0 is not among them.
-pub fn first_peers(plan: &RunPlan) -> Vec<usize> {
+pub fn first_peers(plan: &ScenarioPlan) -> Vec<usize> {
     let offline = plan.churn.iter().filter(|(_, it)| !it.starts_online()).map(|(peer, _)| peer);
     let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect();
-    for action in plan.actions().iter().take_while(|action| action.at() == Span::ZERO) {
+    for action in plan.actions.iter().take_while(|action| action.at() == Span::ZERO) {
         if matches!(action, Action::Crash { .. } | Action::Wipe { .. }) {
             late.extend(action.peers());
         }
@@ -64,7 +64,7 @@ impl<'a> Performance<'a> {
     /// [`START_SPREAD`], which is therefore the time of that moment.
     pub(crate) fn begin(
         network: &'a mut Network,
-        plan: &'a RunPlan,
+        plan: &'a ScenarioPlan,
     ) -> Result<Self, LocalnetError> {
         let late_ms = network.connected_unix_ms()?.map_or(0, |it| now_unix_ms().saturating_sub(it));
         let clock = Clock::new(Time::ZERO + START_SPREAD + Duration::from_millis(late_ms));
@@ -76,7 +76,7 @@ impl<'a> Performance<'a> {
         }
         let users = Arc::new(Users::new(network, plan, Arc::clone(&seen), clock)?);
         let load = tasks.spawn(users.pay());
-        let schedule = Schedule::new(plan.actions(), &plan.churn);
+        let schedule = Schedule::new(plan.actions.clone(), &plan.churn);
         let conductor =
             Conductor::new(schedule, clock, Meter::new(Traffic::All), &first_peers(plan));
         Ok(Self { network, plan, conductor, seen, tasks, load })
@@ -173,7 +173,7 @@ mod tests {
             ]
             stop.time = '1 min'",
         );
-        let plan = scenario.and_then(|it| it.run_plan_in(1, ".".as_ref()));
+        let plan = scenario.and_then(|it| it.draw_in(1, ".".as_ref()));
         assert_eq!(first_peers(&plan.expect("a valid scenario")), [3]);
     }
 }

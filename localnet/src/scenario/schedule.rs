@@ -97,9 +97,8 @@ mod tests {
             ]
             stop.time = '2 min'",
         );
-        let plan =
-            scenario.and_then(|it| it.run_plan_in(1, ".".as_ref())).expect("a valid scenario");
-        let mut schedule = Schedule::new(plan.actions(), &plan.churn);
+        let plan = scenario.and_then(|it| it.draw_in(1, ".".as_ref())).expect("a valid scenario");
+        let mut schedule = Schedule::new(plan.actions.clone(), &plan.churn);
         assert_eq!(schedule.take(Time::ZERO), None);
         let mut times = Vec::new();
         let mut returns_by_period = [0; 3];

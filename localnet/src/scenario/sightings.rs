@@ -18,7 +18,7 @@ const RETRY: Duration = Duration::from_millis(50);
 /// What the peers and the users have shown of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Sightings {
-    /// As [`Plan::blocks_above`](synod_scenario::Plan::blocks_above).
+    /// As [`ScenarioPlan::blocks_above`](synod_scenario::ScenarioPlan::blocks_above).
     blocks_above: Option<usize>,
     /// The tip of each full peer, while it answers.
     pub(crate) tips: Vec<Option<BlockId>>,

@@ -11,7 +11,7 @@ use synod_node::api::client::Client;
 use synod_node::config::load_genesis;
 use synod_scenario::payer::{CONFLICT_DELAY, PEOPLE, Payer, PaymentOrder, SUBMISSION_DRAWS};
 use synod_scenario::real::START_SPREAD;
-use synod_scenario::{Clients, Load, Plan};
+use synod_scenario::{Clients, Load, ScenarioPlan};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
@@ -42,7 +42,7 @@ pub(super) struct Users {
 impl Users {
     pub(super) fn new(
         network: &Network,
-        plan: &Plan,
+        plan: &ScenarioPlan,
         seen: Arc<Mutex<Sightings>>,
         clock: Clock,
     ) -> Result<Self, LocalnetError> {

@@ -16,7 +16,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     let scenario = Scenario::parse(&text::decode(&std::fs::read(&path)?)?)?;
     let seed = arguments.next().map_or(Ok(scenario.seed), |seed| seed.parse())?;
     let folder = Path::new(&path).parent().unwrap_or(Path::new(""));
-    let plan = scenario.run_plan_in(seed, folder)?;
+    let plan = scenario.draw_in(seed, folder)?;
     let options = RunOptions { checks: scenario.checks.clone(), ..RunOptions::default() };
     let run = examine(plan, &options, |_| Watch::GoOn);
     println!("{}", serde_json::to_string_pretty(&run.outcome)?);

@@ -81,15 +81,14 @@ impl Trial {
 #[cfg(test)]
 mod tests {
     use synod_machine::Time;
-    use synod_sim::UnsyncedWrites;
 
     use super::*;
     use crate::config::Arrivals;
     use crate::measure::{MeasureParams, Measured, measure};
-    use crate::testing::plan;
-    use crate::{Clients, FaultAction, Load, Plan, Watch};
+    use crate::testing::{action, plan};
+    use crate::{Clients, Load, ScenarioPlan, Watch};
 
-    fn closed_loop(seed: u64, count: u32, think: Duration) -> Plan {
+    fn closed_loop(seed: u64, count: u32, think: Duration) -> ScenarioPlan {
         let mut plan = plan(seed, 8, u64::MAX);
         let clients = Clients { count, think, retry: Duration::from_secs(1) };
         plan.load =
@@ -100,7 +99,7 @@ mod tests {
         plan
     }
 
-    fn run(plan: Plan) -> (Measured, synod_sim::World<Trial>) {
+    fn run(plan: ScenarioPlan) -> (Measured, synod_sim::World<Trial>) {
         let from = Time::from_secs(300);
         let until = Time::from_secs(1_300);
         let params =
@@ -147,7 +146,7 @@ mod tests {
 
     #[test]
     fn payments_of_clients_are_reproducible_from_the_seed() {
-        let plan = |seed| Plan {
+        let plan = |seed| ScenarioPlan {
             load: Load {
                 arrivals: Arrivals::Poisson,
                 ..closed_loop(seed, 5, Duration::from_secs(3)).load
@@ -180,13 +179,11 @@ mod tests {
         // Answers wait for the disk sync, so some peers crash before they answer.
         plan.disk_sync = Duration::from_millis(200);
         for round in 0..100 {
-            let peers = (0..4).map(|step| PeerId((round * 3 + step * 2) % 8)).collect::<Vec<_>>();
-            let at = Time::from_secs(300 + 10 * u64::from(round));
-            plan.deeds.push((
-                at,
-                FaultAction::Crash { peers: peers.clone(), tail: UnsyncedWrites::Lost },
-            ));
-            plan.deeds.push((at + Duration::from_secs(1), FaultAction::Start { peers }));
+            let peers = Vec::from_iter((0..4).map(|step| (round * 3 + step * 2) % 8));
+            for (second, what) in [(300 + 10 * round, "crash"), (301 + 10 * round, "start")] {
+                let fields = format!("at = '{second} s', do = '{what}', peers = {peers:?}");
+                plan.actions.push(action(&fields));
+            }
         }
         let (measured, world) = run(plan);
         assert!(!world.experiment().submitted.is_empty(), "some payments must remain unanswered");

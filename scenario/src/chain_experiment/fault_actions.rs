@@ -12,7 +12,6 @@ use synod_sim::model::{Rate, Span};
 use synod_sim::{Direction, LinkShape, NetOf, Shapes, UnsyncedWrites};
 
 use super::Trial;
-use crate::FaultAction;
 use crate::by_role::{Roles, Standing};
 use crate::chain_experiment::FullPeers;
 use crate::config::{Action, PeerSelection};
@@ -25,11 +24,6 @@ use crate::payer::signer;
 const PARTITION_NOTICE: Option<Duration> = Some(Duration::from_secs(15));
 
 impl Trial {
-    /// Executes a fault action now.
-    pub fn act(&mut self, net: &mut NetOf<Self>, action: &FaultAction) {
-        self.execute(net, &Action::of_deed(net.now(), action));
-    }
-
     /// Executes an action now, whatever its time. Its peers must be listed, as by [`Action::draw`],
     /// and have no roles among them.
     pub fn execute(&mut self, net: &mut NetOf<Self>, action: &Action) {
@@ -89,14 +83,15 @@ impl Trial {
 
     /// Executes the plan's action with this number.
     pub(super) fn on_action_due(&mut self, net: &mut NetOf<Self>, number: usize) {
-        let mut action = self.plan.action(number);
+        let mut action = self.plan.actions[number].clone();
         let has_roles = Roles::are_in(&action);
         let standing = |peer| Some((peer, self.standing(net, peer)?));
         let online: Vec<_> = net.peers().take_while(|_| has_roles).filter_map(standing).collect();
-        self.roles.resolve(&mut action, &self.plan, &online);
+        self.roles.assign(&mut action, &self.plan, &online);
         // The oracles and reports then read who was meant.
         if has_roles {
-            Arc::make_mut(&mut self.plan).replace_action(number, action.clone());
+            Arc::make_mut(&mut self.plan).actions[number] = action.clone();
+            self.released_plan = Default::default();
         }
         self.execute(net, &action);
     }

@@ -16,11 +16,11 @@ impl Trial {
     pub(super) fn parts(&self, net: &NetOf<Self>, peer: PeerId) -> Parts {
         let plan = &self.plan;
         let mut parts =
-            if plan.has_chain { self.plain_params(peer).into() } else { Parts::default() };
+            if plan.has_chain() { self.plain_params(peer).into() } else { Parts::default() };
         parts.behaviour = self.dishonest.get(&peer).copied().unwrap_or_default();
         parts.overlays = self.overlays.as_ref().map(|overlays| overlays.setup(net, peer));
         let Some(chain) = &mut parts.chain else { return parts };
-        if plan.light.contains(&peer) {
+        if plan.roster.light.contains(&peer) {
             let params = light::Params::new(plan.chain.clone(), light::Limits::default());
             chain.keeper = ChainNodeParams::Light(params.expect("the scenario was checked"));
         }

@@ -134,7 +134,7 @@ mod tests {
             "name = 'starts'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '10 ms'\n\
              chain.block-time = '2 s'\nstop.time = '5 s'\n{fields}"
         );
-        let plan = Scenario::parse(&text).and_then(|it| it.run_plan_in(1, ".".as_ref()));
+        let plan = Scenario::parse(&text).and_then(|it| it.draw_in(1, ".".as_ref()));
         let mut world = Trial::world(plan.expect("a valid scenario"));
         world.run(Time::from_secs(5), u64::MAX);
         world

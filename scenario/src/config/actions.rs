@@ -1,7 +1,7 @@
 //! Actions: faults and other changes at set times. Scenario files, `synod fault` and the page's
 //! buttons all write this type, and both hosts execute it.
 
-mod deeds;
+mod convert;
 mod draw;
 
 use schemars::JsonSchema;

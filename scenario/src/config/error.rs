@@ -93,7 +93,7 @@ impl From<TextError> for TextPosition {
 }
 
 impl ScenarioError {
-    pub(super) fn field(
+    pub(crate) fn field(
         field: impl Into<String>,
         expected: impl Into<String>,
         got: impl ToString,

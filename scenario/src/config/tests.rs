@@ -7,10 +7,8 @@ use std::time::Duration;
 
 use synod_consensus::Limits;
 use synod_machine::PeerId;
-use synod_sim::UnsyncedWrites as DiskTail;
 
 use super::*;
-use crate::FaultAction;
 
 const MINIMAL: &str = "\
 name = 'minimal'
@@ -32,8 +30,8 @@ fn no_file(path: &str) -> io::Result<String> {
     Err(io::Error::new(io::ErrorKind::NotFound, format!("no file {path} in this test")))
 }
 
-fn plan(scenario: &Scenario, seed: u64) -> Plan {
-    scenario.plan(seed, no_file).expect("the scenario is valid")
+fn plan(scenario: &Scenario, seed: u64) -> ScenarioPlan {
+    scenario.draw(seed, no_file).expect("the scenario is valid")
 }
 
 /// The error message for the minimal scenario with the additional lines `more`.
@@ -156,17 +154,13 @@ blocks = true
     assert_eq!(parse(&minimal.to_toml()), Ok(minimal.clone()), "{}", minimal.to_toml());
 
     let plan = plan(&scenario, 9);
-    assert_eq!(plan.deeds.len(), 12);
-    let clock = FaultAction::Clock {
-        peers: [0, 2, 3, 4].map(PeerId).into(),
-        ahead_ns: 3_000_000_000,
-        drift_ppm: -100,
+    let [clock @ Action::Clock { drift_ppm: -100, .. }, crash, ..] = &plan.actions[..] else {
+        panic!("{:?}", plan.actions)
     };
-    assert_eq!(plan.deeds[0], (Time::from_secs(1), clock));
-    let FaultAction::Crash { peers, tail: DiskTail::Kept } = &plan.deeds[1].1 else {
-        panic!("{:?}", plan.deeds[1])
-    };
-    assert_eq!(peers.len(), 3, "a quarter of the twelve peers must crash");
+    assert_eq!((plan.actions.len(), clock.at().secs()), (12, 1.0));
+    assert_eq!(clock.peers(), [0, 2, 3, 4].map(PeerId));
+    assert!(matches!(crash, Action::Crash { tail: Tail::Kept, .. }), "{crash:?}");
+    assert_eq!(crash.peers().len(), 3, "a quarter of the twelve peers must crash");
     assert_eq!(plan.power[..4], [5, 3, 2, 0]);
     assert_eq!(plan.churn.iter().map(|(peer, _)| peer.0).collect::<Vec<_>>(), [7, 8, 9, 10, 11]);
     assert_eq!(plan.absent, [PeerId(1)]);
@@ -180,11 +174,8 @@ fn the_seed_determines_the_topology_and_the_groups() {
     let crash = |peers| Action::Crash { at: synod_sim::model::Span::ZERO, peers, tail: Tail::Lost };
     scenario.actions = [share(0.25, ""), share(0.5, ""), share(0.5, "b")].map(crash).into();
     let groups = |seed| {
-        let deeds = plan(&scenario, seed).deeds;
-        let groups = deeds.into_iter().map(|(_, action)| match action {
-            FaultAction::Crash { peers, .. } => peers.into_iter().collect::<BTreeSet<PeerId>>(),
-            other => panic!("{other:?}"),
-        });
+        let actions = plan(&scenario, seed).actions;
+        let groups = actions.iter().map(|action| BTreeSet::from_iter(action.peers()));
         groups.collect::<Vec<_>>()
     };
     let first = groups(1);
@@ -389,13 +380,13 @@ fn invalid_values_of_required_fields_name_the_field_and_the_line() {
 fn errors_in_files_and_in_the_graph_are_reported_by_plan() {
     let mut scenario = minimal_scenario();
     scenario.topology = Topology::RandomRegular { degree: 12 };
-    let error = scenario.plan(1, no_file).expect_err("a peer cannot have links to 12 of 11 others");
+    let error = scenario.draw(1, no_file).expect_err("a peer cannot have links to 12 of 11 others");
     assert!(error.to_string().starts_with("topology.degree: expected"), "{error}");
     scenario.topology = Topology::File { path: "links.txt".into() };
-    let error = scenario.plan(1, no_file).expect_err("the file does not exist");
+    let error = scenario.draw(1, no_file).expect_err("the file does not exist");
     assert_eq!(error.to_string(), "links.txt: no file links.txt in this test");
     let read = |_: &str| Ok((1..12).map(|peer| format!("0 {peer}\n")).collect());
-    assert_eq!(scenario.plan(1, read).map(|plan| plan.graph.link_count()), Ok(11));
+    assert_eq!(scenario.draw(1, read).map(|plan| plan.graph.link_count()), Ok(11));
 }
 
 /// Adds the paths of a schema's fields without a description to `found`.

@@ -83,7 +83,7 @@ pub(super) fn set_figures(
         let payment = trial.acknowledged().get(id)?;
         let height = *heights.get(id)?;
         let block = main.get(height)?;
-        let confirmed = match trial.plan().blocks_above() {
+        let confirmed = match trial.scenario_plan().blocks_above() {
             Some(blocks_above) => main.get(height + blocks_above)?.arrival(payment.by)?,
             None => trial.observed().finality.at_peer(block, payment.by)?,
         };

@@ -6,7 +6,7 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::LinkEnd;
 
 use super::{Figures, MetricInfo, SentByKind, ratio};
-use crate::{Plan, RunPlan};
+use crate::ScenarioPlan;
 
 /// The figures that stand beside theory, and those of theory.
 pub const THEORY_METRICS: [MetricInfo; 3] = [
@@ -41,7 +41,7 @@ pub(super) struct Window {
 /// Sets the figures of a window.
 pub(super) fn set_figures(
     figures: &mut Figures,
-    plan: &RunPlan,
+    plan: &ScenarioPlan,
     sent: &SentByKind,
     Window { votes, blocks }: Window,
 ) {
@@ -59,7 +59,7 @@ pub(super) fn set_figures(
         figures.set("messages_to_decide", pushes.and_then(|pushes| ratio(votes + pushes, blocks)));
         figures.set(
             "messages_to_decide_theory",
-            block_messages(plan).map(|it| it + votes_theory.unwrap_or(0.0)),
+            plan.block_messages().map(|it| it + votes_theory.unwrap_or(0.0)),
         );
         let latency = match plan.blocks_above() {
             Some(blocks_above) => plan
@@ -74,33 +74,30 @@ pub(super) fn set_figures(
 
 const BLOCK_PUSH: &str = "push_block";
 
-/// The number of messages that bring a block to all peers. A tree takes one for each but the first.
-/// Kadcast has no formula for β above 1.
-pub fn block_messages(plan: &RunPlan) -> Option<f64> {
-    match &plan.tree {
-        Some(Gossip::Broadcast(it)) if it.table == Dht::Kademlia && it.beta > 1 => None,
-        Some(_) => Some(f64::from(plan.graph.peer_count()) - 1.0),
-        None => gossip_messages(plan),
+impl ScenarioPlan {
+    /// The number of messages that bring a block to all peers, if the gossip has a formula.
+    ///
+    /// A tree takes one for each peer but the first. In a flood or a mesh, each peer sends the
+    /// block to all its neighbours except the one that it came from. With n peers and E edges, this
+    /// makes 2E − (n − 1) messages.
+    pub fn block_messages(&self) -> Option<f64> {
+        let peers = self.graph.peer_count();
+        let receivers = f64::from(peers) - 1.0;
+        let degree_max = match &self.gossip {
+            Gossip::Broadcast(it) if it.table == Dht::Kademlia && it.beta > 1 => return None,
+            Gossip::Plain(GossipParams::Flood(_) | GossipParams::Host) => usize::MAX,
+            Gossip::Plain(GossipParams::Mesh(mesh)) => mesh.degree_high,
+            // Peers send a rumour to random neighbours until enough of them know it already.
+            Gossip::Plain(GossipParams::Rumour(_)) => return None,
+            _ => return Some(receivers),
+        };
+        let degrees: usize = (0..peers).map(|peer| self.graph.degree(peer).min(degree_max)).sum();
+        Some(degrees as f64 - receivers)
     }
 }
 
-/// The number of messages that plain gossip needs for an item. Each peer sends the item to all its
-/// neighbours in the mesh except the one that it received the item from. With n peers and E edges,
-/// this makes 2E − (n − 1) messages.
-pub fn gossip_messages(plan: &Plan) -> Option<f64> {
-    let degree_max = match &plan.gossip {
-        GossipParams::Mesh(mesh) => mesh.degree_high,
-        GossipParams::Flood(_) | GossipParams::Host => usize::MAX,
-        // Peers send a rumour to random neighbours until enough of them know it already.
-        GossipParams::Rumour(_) => return None,
-    };
-    let peers = plan.graph.peer_count();
-    let degrees: usize = (0..peers).map(|peer| plan.graph.degree(peer).min(degree_max)).sum();
-    Some(degrees as f64 - (f64::from(peers) - 1.0))
-}
-
 /// The mean delay of the links between validators, in seconds.
-fn mean_delay(plan: &Plan) -> f64 {
+fn mean_delay(plan: &ScenarioPlan) -> f64 {
     let validators = plan.chain.genesis().engine.validators().len() as u32;
     let regions =
         plan.links.assign_regions(plan.graph.peer_count(), &mut Rng::new(plan.seed, 0, "regions"));

@@ -88,7 +88,7 @@ fn repeat_with_trace(
     journey: &Journey<'_>,
     watch: &mut dyn FnMut(f64) -> Watch,
 ) -> Option<World<Trial>> {
-    let mut world = Trial::world(trial.run_plan().clone());
+    let mut world = Trial::world(trial.scenario_plan().clone());
     world.net_mut().count_work();
     let mut run_to = |world: &mut World<Trial>, until| {
         while advance(world, until, EVENTS_PER_REPORT).ok()? == RunStatus::Paused {
@@ -107,7 +107,7 @@ fn waits(world: &World<Trial>, journey: &Journey<'_>) -> Option<Vec<Wait>> {
     let last = world.experiment().engine_log.commit_steps.get(&(journey.block.id, journey.peer))?;
     let cause = |event: &&TraceEvent| trace.event(event.cause?);
     let chain = Vec::from_iter(std::iter::successors(Some(trace.event(*last)?), cause));
-    let place = |peer: PeerId| match world.experiment().plan().links.regions() {
+    let place = |peer: PeerId| match world.experiment().scenario_plan().links.regions() {
         Some(all) => {
             format!("p{} ({})", peer.0, all.regions[usize::from(world.net().region(peer))].name)
         }

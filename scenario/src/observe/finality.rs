@@ -7,7 +7,7 @@ use synod_ledger::{BlockId, Height, SharedHeader};
 use synod_machine::{PeerId, Time};
 
 use super::Found;
-use crate::RunPlan;
+use crate::ScenarioPlan;
 
 /// How the reason of a violation begins if two conflicting blocks are final.
 pub(crate) const FORK: &str = "two blocks are final";
@@ -46,7 +46,7 @@ struct Times {
 }
 
 impl Finality {
-    pub(super) fn new(plan: &RunPlan) -> Self {
+    pub(super) fn new(plan: &ScenarioPlan) -> Self {
         let count = if plan.chain.has_finality() { plan.graph.peer_count() } else { 0 };
         Self {
             peers: vec![PeerFinality::default(); count as usize],

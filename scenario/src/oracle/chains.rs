@@ -10,8 +10,9 @@ use synod_sim::World;
 use super::coins::{Digest, ModelCoin};
 use super::headers::Wide;
 use super::{CheckResult, Oracle, Oracles, Scope, Verdict, has_body};
+use crate::Trial;
 use crate::chain_experiment::body;
-use crate::{FaultAction, Trial};
+use crate::config::Action;
 
 impl Oracles {
     /// Checks the blocks that a peer has accepted or refused since the last check.
@@ -114,18 +115,18 @@ impl Oracles {
         peer: PeerId,
         host: &Peer,
     ) -> CheckResult {
-        let sets_own_clock = |action: &FaultAction| matches!(action, FaultAction::Clock { peers, .. } if peers.contains(&peer));
-        if self.plan.deeds.iter().any(|(_, action)| sets_own_clock(action)) {
+        let sets_own_clock = |action: &Action| {
+            matches!(action, Action::Clock { .. }) && action.peers().contains(&peer)
+        };
+        if self.plan.actions.iter().any(sets_own_clock) {
             // The clock may have been further ahead when the peer accepted the header.
             return Ok(());
         }
-        let sets_any_clock = |action: &FaultAction| matches!(action, FaultAction::Clock { .. });
+        let sets_any_clock = |action: &Action| matches!(action, Action::Clock { .. });
         let chain = &self.plan.chain;
         // A peer accepts the time on which a quorum agreed, and the clocks of that quorum may be
         // wrong.
-        if chain.about().is_final()
-            && self.plan.deeds.iter().any(|(_, action)| sets_any_clock(action))
-        {
+        if chain.about().is_final() && self.plan.actions.iter().any(sets_any_clock) {
             return Ok(());
         }
         let ahead_max = match &chain.genesis().engine {

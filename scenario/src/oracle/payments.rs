@@ -8,8 +8,9 @@ use synod_peer::Peer;
 use synod_sim::World;
 
 use super::{CheckResult, Oracle, Oracles, Verdict};
+use crate::Trial;
 use crate::chain_experiment::FullPeers;
-use crate::{FaultAction, Trial};
+use crate::config::Action;
 
 /// A peer forgets an accepted payment when the block that confirms it, or conflicts with it, lies
 /// this deep below the tip.
@@ -100,7 +101,7 @@ impl Oracles {
                 None => Ok(()),
             };
         }
-        if self.plan.deeds.iter().any(|(_, action)| matches!(action, FaultAction::Wipe { .. })) {
+        if self.plan.actions.iter().any(|action| matches!(action, Action::Wipe { .. })) {
             return Ok(()); // The peers that had the payment may have lost their disks.
         }
         if !world.experiment().twins.is_empty() {

@@ -41,7 +41,7 @@ use crate::chain_experiment::FullPeers;
 use crate::config::Action;
 use crate::outcome::peer_at_common_tip;
 use crate::payer::signer;
-use crate::{Broken, FaultAction, Plan, RunPlan, Trial, advance};
+use crate::{Broken, ScenarioPlan, Trial, advance};
 
 /// The result of a run under the oracles.
 #[derive(Clone, Debug)]
@@ -150,13 +150,13 @@ const PAYMENT_ATTEMPTS: u32 = 20;
 const PAYMENT_VIEWS: u64 = 4;
 
 /// Runs a plan until it ends or an oracle finds a violation.
-pub fn run_with_oracles(plan: impl Into<RunPlan>) -> RunReport {
+pub fn run_with_oracles(plan: impl Into<ScenarioPlan>) -> RunReport {
     run_with_budget(plan.into(), u64::MAX)
 }
 
 /// Like [`run_with_oracles`], but a run that has had `budget` events ends once its chain has grown
 /// again. It then passes, and has [`CUT_SHORT`] among its notable events.
-pub(crate) fn run_with_budget(plan: RunPlan, budget: u64) -> RunReport {
+pub(crate) fn run_with_budget(plan: ScenarioPlan, budget: u64) -> RunReport {
     run_with_limit(plan, budget, EVENTS_MAX)
 }
 
@@ -164,7 +164,7 @@ pub(crate) fn run_with_budget(plan: RunPlan, budget: u64) -> RunReport {
 pub(crate) const CUT_SHORT: &str = "cut short";
 
 /// Runs a plan, and ends with [`Verdict::OverBounds`] after `events_max` events.
-pub(super) fn run_with_limit(plan: RunPlan, budget: u64, events_max: u64) -> RunReport {
+pub(super) fn run_with_limit(plan: ScenarioPlan, budget: u64, events_max: u64) -> RunReport {
     let mut world = world(plan);
     let mut is_cut_short = false;
     let mut height = 0;
@@ -188,7 +188,7 @@ pub(super) fn run_with_limit(plan: RunPlan, budget: u64, events_max: u64) -> Run
 }
 
 /// Creates the simulation of a plan for [`run_world_with_oracles`].
-pub fn world(plan: impl Into<RunPlan>) -> World<Trial> {
+pub fn world(plan: impl Into<ScenarioPlan>) -> World<Trial> {
     Trial::world(plan)
 }
 
@@ -207,8 +207,8 @@ type Advance<'a> = &'a mut dyn FnMut(&mut World<Trial>, Time) -> Result<Option<R
 
 /// Like [`run_world_with_oracles`], but compiled once, in this crate.
 fn run_world(world: &mut World<Trial>, go: Advance<'_>) -> Verdict {
-    let plan = world.experiment().plan().clone();
-    let oracles = Oracles::new(&Arc::new(plan.clone()));
+    let plan = Arc::clone(&world.experiment().plan);
+    let oracles = Oracles::of(world.experiment());
     let mut run = OracleRun { world, oracles, plan, advance: go, idle_runs: 0, checks_in_row: 0 };
     run.run().err().unwrap_or(Verdict::Pass)
 }
@@ -217,7 +217,7 @@ fn run_world(world: &mut World<Trial>, go: Advance<'_>) -> Verdict {
 struct OracleRun<'a> {
     world: &'a mut World<Trial>,
     oracles: Oracles,
-    plan: Plan,
+    plan: Arc<ScenarioPlan>,
     advance: Advance<'a>,
     /// How often in a row the simulation was run without an event.
     idle_runs: u32,
@@ -261,7 +261,7 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
         *heights.entry(block.height.0).or_default() += 1;
     }
     let mut met: BTreeMap<&'static str, u64> = BTreeMap::new();
-    for behaviour in trial.plan().adversaries.values() {
+    for behaviour in trial.scenario_plan().adversaries.values() {
         *met.entry(behaviour.name()).or_default() += 1;
     }
     // State transfers: blocks that peers requested, and certified decisions that validators had
@@ -304,10 +304,10 @@ fn time_unit(chain: &Chain) -> Duration {
 
 impl OracleRun<'_> {
     fn run(&mut self) -> CheckResult {
-        let last = self.world.experiment().plan.actions().pop();
+        let last = self.plan.actions.last();
         let heal = last.filter(|action| matches!(action, Action::Heal { .. }));
         let healed_at = heal.map(|action| Time(action.at().nanos()));
-        let has_chain = self.world.experiment().plan.has_chain;
+        let has_chain = self.plan.has_chain();
         if let Some(healed_at) = healed_at.filter(|_| has_chain) {
             self.check_progress_under_faults(healed_at)?;
         }
@@ -634,7 +634,7 @@ fn catch_panic(check: impl FnOnce() -> CheckResult) -> CheckResult {
 /// because the targets of its blocks still depend on earlier blocks.
 fn check_pace(
     world: &World<Trial>,
-    plan: &Plan,
+    plan: &ScenarioPlan,
     retarget: Retarget,
     healed_at: Time,
 ) -> CheckResult {
@@ -642,7 +642,7 @@ fn check_pace(
         Retarget::Lwma { window } if window >= PACE_WINDOW_MIN => window as usize,
         Retarget::Lwma { .. } | Retarget::Off => return Ok(()),
     };
-    if plan.deeds.iter().any(|(_, action)| matches!(action, FaultAction::Clock { .. })) {
+    if plan.actions.iter().any(|action| matches!(action, Action::Clock { .. })) {
         return Ok(()); // The targets depend on block times that are wrong.
     }
     let main = world.experiment().observed().main_chain();

@@ -10,7 +10,7 @@ use crate::testing::plan;
 
 fn healthy_world() -> (World<Trial>, Oracles) {
     let mut world = world(plan(1, 6, 1_000));
-    let mut oracles = Oracles::new(&Arc::new(world.experiment().plan().clone()));
+    let mut oracles = Oracles::of(world.experiment());
     for minute in 1..=10 {
         crate::advance(&mut world, Time::from_secs(60 * minute), u64::MAX)
             .expect("no invariant is violated");
@@ -20,13 +20,13 @@ fn healthy_world() -> (World<Trial>, Oracles) {
 }
 
 /// Four peers with payments and the fields of `rest`.
-fn scenario(engine: &str, rest: &str) -> Plan {
+fn scenario(engine: &str, rest: &str) -> ScenarioPlan {
     let text = format!(
         "name = 'test'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
          chain = {{ block-time = '2 s', engine = {engine} }}\nload.rate = 0.5\n{rest}"
     );
     let scenario = crate::Scenario::parse(&text).expect("the scenario is valid");
-    scenario.plan_in(1, std::path::Path::new(".")).expect("it names no file")
+    scenario.draw_in(1, std::path::Path::new(".")).expect("it names no file")
 }
 
 const ENGINES: [&str; 3] =
@@ -56,7 +56,7 @@ fn a_healed_network_may_run_on_for_longer_than_its_growth_may_take() {
 #[test]
 fn checks_of_recent_blocks_alone_see_the_whole_chain() {
     let mut world = world(scenario(ENGINES[1], "stop.time = '1 h'"));
-    let mut oracles = Oracles::new(&Arc::new(world.experiment().plan().clone()));
+    let mut oracles = Oracles::of(world.experiment());
     for seconds in (20..=400).step_by(20) {
         crate::advance(&mut world, Time::from_secs(seconds), u64::MAX).expect("nothing is broken");
         assert_eq!(oracles.check_within(&world, Scope::Recent), Ok(()));
@@ -106,13 +106,9 @@ fn each_forgery_is_found_by_the_oracle_of_the_violated_rule() {
 #[test]
 fn peers_on_two_tips_at_the_end_have_diverged() {
     let mut partitioned = plan(3, 6, 1_000);
-    let half: Vec<PeerId> = (0..3).map(PeerId).collect();
-    partitioned.deeds = vec![(
-        Time::from_secs(30),
-        FaultAction::Cut { peers: half, direction: synod_sim::Direction::Both, notice: None },
-    )];
+    partitioned.actions.push(crate::testing::action("at = '30 s', do = 'cut', peers = [0, 1, 2]"));
     let mut world = world(partitioned);
-    let mut oracles = Oracles::new(&Arc::new(world.experiment().plan().clone()));
+    let mut oracles = Oracles::of(world.experiment());
     crate::advance(&mut world, Time::from_secs(600), u64::MAX).expect("no invariant is violated");
     assert_eq!(oracles.check(&world), Ok(()), "a partition alone must not be a violation");
     let result = oracles.check_final(&world).map_err(|verdict| verdict.kind());
@@ -132,12 +128,14 @@ fn verdicts_are_displayed_with_their_oracle_and_reason() {
 
 #[test]
 fn a_run_that_has_too_many_events_fails() {
-    let plan =
-        || Plan { stop: crate::Stop { blocks: 5, time: Time::from_secs(600) }, ..plan(1, 6, 5) };
+    let plan = || ScenarioPlan {
+        stop: crate::Stop { blocks: 5, time: Time::from_secs(600) },
+        ..plan(1, 6, 5)
+    };
     let events = run_with_oracles(plan()).events;
-    assert_eq!(run::run_with_limit(plan().into(), u64::MAX, events + 1).verdict, Verdict::Pass);
+    assert_eq!(run::run_with_limit(plan(), u64::MAX, events + 1).verdict, Verdict::Pass);
     assert_eq!(
-        run::run_with_limit(plan().into(), u64::MAX, events).verdict.kind(),
+        run::run_with_limit(plan(), u64::MAX, events).verdict.kind(),
         VerdictKind::OverBounds
     );
 }

@@ -25,7 +25,7 @@ use super::host::online_count;
 pub use crate::compat::overlay_compare::*;
 use crate::config::{COPIES_MAX, PEERS_MAX, SEARCHES_MAX, SearchesConfig};
 use crate::run::EVENTS_PER_REPORT;
-use crate::{RunPlan, Trial};
+use crate::{ScenarioPlan, Trial};
 
 /// The parameters of a comparison run.
 #[derive(Clone, Debug)]
@@ -234,7 +234,7 @@ pub fn workload(config: &ComparisonConfig) -> Workload {
 }
 
 /// Runs a plan until its first search is next. Returns `None` if it was stopped.
-pub(crate) fn prepare(plan: RunPlan, is_stopped: &dyn Fn() -> bool) -> Option<World<Trial>> {
+pub(crate) fn prepare(plan: ScenarioPlan, is_stopped: &dyn Fn() -> bool) -> Option<World<Trial>> {
     let searches = plan.overlays.as_ref().and_then(|overlays| overlays.searches.as_ref());
     let from = searches.expect("the plan has searches").from;
     let mut world = Trial::world(plan);

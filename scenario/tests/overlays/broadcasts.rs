@@ -2,7 +2,7 @@
 
 use synod_machine::Time;
 use synod_scenario::measure::{MeasureParams, Measured, measure};
-use synod_scenario::{RunPlan, Watch};
+use synod_scenario::{ScenarioPlan, Watch};
 
 use crate::plan;
 
@@ -13,7 +13,7 @@ const VOTES: &str = "chain.engine = { kind = 'pbft', validators = 4 }
     load = { rate = 0.1, arrivals = 'constant', from = '5 s' }
     places = [{ name = 'validators', peers = ['0-3'], complete = true }]";
 
-fn network(gossip: &str, fields: &str) -> RunPlan {
+fn network(gossip: &str, fields: &str) -> ScenarioPlan {
     plan(&format!(
         "peers = {PEERS}\ntopology = {{ kind = 'random-regular', degree = 6 }}\n\
          gossip = {{ {gossip} }}\nstop.time = '400 s'\n{fields}"
@@ -21,7 +21,7 @@ fn network(gossip: &str, fields: &str) -> RunPlan {
 }
 
 /// Measures from when the tables and the tree stand.
-fn measured(plan: RunPlan) -> Measured {
+fn measured(plan: ScenarioPlan) -> Measured {
     let [from, until] = [102, 398].map(Time::from_secs);
     let params =
         MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };

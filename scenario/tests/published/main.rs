@@ -15,7 +15,9 @@ mod chord;
 #[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod chord_churn;
 mod double_spend;
+#[expect(deprecated, reason = "it builds its plans field by field")]
 mod forks;
+#[expect(deprecated, reason = "it changes a plan of `forks`")]
 mod intervals;
 #[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod kademlia;

@@ -4,7 +4,7 @@
 use synod_localnet::attack::AttackStep;
 use synod_scenario::attack::script::simulated::{self, News, SimulatedTry};
 use synod_scenario::attack::script::{Attack as Script, Outcome, Params, Strategy, Target};
-use synod_scenario::{RunPlan, Scenario, Trial};
+use synod_scenario::{Scenario, ScenarioPlan, Trial};
 use synod_sim::World;
 
 use super::{Recorder, millis, name};
@@ -29,7 +29,7 @@ pub(super) struct Attack {
 
 impl Attack {
     pub(super) fn new(
-        plan: &RunPlan,
+        plan: &ScenarioPlan,
         strategy: &str,
         share: f64,
         confirmations: u64,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use synod_machine::Time;
 use synod_scenario::attack::script::Strategy;
-use synod_scenario::{RunPlan, Scenario};
+use synod_scenario::{Scenario, ScenarioPlan};
 
 use super::live::Simulation;
 use super::{Recorder, millis};
@@ -19,7 +19,7 @@ pub struct Lesson {
     /// The network.
     pub scenario: Scenario,
     /// The plan of its run.
-    pub plan: RunPlan,
+    pub plan: ScenarioPlan,
     /// The time at which the lesson begins. The network forms before.
     pub from: Duration,
     /// What is done then.

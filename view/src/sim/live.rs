@@ -1,6 +1,5 @@
 //! A simulation that is computed while a page shows it, at the pace that the page asks for.
 
-use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -9,7 +8,7 @@ use synod_machine::{PeerId, Time};
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::config::Check;
 use synod_scenario::oracle::Oracles;
-use synod_scenario::{Plan, RunPlan, Scenario, Trial, advance};
+use synod_scenario::{Scenario, ScenarioPlan, Trial, advance};
 use synod_sim::model::Span;
 use synod_sim::{RunStatus, World};
 use tokio::sync::oneshot;
@@ -51,7 +50,7 @@ pub(super) struct Simulation {
 
 impl LiveRun {
     /// Starts the thread. The run advances while the recorder's feed has readers.
-    pub fn start(scenario: &Scenario, plan: RunPlan, recorder: Recorder) -> Self {
+    pub fn start(scenario: &Scenario, plan: ScenarioPlan, recorder: Recorder) -> Self {
         let scenario = scenario.clone();
         let (commands, received) = mpsc::channel::<(Command, oneshot::Sender<Answer>)>();
         let feed = recorder.feed().clone();
@@ -89,12 +88,12 @@ impl LiveRun {
 }
 
 impl Simulation {
-    pub(super) fn new(scenario: Scenario, plan: RunPlan, recorder: Recorder) -> Self {
+    pub(super) fn new(scenario: Scenario, plan: ScenarioPlan, recorder: Recorder) -> Self {
         let scenario = Scenario { seed: plan.seed, ..scenario };
         let speed = speed(&plan);
         let mut world = Trial::world(plan);
-        let oracles = (scenario.checks.contains(&Check::Oracles))
-            .then(|| Oracles::new(&Arc::new(Plan::clone(world.experiment().plan()))));
+        let oracles =
+            (scenario.checks.contains(&Check::Oracles)).then(|| Oracles::of(world.experiment()));
         recorder.attach(world.net_mut());
         Self {
             world,
@@ -119,7 +118,7 @@ impl Simulation {
 
     /// Advances the run to a time or to its end, as long as `goes_on` holds.
     pub(super) fn run(&mut self, target: Time, goes_on: impl Fn(&Self) -> bool) {
-        let plan = self.world.experiment().plan();
+        let plan = self.world.experiment().scenario_plan();
         let end = plan.stop.time;
         let look = plan.chain.block_time() / LOOKS_PER_BLOCK;
         let target = end.min(target);
@@ -212,8 +211,13 @@ impl Simulation {
                 return Err("an attack is running".to_owned());
             }
             Command::Attack { strategy, share, confirmations, tries } => {
-                self.attack =
-                    Some(Attack::new(trial.run_plan(), strategy, *share, *confirmations, *tries)?);
+                self.attack = Some(Attack::new(
+                    trial.scenario_plan(),
+                    strategy,
+                    *share,
+                    *confirmations,
+                    *tries,
+                )?);
             }
             Command::Link { cut: true, .. }
                 if net.neighbours(peers[0]).all(|other| other != peers[1]) =>
@@ -229,7 +233,7 @@ impl Simulation {
             }
             Command::Search { node, words } => {
                 let question = Question::words(words).map_err(|error| error.to_string())?;
-                let overlays = modes(trial.run_plan()).to_vec();
+                let overlays = modes(trial.scenario_plan()).to_vec();
                 if overlays.is_empty() {
                     return Err("this scenario has no `overlays`; the scenario `overlays` shows \
                                 how to add them"

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use synod_consensus::engine::{EngineType, PeerId, Time};
 use synod_scenario::measure::{MeasureParams, measure};
-use synod_scenario::{RunPlan, Scenario, Trial, Watch};
+use synod_scenario::{Scenario, ScenarioPlan, Trial, Watch};
 
 fn engine(name: &str) -> &'static EngineType {
     synod_engines::register_all();
@@ -18,7 +18,7 @@ fn engine(name: &str) -> &'static EngineType {
 }
 
 /// Linked validators, with payments from the third second on. `fields` has the links and the rate.
-fn plan(name: &str, peers: u32, seconds: u64, fields: &str) -> RunPlan {
+fn plan(name: &str, peers: u32, seconds: u64, fields: &str) -> ScenarioPlan {
     let text = format!(
         "name = 'test'
         peers = {peers}
@@ -30,7 +30,7 @@ fn plan(name: &str, peers: u32, seconds: u64, fields: &str) -> RunPlan {
         {fields}",
         engine(name).about().name
     );
-    let plan = Scenario::parse(&text).and_then(|scenario| scenario.run_plan_in(1, Path::new(".")));
+    let plan = Scenario::parse(&text).and_then(|scenario| scenario.draw_in(1, Path::new(".")));
     plan.unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -40,7 +40,7 @@ fn window(from: u64, until: u64) -> MeasureParams {
 }
 
 /// The figures of the payments between two seconds.
-fn figures(plan: RunPlan, from: u64, until: u64) -> BTreeMap<&'static str, f64> {
+fn figures(plan: ScenarioPlan, from: u64, until: u64) -> BTreeMap<&'static str, f64> {
     let measured = measure(plan, &window(from, until), |_| Watch::GoOn).expect("no broken peer");
     measured.expect("nothing stops the run").0.figures
 }

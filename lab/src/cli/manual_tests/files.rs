@@ -121,7 +121,7 @@ fn check_scenario(text: &str) -> Result<(), String> {
     if needs_file || scenario.peers > PLANNED_PEERS_MAX {
         return Ok(());
     }
-    scenario.run_plan_in(scenario.seed, Path::new("")).map(drop).map_err(|error| error.to_string())
+    scenario.draw_in(scenario.seed, Path::new("")).map(drop).map_err(|error| error.to_string())
 }
 
 /// Planning a larger network would slow the test down.

@@ -69,7 +69,7 @@ fn every_table_refuses_a_field_that_it_does_not_have() {
 
 /// The trace hash and the results of a run, as text.
 fn simulate(cases: &Cases, scenario: &Scenario) -> Result<String, String> {
-    let plan = scenario.run_plan(scenario.seed, |name| cases.file(name));
+    let plan = scenario.draw(scenario.seed, |name| cases.file(name));
     let plan = plan.map_err(|error| error.to_string())?;
     let options = RunOptions { checks: scenario.checks.clone(), ..RunOptions::default() };
     let run = examine(plan, &options, |_| Watch::GoOn);

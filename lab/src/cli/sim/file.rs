@@ -9,10 +9,9 @@ use clap::Args;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_localnet::scenario::Blueprint;
 use synod_machine::text;
-use synod_scenario::RunPlan;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
-use synod_scenario::{Plan, Scenario, ScenarioError, bundled, input};
+use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;
 
 use super::{Overrides, fields};
@@ -148,12 +147,12 @@ impl ScenarioFile {
 
     /// Plans the run of a seed, if its network fits into the memory. Other files that the scenario
     /// names are read from the scenario's folder.
-    pub(super) fn plan(&self, seed: u64) -> Result<RunPlan, CommandError> {
+    pub(super) fn plan(&self, seed: u64) -> Result<ScenarioPlan, CommandError> {
         let folder = self.path.parent().unwrap_or(Path::new(""));
         let check =
             |links| MemoryBound::of_process().check(&MemoryNeed::of_network(&self.scenario, links));
         let plan = check(self.scenario.link_count())
-            .and_then(|()| self.scenario.run_plan_in(seed, folder))
+            .and_then(|()| self.scenario.draw_in(seed, folder))
             // The links of an edge list are known only now.
             .and_then(|plan| check(plan.graph.link_count()).map(|()| plan));
         let plan = plan.inspect(|plan| warn_once(plan.warnings()));
@@ -174,7 +173,7 @@ impl ScenarioFile {
     /// A scenario without a real end is meant to be interrupted, so it only gets a warning.
     pub(super) fn jobs(
         &self,
-        plan: &Plan,
+        plan: &ScenarioPlan,
         runs: u64,
         chosen: Option<u16>,
     ) -> Result<usize, CommandError> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_scenario::checked_run::{RunOptions, TraceOptions, blocks_csv, examine_observed};
-use synod_scenario::{Progress, RunPlan, Watch};
+use synod_scenario::{Progress, ScenarioPlan, Watch};
 use synod_view::{LiveRun, Recorder, Source};
 
 use super::batch::batch;
@@ -196,7 +196,7 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
 fn run_one(
     file: &ScenarioFile,
     args: &RunArgs,
-    plan: RunPlan,
+    plan: ScenarioPlan,
     options: &RunOptions,
     recorder: Option<&Recorder>,
     mut watch: impl FnMut(Progress) -> Watch,

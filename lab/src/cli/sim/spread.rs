@@ -16,7 +16,7 @@ pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     blocks.retain(|block| block.reached_at[0].is_some());
     blocks.sort_by_key(|block| block.waited / block.reached);
     let block = *blocks.get(blocks.len() / 2)?;
-    let regions = trial.plan().links.regions();
+    let regions = trial.scenario_plan().links.regions();
     let name_of =
         |peer| regions.map(|regions| regions.regions[usize::from(net.region(peer))].name.clone());
     let mut delays: BTreeMap<String, Vec<Option<f64>>> = BTreeMap::new();

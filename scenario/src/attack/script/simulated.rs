@@ -60,7 +60,7 @@ pub fn play(
         scenario.adversaries =
             vec![AdversaryConfig { peers: PeerSelection::of(colluders), behaviour }];
     }
-    let plan = scenario.run_plan(seed, |_| Err(std::io::ErrorKind::NotFound.into()));
+    let plan = scenario.draw(seed, |_| Err(std::io::ErrorKind::NotFound.into()));
     let mut plan = plan.map_err(|error| error.to_string())?;
     plan.absent.extend(&copies);
     let mut world = Trial::world(plan);

@@ -44,7 +44,7 @@ fn against_miners(strategy: &str, attackers: usize, confirmations: u64, seed: u6
     let attackers = (10 - attackers..10).collect();
     let mut play =
         SimulatedTry::new(&attack.expect("it applies"), attackers, vec![0, 1], Time::ZERO);
-    let plan = scenario.plan(seed, |_| unreachable!("it names no file"));
+    let plan = scenario.draw(seed, |_| unreachable!("it names no file"));
     let mut world = Trial::world(plan.expect("the plan is valid"));
     loop {
         match play.go_on(&mut world) {

@@ -73,7 +73,7 @@ pub fn generate(seed: u64) -> RandomNetwork {
     let scenario = Overlay::Kademlia.scenario(seed);
     let plan = scenario.run_plan(seed, |_| unreachable!("no file is named"));
     let plan = plan.expect("a generated scenario is valid");
-    let overlays = plan.overlays.as_ref().expect("the scenario has overlays");
+    let overlays = plan.overlays().expect("the scenario has overlays");
     let searches = overlays.searches.as_ref().expect("the scenario has searches");
     let mut omitted = 0.0;
     let mut deeds = Vec::new();

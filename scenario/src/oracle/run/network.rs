@@ -6,10 +6,11 @@ use synod_machine::{Host, PeerId, Time};
 use synod_peer::Peer;
 use synod_sim::World;
 
+use crate::Trial;
 use crate::chain_experiment::FullPeers;
+use crate::config::Action;
 use crate::oracle::tip_of;
 use crate::payer::signer;
-use crate::{FaultAction, Trial};
 
 /// The time from which all peers can take part again after their clocks were corrected.
 ///
@@ -30,7 +31,7 @@ pub(super) fn clocks_agree_at(world: &World<Trial>) -> Time {
 /// Whether the chain has reached the height at which the plan stops.
 pub(super) fn has_planned_height(world: &World<Trial>) -> bool {
     let trial = world.experiment();
-    trial.observed().height() >= trial.plan().stop.blocks
+    trial.observed().height() >= trial.scenario_plan().stop.blocks
 }
 
 /// The highest view of any validator, including views that it is changing to.
@@ -64,7 +65,7 @@ pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica>
 
 /// All full peers except the validators that are faulty during the whole run.
 pub(super) fn honest(world: &World<Trial>) -> impl Iterator<Item = PeerId> + '_ {
-    let plan = world.experiment().run_plan();
+    let plan = world.experiment().scenario_plan();
     world.net().peers().filter(|peer| plan.is_full(*peer) && !plan.adversaries.contains_key(peer))
 }
 
@@ -73,7 +74,8 @@ pub(super) fn is_agreed(world: &World<Trial>) -> bool {
     let net = world.net();
     let tip =
         |peer: PeerId| net.protocol(peer).filter(|host| host.chain_node().is_settled()).map(tip_of);
-    let mut tips = honest(world).chain(world.experiment().plan.light.iter().copied()).map(tip);
+    let mut tips =
+        honest(world).chain(world.experiment().plan.roster.light.iter().copied()).map(tip);
     let first = tips.next().flatten();
     first.is_some() && tips.all(|tip| tip == first)
 }
@@ -100,10 +102,8 @@ pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
     let has_slashed =
         |replica: &Replica| replica.state().stake_total() < replica.chain().state().stake_total();
     let was_dishonest = |peer: PeerId| {
-        let mut deeds = world.experiment().plan().deeds.iter();
-        deeds.any(
-            |(_, deed)| matches!(deed, FaultAction::Turn { peers, .. } if peers.contains(&peer)),
-        )
+        let mut actions = world.experiment().plan.actions.iter();
+        actions.any(|it| matches!(it, Action::Turn { .. }) && it.peers().contains(&peer))
     };
     !minters().any(|(_, replica)| can_mint(replica))
         && minters().all(|(peer, replica)| has_slashed(replica) || was_dishonest(peer))

@@ -14,7 +14,7 @@ use super::OracleRun;
 use crate::chain_experiment::FullPeers;
 use crate::config::{Action, PeerBehaviour};
 use crate::oracle::{CheckResult, Verdict};
-use crate::{RunPlan, Trial};
+use crate::{ScenarioPlan, Trial};
 
 /// The last faults must stay for this many of the engine's timeouts, and for this many times as
 /// long as all earlier ones took, because timeouts may have doubled meanwhile.
@@ -28,7 +28,7 @@ impl OracleRun<'_> {
     /// half of that stretch, the chain of each healthy validator must grow unless it has no reason
     /// to.
     pub(super) fn check_progress_under_faults(&mut self, healed_at: Time) -> CheckResult {
-        let Some(start) = stretch_start(self.world.experiment().run_plan(), healed_at) else {
+        let Some(start) = stretch_start(self.world.experiment().scenario_plan(), healed_at) else {
             return Ok(());
         };
         let middle = start + healed_at.since(start) / 2;
@@ -65,11 +65,11 @@ fn replica_of(world: &World<Trial>, peer: PeerId) -> Option<&Replica> {
 }
 
 /// When the last faults before the healing begin, if they stay long enough to demand progress.
-fn stretch_start(plan: &RunPlan, healed_at: Time) -> Option<Time> {
+fn stretch_start(plan: &ScenarioPlan, healed_at: Time) -> Option<Time> {
     let chain = &plan.chain;
     let pace = (!chain.about().is_final()).then(|| chain.block_time());
     let timeout = chain.rule().leader_timeout().max(pace)?.max(STRETCH_TIMEOUT_MIN);
-    let start = Time(plan.actions().iter().rev().nth(1).map_or(0, |action| action.at().nanos()));
+    let start = Time(plan.actions.iter().rev().nth(1).map_or(0, |action| action.at().nanos()));
     let length_min = timeout * STRETCH_TIMEOUTS + start.since(Time::ZERO) * STRETCH_FACTOR;
     (healed_at.since(start) >= length_min && plan.stop.blocks == u64::MAX).then_some(start)
 }
@@ -78,7 +78,7 @@ fn stretch_start(plan: &RunPlan, healed_at: Time) -> Option<Time> {
 /// claims to do without the others.
 fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
     let trial = world.experiment();
-    let plan = trial.run_plan();
+    let plan = trial.scenario_plan();
     let faulty = faulty_peers(plan);
     let validators = world.net().peers().take(plan.chain.genesis().engine.validators().len());
     let (faulty, mut healthy): (Vec<PeerId>, Vec<PeerId>) =
@@ -98,13 +98,13 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
 }
 
 /// The peers that have any fault after all actions but the last.
-fn faulty_peers(plan: &RunPlan) -> BTreeSet<PeerId> {
+fn faulty_peers(plan: &ScenarioPlan) -> BTreeSet<PeerId> {
     let mut lasting: BTreeSet<PeerId> = plan.adversaries.keys().copied().collect();
     lasting.extend(plan.churn.iter().map(|(peer, _)| *peer));
     let mut down: BTreeSet<PeerId> = plan.absent.iter().copied().collect();
     let mut paused = BTreeSet::new();
     let mut cut = BTreeSet::new();
-    let actions = plan.actions();
+    let actions = &plan.actions;
     for action in &actions[..actions.len() - 1] {
         let peers = action.peers();
         match action {

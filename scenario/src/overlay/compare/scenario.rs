@@ -8,7 +8,7 @@ use synod_sim::model::{Churn, Span};
 
 use super::{ComparisonConfig, ComparisonSettings, Mode, SPAN};
 use crate::config::{FOREVER, OverlaysConfig, PeerSelection, SearchesConfig};
-use crate::{ChurnSchedule, RunPlan, Scenario};
+use crate::{ChurnSchedule, Scenario, ScenarioPlan};
 
 /// Links have a mean delay of 50 ms, as between peers on neighbouring continents.
 const BASE: &str = "
@@ -88,10 +88,14 @@ pub(crate) fn scenario(config: &ComparisonConfig, settings: ComparisonSettings) 
 
 /// The plan of such a scenario, with churn for all peers but the first, and the servers if they are
 /// stable.
-pub(crate) fn plan(scenario: &Scenario, churn: Option<&Churn>, stable_servers: bool) -> RunPlan {
+pub(crate) fn plan(
+    scenario: &Scenario,
+    churn: Option<&Churn>,
+    stable_servers: bool,
+) -> ScenarioPlan {
     let seed = scenario.seed;
     let no_files = |_: &str| Err(std::io::Error::other("a comparison has no files"));
-    let mut plan = scenario.run_plan(seed, no_files).expect("the parameters were checked");
+    let mut plan = scenario.draw(seed, no_files).expect("the parameters were checked");
     let Some(model) = churn.map(|churn| churn.compile().expect("the churn was checked")) else {
         return plan;
     };
