@@ -1,7 +1,9 @@
 //! The knee: the highest rate of payments that a network sustains.
 //!
-//! A rate is sustained if a given share of it is [carried](carried_per_second) in the measurement
-//! window. The search begins with the scenario's rate. If the network sustains it, the search
+//! A rate is sustained if a given share of it is [carried](synod_scenario::measure::carried_per_second)
+//! in the measurement window.
+//!
+//! The search begins with the scenario's rate. If the network sustains it, the search
 //! doubles the rate until it is no longer sustained. Otherwise, it halves the rate until it is
 //! sustained. It then bisects the interval by geometric means down to the given precision. Each
 //! rate is tested in a separate run up to the end of the window. All these runs have the same seed,
@@ -61,40 +63,6 @@ pub fn find_knee(
     Ok(Some(low))
 }
 
-/// The rate of confirmations in a window of `span` seconds, with `offered` payments per second.
-/// `confirmed` has their number each time that it grew, with the seconds since the window began.
-///
-/// The rate is taken between two commits. Before the first commit, the window's payments are still
-/// on their way, and after the last they wait for a block. With crashed leaders, commits also come
-/// in bursts, and the window may end before a burst has cleared the backlog. So each end is the
-/// nearby commit that leaves the smallest backlog.
-pub fn carried_per_second(confirmed: &[(f64, u64)], offered: f64, span: f64) -> f64 {
-    let (Some(&(first_at, _)), Some(&(last_at, total))) = (confirmed.first(), confirmed.last())
-    else {
-        return 0.0;
-    };
-    if last_at - first_at <= span / 2.0 {
-        return total as f64 / span;
-    }
-    // A pause and the burst after it. The middle third always counts.
-    let reach = (2.0 * recurring_pause(confirmed)).min((last_at - first_at) / 3.0);
-    let backlog = |&(at, count): &(f64, u64)| offered * at - count as f64;
-    let best_near = |end: f64| {
-        let nearby = confirmed.iter().copied().filter(|(at, _)| (at - end).abs() <= reach);
-        nearby.min_by(|a, b| backlog(a).total_cmp(&backlog(b))).expect("each end is a commit")
-    };
-    let (from, before) = best_near(first_at);
-    let (until, after) = best_near(last_at);
-    (after - before) as f64 / (until - from)
-}
-
-/// The second longest time between two commits. The longest may be a single outage.
-fn recurring_pause(confirmed: &[(f64, u64)]) -> f64 {
-    let mut pauses: Vec<f64> = confirmed.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
-    pauses.sort_unstable_by(f64::total_cmp);
-    pauses.into_iter().nth_back(1).unwrap_or(0.0)
-}
-
 fn not_found(reason: &str, first: f64) -> String {
     format!(
         "no knee found near a `load.rate` of {first}: {reason}; set another rate or a longer \
@@ -108,6 +76,8 @@ const STEPS_MAX: u32 = 10;
 
 #[cfg(test)]
 mod tests {
+    use synod_scenario::measure::carried_per_second;
+
     use super::*;
 
     /// Searches in a network that sustains rates up to `capacity`. Returns the result and the rates

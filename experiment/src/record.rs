@@ -13,13 +13,13 @@ use synod_scenario::measure::waits::{Explanation, explain};
 use synod_scenario::measure::{
     CERTIFICATE_DELAY, CLIENT_METRICS, COUNTS, GOSSIP_REACH, METRICS, MeasureParams,
     MeasuredPayment, MetricInfo, RECOVERY, SAFETY_AGAINST_PRE_MINING, THEORY_METRICS,
-    TRAFFIC_METRICS, measure_with_energy,
+    TRAFFIC_METRICS, carried_per_second, measure_with_energy,
 };
 use synod_scenario::{ScenarioPlan, Watch};
 
 use crate::config::Section;
 use crate::grid::{GridCell, Workload};
-use crate::knee::{KNEE_METRIC, carried_per_second, find_knee};
+use crate::knee::{KNEE_METRIC, find_knee};
 use crate::summary::{Better, Metric, MetricSpec, Platform, RunFailure};
 use crate::{Experiment, attack, search};
 

@@ -8,8 +8,10 @@
 //! not to measure latency"). In a closed loop, a slow network does reduce its load.
 
 mod client;
+mod log;
 mod metrics;
 mod theory;
+mod throughput;
 mod traffic;
 pub mod waits;
 
@@ -23,14 +25,16 @@ use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
 pub use self::client::{CERTIFICATE_DELAY, CLIENT_METRICS};
+pub use self::log::{LoggedBlock, LoggedTx, RunLog};
 pub use self::metrics::{
     COUNTS, GOSSIP_REACH, METRICS, MetricInfo, RECOVERY, SAFETY_AGAINST_PRE_MINING, VOTES,
 };
 pub use self::theory::THEORY_METRICS;
+pub use self::throughput::{Throughput, carried_per_second};
 pub use self::traffic::{TRAFFIC_METRICS, traffic_figures};
 use crate::attack;
 pub use crate::compat::measure::*;
-use crate::energy::{EnergyModel, Usage};
+use crate::energy::EnergyModel;
 use crate::outcome::{main_chain_blocks, stakes};
 use crate::private_mining::Wait;
 use crate::reach::Reach;
@@ -179,120 +183,93 @@ fn measured(
 ) -> Measured {
     let trial = world.experiment();
     let plan = trial.scenario_plan();
-    let span = params.span();
     let main = trial.observed().main_chain();
     let heights = payment_heights(world);
-    let committed = commits(trial, &main, &heights);
-    let ids: Vec<TxId> = trial
-        .acknowledged()
-        .iter()
-        .filter(|(_, payment)| params.contains(payment.at))
-        .map(|(id, _)| *id)
-        .collect();
-    // The times at which each of the window's payments was acknowledged and committed.
-    let mut in_window: Vec<(Time, Option<Time>)> =
-        ids.iter().map(|id| (trial.acknowledged()[id].at, committed.get(id).copied())).collect();
-    in_window.sort_unstable();
-    let latency =
-        |(at, committed_at): &(Time, Option<Time>)| committed_at.map(|end| end.since(*at));
-    let payments: Vec<MeasuredPayment> = in_window
-        .iter()
-        .map(|times| MeasuredPayment {
-            at: secs(times.0.since(Time::ZERO)),
-            took: latency(times).map(secs),
-        })
-        .collect();
-    let mut figures = Figures::default();
-    let carried = committed.values().filter(|at| params.contains(**at)).count() as f64;
-    figures.set("payments_per_second", Some(carried / span));
-    figures.set("offered_per_second", Some(in_window.len() as f64 / span));
-    // Costs arise when a payment is made, so they are divided by the window's payments. Those that
-    // are committed within the window would vary with the luck of the last block.
-    let paid = in_window.iter().filter_map(latency).count() as f64;
-    figures.set("unconfirmed_share", ratio(in_window.len() as f64 - paid, in_window.len() as f64));
-    let refused: u64 = trial.refused.values().sum();
-    figures.set(
-        "refused_share",
-        ratio(refused as f64, refused as f64 + trial.acknowledged().len() as f64),
-    );
-    figures.set_latencies(in_window.iter().filter_map(latency));
-    client::set_figures(&mut figures, trial, &ids, (&main, &heights));
-    let blocks = main.iter().filter(|block| params.contains(block.at)).copied();
-    figures.set(GOSSIP_REACH.0, trial.reach.as_ref().and_then(|it| it.share(world, blocks)));
-    let Totals { messages, bytes } = totals(&sent);
-    figures.set("messages_per_payment", ratio(messages, paid));
-    figures.set("bytes_per_payment", ratio(bytes, paid));
-    figures.set("bytes_per_peer_second", Some(bytes / span / world.net().len() as f64));
-    figures.0.extend(traffic_figures(
-        plan.chain.about(),
-        sent.iter().map(|(kind, count)| (*kind, *count)),
-        paid,
-    ));
-    let makers = plan.chain.about().makers();
-    let mining_seconds = if makers == Makers::Miners { plan.hash_rate * span } else { 0.0 };
-    let hashes = match makers {
-        Makers::Miners => Some(energy.hash_rate * mining_seconds),
+    let phases = client::Phases::of(trial, params, &main, &heights);
+    let log = RunLog {
+        window: params.from..params.until,
+        transactions: Some(transactions(trial, &commits(trial, &main, &heights), &phases)),
+        refused: trial.refused.values().sum(),
+        blocks: blocks(trial, &main),
+        reorganisation_depth: trial.observed().reorganisations.keys().max().copied().unwrap_or(0),
+        sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
+        cpu_seconds: secs(cpu_time),
+        throughput: Throughput::InWindow,
+    };
+    let mut figures = Figures(log.figures(plan, energy));
+    // The others need the simulator's view of all peers, or its models.
+    phases.set_figures(&mut figures);
+    let in_window = main.iter().filter(|block| params.contains(block.at)).copied();
+    figures.set(GOSSIP_REACH.0, trial.reach.as_ref().and_then(|it| it.share(world, in_window)));
+    let hashes = match plan.chain.about().makers() {
+        Makers::Miners => Some(energy.hash_rate * (plan.hash_rate * params.span())),
         // A staker computes one hash a second.
-        Makers::Stakers => Some(plan.chain.state().stakes().len() as f64 * span),
+        Makers::Stakers => Some(plan.chain.state().stakes().len() as f64 * params.span()),
         _ => None,
     };
-    let usage = Usage { mining_seconds, cpu_seconds: secs(cpu_time), bytes };
-    figures.set("hashes_per_payment", hashes.and_then(|hashes| ratio(hashes, paid)));
-    figures.set("cpu_seconds_per_payment", ratio(usage.cpu_seconds, paid));
-    figures.set("joules_per_payment", ratio(energy.joules(usage), paid));
-    set_block_figures(&mut figures, trial, params, &sent);
+    figures
+        .set("hashes_per_payment", hashes.and_then(|it| ratio(it, log.committed_count() as f64)));
+    set_block_figures(&mut figures, trial, params, &sent, log.votes(plan));
     figures.set("reward_distance", reward_distance(world, &main));
-    figures.set(RECOVERY.0, recovery(trial, &committed));
-    Measured { figures: figures.0, sent, payments }
+    let mut accepted: Vec<&LoggedTx> = log.accepted().collect();
+    accepted.sort_unstable_by_key(|tx| (tx.accepted, tx.committed));
+    let payment = |tx: &LoggedTx| {
+        let at = secs(tx.accepted?.since(Time::ZERO));
+        Some(MeasuredPayment { at, took: tx.latency().map(secs) })
+    };
+    Measured {
+        figures: figures.0,
+        sent,
+        payments: accepted.into_iter().filter_map(payment).collect(),
+    }
 }
 
-/// Sets the figures of the window's blocks.
+/// All transactions that were acknowledged or committed.
+fn transactions(
+    trial: &Trial,
+    committed: &BTreeMap<TxId, Time>,
+    phases: &client::Phases,
+) -> Vec<LoggedTx> {
+    let acknowledged = trial.acknowledged();
+    let unacknowledged = committed.keys().filter(|id| !acknowledged.contains_key(id));
+    let logged = |id: &TxId| LoggedTx {
+        accepted: acknowledged.get(id).map(|payment| payment.at),
+        committed: committed.get(id).copied(),
+        client_latency: phases.latency(id),
+    };
+    acknowledged.keys().chain(unacknowledged).map(logged).collect()
+}
+
+fn blocks(trial: &Trial, main: &[&Found]) -> Vec<LoggedBlock> {
+    let logged = |block: &Found| LoggedBlock {
+        found: block.at,
+        is_on_chain: main.get(block.height.0 as usize).is_some_and(|it| it.id == block.id),
+        transactions: block.payments,
+    };
+    trial.observed().found()[1..].iter().map(logged).collect()
+}
+
+/// Sets those figures of the window's blocks that a [`RunLog`] lacks.
 fn set_block_figures(
     figures: &mut Figures,
     trial: &Trial,
     params: &MeasureParams,
     sent: &SentByKind,
+    votes: f64,
 ) {
     let observed = trial.observed();
     let main = observed.main_chain();
     let blocks: Vec<&&Found> = main[1..].iter().filter(|block| params.contains(block.at)).collect();
+    let count = blocks.len() as f64;
+    theory::set_figures(figures, &trial.plan, sent, theory::Window { votes, blocks: count });
+    figures.set("block_delay_p50", mean_block_delay(&blocks, 0));
+    figures.set("block_delay_p99", mean_block_delay(&blocks, 2));
     let mut heights: BTreeMap<u64, u64> = BTreeMap::new();
     for block in observed.found()[1..].iter().filter(|block| params.contains(block.at)) {
         *heights.entry(block.height.0).or_default() += 1;
     }
-    let found = heights.values().sum::<u64>() as f64;
-    let count = blocks.len() as f64;
-    let Totals { messages, bytes } = totals(sent);
-    figures.set("messages_per_block", ratio(messages, count));
-    let votes: u64 = trial
-        .chain()
-        .about()
-        .votes
-        .iter()
-        .filter_map(|kind| sent.get(kind))
-        .map(|count| count.messages)
-        .sum();
-    figures.set("votes_per_block", ratio(votes as f64, count).filter(|_| votes > 0));
-    theory::set_figures(
-        figures,
-        trial.scenario_plan(),
-        sent,
-        theory::Window { votes: votes as f64, blocks: count },
-    );
-    figures.set("bytes_per_block", ratio(bytes, count));
-    figures.set("blocks_found", Some(found));
-    figures.set("blocks_per_second", Some(count / params.span()));
-    figures.set(
-        "payments_per_block",
-        ratio(blocks.iter().map(|block| block.payments as f64).sum(), count),
-    );
-    figures.set("block_delay_p50", mean_block_delay(&blocks, 0));
-    figures.set("block_delay_p99", mean_block_delay(&blocks, 2));
-    figures.set("stale_rate", ratio(found - count, found));
     let forked = heights.values().filter(|count| **count > 1).count() as f64;
     figures.set("fork_rate", ratio(forked, heights.len() as f64));
-    let deepest = observed.reorganisations.keys().next_back().copied().unwrap_or_default();
-    figures.set("reorganisation_depth", Some(deepest as f64));
     let latency = figures.0.get("latency_p50").copied();
     let MeasureParams { attacker_share, risk, .. } = *params;
     let needed = [
@@ -320,22 +297,6 @@ impl MeasureParams {
     }
 }
 
-/// The messages and bytes of all kinds.
-#[derive(Default)]
-struct Totals {
-    messages: f64,
-    bytes: f64,
-}
-
-fn totals(sent: &SentByKind) -> Totals {
-    let mut totals = Totals::default();
-    for count in sent.values() {
-        totals.messages += count.messages as f64;
-        totals.bytes += count.bytes as f64;
-    }
-    totals
-}
-
 #[derive(Default)]
 struct Figures(BTreeMap<&'static str, f64>);
 
@@ -344,16 +305,6 @@ impl Figures {
         if let Some(figure) = figure {
             self.0.insert(name, figure);
         }
-    }
-
-    fn set_latencies(&mut self, latencies: impl Iterator<Item = Duration>) {
-        let Some(histogram) = histogram(latencies) else { return };
-        let seconds = |micros: f64| Some(micros / 1e6);
-        self.set("latency_mean", seconds(histogram.mean()));
-        self.set("latency_p50", seconds(histogram.value_at_quantile(0.5) as f64));
-        self.set("latency_p95", seconds(histogram.value_at_quantile(0.95) as f64));
-        self.set("latency_p99", seconds(histogram.value_at_quantile(0.99) as f64));
-        self.set("latency_max", seconds(histogram.max() as f64));
     }
 }
 
@@ -443,14 +394,6 @@ fn reward_distance(world: &World<Trial>, main: &[&Found]) -> Option<f64> {
         _ => return None,
     };
     Some(shares.iter().map(|(blocks, power)| (blocks - power).abs()).sum::<f64>() / 2.0)
-}
-
-/// See [`RECOVERY`].
-fn recovery(trial: &Trial, committed: &BTreeMap<TxId, Time>) -> Option<f64> {
-    let start = trial.plan.recovery_start()?;
-    let later_payments = trial.acknowledged().iter().filter(|(_, payment)| payment.at >= start);
-    let committed_at = later_payments.filter_map(|(id, _)| committed.get(id)).min()?;
-    Some(secs(committed_at.since(start)))
 }
 
 fn secs(span: Duration) -> f64 {

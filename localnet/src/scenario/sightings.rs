@@ -70,11 +70,11 @@ impl Sightings {
     }
 
     /// The chain of the highest tip that most peers have, from there down.
-    pub(crate) fn main_chain(&self) -> impl Iterator<Item = &SeenBlock> {
+    pub(crate) fn main_chain(&self) -> impl Iterator<Item = (BlockId, &SeenBlock)> {
         let holders = |tip: &BlockId| self.tips.iter().filter(|it| **it == Some(*tip)).count();
         let tip =
             self.tips.iter().flatten().max_by_key(|tip| (self.blocks[tip].height, holders(tip)));
-        self.ancestors(tip.copied()).map(|(_, block)| block)
+        self.ancestors(tip.copied())
     }
 
     fn ancestors(&self, tip: Option<BlockId>) -> impl Iterator<Item = (BlockId, &SeenBlock)> {
@@ -198,7 +198,7 @@ mod tests {
         for (second, (peer, tip)) in (1..).zip(tips) {
             seen.on_tip(peer, id(tip), None, Time::from_secs(second));
         }
-        let times: Vec<Option<Time>> = seen.main_chain().map(|block| block.half_at).collect();
+        let times: Vec<Option<Time>> = seen.main_chain().map(|(_, block)| block.half_at).collect();
         assert_eq!(times, [None, Some(6), Some(4), Some(2)].map(|it| it.map(Time::from_secs)));
         assert_eq!(seen.blocks[&id(2)].committed_at[&0], Time::from_secs(3));
         assert_eq!(seen.height(), 3);

@@ -10,8 +10,8 @@ use std::time::Duration;
 use synod_ledger::TxId;
 use synod_machine::Time;
 
-use super::{Figures, MetricInfo, histogram};
-use crate::{Found, Trial};
+use super::{Figures, MeasureParams, MetricInfo, histogram};
+use crate::{Acknowledged, Found, Trial};
 
 /// The figures of clients.
 pub const CLIENT_METRICS: [MetricInfo; 7] = [
@@ -69,54 +69,67 @@ pub const CERTIFICATE_DELAY: MetricInfo = (
     "mean time from a validator's commit until it has the block's certificate",
 );
 
-/// Sets the figures of the confirmed payments among `payments`. `heights` has the height of each
-/// payment on `main`.
-pub(super) fn set_figures(
-    figures: &mut Figures,
-    trial: &Trial,
-    payments: &[TxId],
-    (main, heights): (&[&Found], &BTreeMap<TxId, usize>),
-) {
-    let is_proposed = trial.chain().about().is_final();
-    let mut certificate_delays = Vec::new();
-    let phases_of = |id: &TxId| {
-        let payment = trial.acknowledged().get(id)?;
-        let height = *heights.get(id)?;
-        let block = main.get(height)?;
-        let confirmed = match trial.scenario_plan().blocks_above() {
-            Some(blocks_above) => main.get(height + blocks_above)?.arrival(payment.by)?,
-            None => trial.observed().finality.at_peer(block, payment.by)?,
+/// The phases of the window's confirmed payments.
+pub(super) struct Phases {
+    /// The times until a payment is accepted, in a block, at the client's peer, and confirmed.
+    of_payments: BTreeMap<TxId, [Duration; 4]>,
+    certificate_delays: Vec<Duration>,
+}
+
+impl Phases {
+    /// `heights` has the height of each payment on `main`.
+    pub(super) fn of(
+        trial: &Trial,
+        params: &MeasureParams,
+        main: &[&Found],
+        heights: &BTreeMap<TxId, usize>,
+    ) -> Self {
+        let is_proposed = trial.chain().about().is_final();
+        let mut certificate_delays = Vec::new();
+        let phases_of = |(id, payment): (&TxId, &Acknowledged)| {
+            let height = *heights.get(id)?;
+            let block = main.get(height)?;
+            let confirmed = match trial.plan.blocks_above() {
+                Some(blocks_above) => main.get(height + blocks_above)?.arrival(payment.by)?,
+                None => trial.observed().finality.at_peer(block, payment.by)?,
+            };
+            let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
+            let ends = match trial.engine_log.decided.get(&(block.id, payment.by)) {
+                Some(&decided) => {
+                    certificate_delays.push(confirmed.since(decided));
+                    [payment.at, made.min(decided), decided, decided]
+                }
+                None => [payment.at, made, block.arrival(payment.by)?, confirmed],
+            };
+            // Clocks, and the rounding of a header's time, can put the end of a phase before its
+            // beginning.
+            let mut begin: Time = *trial.submitted_at.get(id)?;
+            let phases = ends.map(|end| {
+                let phase = end.max(begin).since(begin);
+                begin = end.max(begin);
+                phase
+            });
+            Some((*id, phases))
         };
-        let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
-        let ends = match trial.engine_log.decided.get(&(block.id, payment.by)) {
-            Some(&decided) => {
-                certificate_delays.push(confirmed.since(decided));
-                [payment.at, made.min(decided), decided, decided]
-            }
-            None => [payment.at, made, block.arrival(payment.by)?, confirmed],
-        };
-        // Clocks, and the rounding of a header's time, can put the end of a phase before its
-        // beginning.
-        let mut begin: Time = *trial.submitted_at.get(id)?;
-        Some(ends.map(|end| {
-            let end = end.max(begin);
-            end.since(std::mem::replace(&mut begin, end))
-        }))
-    };
-    let phases: Vec<[Duration; 4]> = payments.iter().filter_map(phases_of).collect();
-    let certificate_delays = histogram(certificate_delays.into_iter());
-    figures.set(CERTIFICATE_DELAY.0, certificate_delays.map(|delays| delays.mean() / 1e6));
-    let Some(latencies) = histogram(phases.iter().map(|phases| phases.iter().sum())) else {
-        return;
-    };
-    figures.set("client_latency_mean", Some(latencies.mean() / 1e6));
-    figures.set("client_latency_p50", Some(latencies.value_at_quantile(0.5) as f64 / 1e6));
-    figures.set("client_latency_p99", Some(latencies.value_at_quantile(0.99) as f64 / 1e6));
-    let sums = [0, 1, 2, 3]
-        .map(|phase| phases.iter().map(|phases| phases[phase].as_secs_f64()).sum::<f64>());
-    for (name, sum) in
-        ["accept_share", "wait_share", "agree_share", "confirm_share"].into_iter().zip(sums)
-    {
-        figures.set(name, super::ratio(sum, sums.iter().sum()));
+        let in_window = trial.acknowledged().iter().filter(|(_, it)| params.contains(it.at));
+        let of_payments = in_window.filter_map(phases_of).collect();
+        Self { of_payments, certificate_delays }
+    }
+
+    /// The sum of a payment's phases.
+    pub(super) fn latency(&self, id: &TxId) -> Option<Duration> {
+        self.of_payments.get(id).map(|phases| phases.iter().sum())
+    }
+
+    pub(super) fn set_figures(&self, figures: &mut Figures) {
+        let certificate_delays = histogram(self.certificate_delays.iter().copied());
+        figures.set(CERTIFICATE_DELAY.0, certificate_delays.map(|delays| delays.mean() / 1e6));
+        let sums = [0, 1, 2, 3].map(|phase| {
+            self.of_payments.values().map(|phases| phases[phase].as_secs_f64()).sum::<f64>()
+        });
+        let names = ["accept_share", "wait_share", "agree_share", "confirm_share"];
+        for (name, sum) in names.into_iter().zip(sums) {
+            figures.set(name, super::ratio(sum, sums.iter().sum()));
+        }
     }
 }
