@@ -1,13 +1,13 @@
 //! The knee: the highest rate of payments that a network sustains.
 //!
-//! A rate is sustained if a given share of it is [carried](synod_scenario::measure::carried_per_second)
-//! in the measurement window.
+//! A rate is sustained if a given share of it is [carried] in the measurement window. The search
+//! begins with the scenario's rate. If the network sustains it, the search doubles the rate until
+//! it is no longer sustained. Otherwise, it halves the rate until it is sustained. It then bisects
+//! the interval by geometric means down to the given precision. Each rate is tested in a separate
+//! run up to the end of the window. All these runs have the same seed, so the seed determines the
+//! knee. If blocks are found at random, the knee varies between seeds.
 //!
-//! The search begins with the scenario's rate. If the network sustains it, the search
-//! doubles the rate until it is no longer sustained. Otherwise, it halves the rate until it is
-//! sustained. It then bisects the interval by geometric means down to the given precision. Each
-//! rate is tested in a separate run up to the end of the window. All these runs have the same seed,
-//! so the seed determines the knee. If blocks are found at random, the knee varies between seeds.
+//! [carried]: synod_scenario::measure::carried_per_second
 
 use crate::config::Knee;
 use crate::summary::{Better, MetricSpec};

@@ -232,9 +232,11 @@ pub(super) fn when_payments_count(scenario: &Scenario) -> String {
 
 /// The parameters of the engine in words.
 fn parameters(scenario: &Scenario) -> Vec<String> {
-    let Ok(Value::Object(fields)) = serde_json::to_value(&scenario.chain.engine) else {
+    let Ok(chain) = scenario.chain.with_params_in_place() else { return Vec::new() };
+    let Ok(Value::Object(mut fields)) = serde_json::to_value(&chain.engine) else {
         return Vec::new();
     };
+    fields.extend(chain.params);
     let is_told_elsewhere = |name: &str| matches!(name, "kind" | "validators");
     let fields = fields.iter().filter(|(name, _)| !is_told_elsewhere(name));
     fields.filter_map(|(name, value)| parameter(name, value)).collect()

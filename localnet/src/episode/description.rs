@@ -1,5 +1,7 @@
 //! Describes a network as a scenario, without what has happened to it.
 
+use synod_consensus::engine::params_of;
+use synod_node::config::load_genesis;
 use synod_scenario::Scenario;
 
 use crate::error::LocalnetError;
@@ -13,18 +15,42 @@ pub(super) fn of(network: &Network) -> Result<Scenario, LocalnetError> {
         let stored = scenario::stored(network.dir())?;
         return Ok(Scenario { actions: Vec::new(), churn: None, ..stored });
     }
-    let scenario = manifest.settings.scenario()?;
+    // The defaults of the release that made the genesis may have been others.
+    let genesis = load_genesis(&network.genesis_path())?;
+    let mut settings = manifest.settings.clone();
+    settings.lottery = genesis.lottery();
+    settings.params = params_of(&genesis);
+    let scenario = settings.scenario()?;
     Ok(Scenario { links: manifest.links().unwrap_or(scenario.links), ..scenario })
 }
 
 #[cfg(test)]
 mod tests {
     use synod_consensus::engine;
+    use synod_ledger::Lottery;
     use synod_node::config::{DhtKind, SearchKind};
 
     use super::*;
+    use crate::manifest::MANIFEST;
     use crate::scenario::Blueprint;
     use crate::settings::{Consensus, Gossip, Settings};
+
+    #[test]
+    fn the_genesis_counts_where_the_settings_lack_its_lottery() {
+        let base = tempfile::tempdir().expect("a directory");
+        let dir = base.path().join("net");
+        let settings =
+            Settings { consensus: Consensus::Pos, lottery: Lottery::Parent, ..Settings::default() };
+        drop(Network::create(&dir, &settings, "-".as_ref()).expect("the directory is new"));
+        let manifest = std::fs::read_to_string(dir.join(MANIFEST)).expect("a manifest");
+        let of_first_release = manifest.replace("lottery = \"parent\"\n", "");
+        assert_ne!(of_first_release, manifest);
+        std::fs::write(dir.join(MANIFEST), of_first_release).expect("a writable directory");
+        let network = Network::open(&dir, "-".as_ref()).expect("a network");
+        let text = of(&network).expect("a scenario").to_toml();
+        assert!(text.contains("lottery = \"parent\""), "{text}");
+        assert!(text.contains("stake-depth = 32"), "{text}");
+    }
 
     #[test]
     fn the_description_of_a_network_with_any_engine_makes_such_a_network_again() {

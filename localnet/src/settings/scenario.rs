@@ -128,15 +128,16 @@ impl Settings {
                 return EngineConfig::Other(OtherEngine { engine, validators, params });
             }
             Consensus::Pbft => json!({ "kind": "pbft", "validators": validators }),
-            Consensus::Pos => json!({
-                "kind": "pos",
-                "minters": self.nodes,
-                "stake": Coins(self.stake),
-                "slasher": self.slasher,
-            }),
+            Consensus::Pos => {
+                json!({ "kind": "pos", "minters": self.nodes, "slasher": self.slasher })
+            }
             Consensus::Pow => return EngineConfig::Pow,
         };
-        serde_json::from_value(section).expect("the other fields have defaults")
+        let mut engine = serde_json::from_value(section).expect("the other fields have defaults");
+        if let EngineConfig::Pos { stake, .. } = &mut engine {
+            *stake = Coins(self.stake);
+        }
+        engine
     }
 }
 

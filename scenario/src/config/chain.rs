@@ -33,7 +33,7 @@ pub struct ChainConfig {
     /// Parameters of any engine, with the names that `synod up --param` takes, such as
     /// `batch_delay_ms = 10`. None by default.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(with = "serde_json::Value")]
+    #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub params: EngineFields,
     /// The mean time between blocks, in whole milliseconds. The default is Bitcoin's ten minutes.
     pub block_time: Span,
@@ -349,7 +349,7 @@ impl ChainConfig {
 const MINTERS_MAX: u32 = 100_000;
 
 impl EngineConfig {
-    /// Checks what [`Genesis::check`] does not cover.
+    /// Checks what [`Genesis::check`](synod_ledger::Genesis::check) does not cover.
     fn check(&self, peers: u32) -> Result<(), ScenarioError> {
         match self {
             Self::Other(other) if other.validator_count(peers) > peers => {

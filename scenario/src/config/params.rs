@@ -67,10 +67,13 @@ impl EngineConfig {
     }
 
     fn has_default(&self, name: &str, defaults: &EngineFields) -> bool {
-        match defaults.get(name) {
-            Some(default) => self.with_param(name, default).ok().flatten().as_ref() == Some(self),
+        let is_meant = |known: &String| known.replace('-', "_") == name;
+        match defaults.iter().find(|(known, _)| is_meant(known)) {
+            Some((_, default)) => {
+                self.with_param(name, default).ok().flatten().as_ref() == Some(self)
+            }
             // An optional parameter is not among the defaults.
-            None => self.added_params().is_none_or(|params| !params.contains_key(name)),
+            None => self.added_params().is_none_or(|params| !params.keys().any(is_meant)),
         }
     }
 }
