@@ -44,8 +44,9 @@ pub struct RealNetwork {
     origin_ms: f64,
     /// The indices of the nodes by peer id. The attacker's node has the last one.
     indices: Mutex<BTreeMap<String, usize>>,
-    /// The time up to which the nodes' observations are in the feed.
-    merged_ms: tokio::sync::watch::Sender<f64>,
+    /// The time of the last observation of each node that is being followed.
+    read_ms: Mutex<BTreeMap<usize, f64>>,
+    merged: tokio::sync::watch::Sender<follow::Merged>,
     /// The process ids of the commands that run.
     running: Mutex<Vec<u32>>,
     /// The search that is being watched, and the time at which it began.
@@ -70,7 +71,8 @@ impl RealNetwork {
             command_line: Box::new(command_line),
             origin_ms: unix_ms(),
             indices: Mutex::new(indices),
-            merged_ms: tokio::sync::watch::Sender::new(0.0),
+            read_ms: Mutex::default(),
+            merged: tokio::sync::watch::Sender::default(),
             running: Mutex::default(),
             path: Mutex::new(None),
             searching: tokio::sync::Mutex::new(()),

@@ -16,6 +16,7 @@ use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::Strategy;
 use synod_sim::model::Span;
 
+use super::follow::Merged;
 use super::{RealNetwork, lock, modes};
 use crate::command::{Command, actions_text, behaviour_name};
 use crate::paths::Path;
@@ -24,8 +25,10 @@ use crate::record::{Note, Search};
 /// How long the messages of a search are watched after its result. A flood goes on after the first
 /// hit.
 const SEARCH_TAIL_MS: f64 = 150.0;
-/// The longest wait for those messages.
-const MERGE_WAIT_MAX: Duration = Duration::from_secs(5);
+/// A message counts as lost if all nodes have reported this far beyond the search without it.
+const LOST_AFTER_MS: f64 = 2_000.0;
+/// The longest wait for those reports. On a busy machine they come many seconds late.
+const MERGE_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// When it is dropped, the commands that still run are stopped as by Ctrl-C, and clean up.
 pub(super) struct StopCommands<'a>(pub(super) &'a RealNetwork);
@@ -136,7 +139,7 @@ impl RealNetwork {
             arguments.insert(1, format!("--mode={}", mode.name()).into());
             let answer = self.run(&arguments).await;
             let ended_ms = self.now_ms() + SEARCH_TAIL_MS;
-            let mut merged = self.merged_ms.subscribe();
+            let mut merged = self.merged.subscribe();
             let sent = answer
                 .as_ref()
                 .ok()
@@ -144,12 +147,12 @@ impl RealNetwork {
                 .unwrap_or(0);
             let has_all =
                 || lock(&self.path).as_ref().is_some_and(|(_, path)| path.messages >= sent);
-            // Messages may be lost, and nothing is merged once the last page has closed.
-            let _ = tokio::time::timeout(
-                MERGE_WAIT_MAX,
-                merged.wait_for(|merged_ms| *merged_ms > ended_ms && has_all()),
-            )
-            .await;
+            let is_over = |merged: &Merged| {
+                (merged.until_ms > ended_ms && has_all())
+                    || merged.complete_ms > ended_ms + LOST_AFTER_MS
+            };
+            // Nothing is merged once the last page has closed.
+            let _ = tokio::time::timeout(MERGE_WAIT_MAX, merged.wait_for(is_over)).await;
             let path = lock(&self.path).take().map(|(_, path)| path.hops).unwrap_or_default();
             let result = answer.as_ref().map_or(&Value::Null, |answer| &answer["modes"][0]);
             let failure = result["failure"].as_str().map(str::to_owned);

@@ -36,10 +36,20 @@ const TIMED_NODES_MAX: usize = 30;
 /// Observations that wait to be merged.
 type Inbox = Mutex<Vec<Detailed<usize>>>;
 
+/// How far the feed has got, in milliseconds.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Merged {
+    /// The observations that have arrived are in the feed up to this time.
+    pub(super) until_ms: f64,
+    /// No node's observations from before this time are still on their way.
+    pub(super) complete_ms: f64,
+}
+
 impl RealNetwork {
     /// Follows everything, until the future is dropped.
     pub(super) async fn follow_all(&self) {
         let inbox = Inbox::default();
+        lock(&self.read_ms).clear();
         let peers =
             join_all(self.network.indices().into_iter().map(|node| self.follow_peer(node, &inbox)));
         tokio::join!(
@@ -79,15 +89,14 @@ impl RealNetwork {
         self.note(&Note::Watch { node });
         let ahead_ms = self.network.clock_ahead_ms(node);
         while let Ok(Some(Observed { time_ms, what, .. })) = observations.next().await {
+            let time_ms = self.since_origin(time_ms - ahead_ms);
+            lock(&self.read_ms).insert(node, time_ms);
             let is_wanted = !matches!(what.observation(), Some(Observation::Timer { .. }))
                 || self.network.peers().len() <= TIMED_NODES_MAX;
             let what = what.rename(|peer_id| self.index_of(&peer_id)).filter(|_| is_wanted);
-            lock(inbox).extend(what.map(|what| Observed {
-                time_ms: self.since_origin(time_ms - ahead_ms),
-                node,
-                what,
-            }));
+            lock(inbox).extend(what.map(|what| Observed { time_ms, node, what }));
         }
+        lock(&self.read_ms).remove(&node);
     }
 
     /// Writes observations in the order of their times, and the steps of attacks.
@@ -131,7 +140,8 @@ impl RealNetwork {
                 .filter_map(|line| serde_json::from_str::<AttackStep>(line).ok())
                 .for_each(|step| self.note(&Note::Attack(step)));
             told = text;
-            self.merged_ms.send_replace(until_ms);
+            let complete_ms = lock(&self.read_ms).values().copied().fold(until_ms, f64::min);
+            self.merged.send_replace(Merged { until_ms, complete_ms });
             self.feed.note(until_ms, &Note::Clock { speed: 1.0 });
         }
     }
