@@ -45,25 +45,27 @@ impl ChainConfig {
 impl EngineConfig {
     /// The section with another value of a parameter, unless it has no field for that.
     fn with_param(&self, name: &str, value: &Value) -> Result<Option<Self>, ScenarioError> {
-        let wrong = |error: &dyn std::fmt::Display| {
-            ScenarioError::field(format!("params.{name}"), "a value that the engine accepts", error)
-        };
+        let field = format!("params.{name}");
         if let Self::Other(other) = self {
             let mut other = other.clone();
             other.params.retain(|known, _| known.replace('-', "_") != name);
             other.params.insert(name.to_owned(), value.clone());
-            other.params = other.engine.complete(&other.params).map_err(|error| wrong(&error))?;
+            other.params = other.engine.complete(&other.params).map_err(|error| {
+                ScenarioError::field(field, "a value that the engine accepts", error)
+            })?;
             return Ok(Some(Self::Other(other)));
         }
         // The section has durations with their units.
-        let (field, value) = match name.strip_suffix("_ms") {
-            Some(field) => (field, format!("{value} ms").into()),
+        let (key, written) = match name.strip_suffix("_ms") {
+            Some(key) => (key, format!("{value} ms").into()),
             None => (name, value.clone()),
         };
         let mut table = serde_json::to_value(self).expect("a built-in engine is a table");
-        let Some(place) = table.get_mut(field.replace('_', "-")) else { return Ok(None) };
-        *place = value;
-        Self::deserialize(table).map(Some).map_err(|error| wrong(&error))
+        let Some(place) = table.get_mut(key.replace('_', "-")) else { return Ok(None) };
+        *place = written;
+        // The engine has accepted the type, so only a duration can fail.
+        let too_long = |_| ScenarioError::field(field, "at most 100 years", value);
+        Self::deserialize(table).map(Some).map_err(too_long)
     }
 
     fn has_default(&self, name: &str, defaults: &EngineFields) -> bool {
@@ -103,6 +105,7 @@ mod tests {
             ("params = { batch-delay-ms = 30, batch_max = 7 }", Ok("30 7")),
             ("params.batch_max = 8", Err("the value that `chain.engine` has for it")),
             ("params = { batch-delay-ms = 1, batch_delay_ms = 3 }", Err("the value of `batch_de")),
+            ("params.view_timeout_ms = 9000000000000000000", Err("at most 100 years, got 9")),
             ("params.batch = 8", Err("unknown parameter `batch`; it has batch_delay_ms")),
             ("params.batch_delay_ms = -1", Err("`batch_delay_ms`: invalid value")),
         ];
