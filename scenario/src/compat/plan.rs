@@ -326,7 +326,7 @@ impl Scenario {
     }
 }
 
-/// A trial's plan in its released form, once somebody has asked for that.
+/// Caches a trial's plan as a [`RunPlan`], for the deprecated methods that return one.
 #[derive(Default)]
 pub(crate) struct ReleasedPlan(OnceLock<Box<RunPlan>>);
 
