@@ -33,7 +33,13 @@ pub fn lines(text: &str) -> Cow<'_, str> {
     show_controls(text, &['\n', '\t'])
 }
 
-/// Escapes a text for HTML and XML, including quoted attributes.
+/// Finishes a page of HTML. Its template has escaped the markup in all texts, but has left their
+/// control characters.
+pub fn page(html: maud::Markup) -> String {
+    format!("{}\n", lines(&html.into_string()))
+}
+
+/// Escapes a text for SVG, including quoted attributes. HTML is made by templates; see [`page`].
 pub fn markup(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in lines(text).chars() {

@@ -2,9 +2,8 @@
 
 use std::fmt::Write as _;
 
-use synod_experiment::uplot;
-
-use synod_experiment::escape;
+use maud::{Markup, PreEscaped, html};
+use synod_experiment::{escape, uplot};
 
 use crate::Feed;
 
@@ -67,10 +66,10 @@ pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-sr
 
 /// The page as the server sends it. Without a token, it sends no commands.
 pub(crate) fn index(token: Option<&str>) -> String {
-    let token = token
-        .map(|token| format!("<meta name=\"token\" content=\"{token}\">\n"))
-        .unwrap_or_default();
-    fill(&(token + &links(|name, _| name.to_owned())))
+    fill(html! {
+        @if let Some(token) = token { meta name="token" content=(token); }
+        (links(|name, _| name.to_owned()))
+    })
 }
 
 /// The media type and the content of one of the page's files.
@@ -83,44 +82,40 @@ pub(crate) fn file(name: &str) -> Option<(&'static str, &'static str)> {
 /// A page that plays a recording, and needs neither a server nor other files.
 pub fn export(feed: &Feed) -> String {
     let nonce = crate::server::random_token();
-    let licences = LICENCES.join("\n");
-    let mut head = format!(
-        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; script-src \
-         'nonce-{nonce}' data:; style-src data:; img-src data:; base-uri 'none'; form-action \
-         'none'\">\n<!--\nd3 and uPlot:\n{licences}-->\n"
+    let policy = format!(
+        "default-src 'none'; script-src 'nonce-{nonce}' data:; style-src data:; img-src data:; \
+         base-uri 'none'; form-action 'none'"
     );
+    let licences = format!("<!--\nd3 and uPlot:\n{}-->", LICENCES.join("\n"));
     // A module at a data URL has no neighbours, so it imports the others by names that the import
     // map resolves.
     let url = |name: &str, content: &str| data_url(name, &content.replace("from \"./", "from \""));
     let imports: serde_json::Map<_, _> =
         MODULES.iter().map(|(name, code)| ((*name).to_owned(), url(name, code).into())).collect();
-    let map = serde_json::json!({ "imports": imports });
-    writeln!(head, "<script type=\"importmap\" nonce=\"{nonce}\">{map}</script>")
-        .expect("a string takes any text");
+    let import_map = serde_json::json!({ "imports": imports }).to_string();
     let records = escape::script(&feed.text());
-    fill(&format!(
-        "{head}{}<script type=\"application/x-ndjson\" id=\"recording\">{records}</script>",
-        links(url)
-    ))
+    fill(html! {
+        meta http-equiv="Content-Security-Policy" content=(policy);
+        (PreEscaped(licences))
+        script type="importmap" nonce=(nonce) { (PreEscaped(import_map)) }
+        (links(url))
+        script type="application/x-ndjson" id="recording" { (PreEscaped(records)) }
+    })
 }
 
-fn fill(head: &str) -> String {
-    INDEX.replacen("<!-- files -->", head, 1)
+fn fill(head: Markup) -> String {
+    INDEX.replacen("<!-- files -->", &head.into_string(), 1)
 }
 
 /// The elements that load the page's files. `url` returns the address of a file with this name and
 /// content.
-fn links(url: impl Fn(&str, &str) -> String) -> String {
-    let styles = STYLES
-        .iter()
-        .map(|(name, text)| format!("<link rel=\"stylesheet\" href=\"{}\">\n", url(name, text)));
-    let libraries = LIBRARIES
-        .iter()
-        .map(|(name, code)| format!("<script defer src=\"{}\"></script>\n", url(name, code)));
-    let main = MODULES.last().map(|(name, code)| {
-        format!("<script type=\"module\" src=\"{}\"></script>\n", url(name, code))
-    });
-    styles.chain(libraries).chain(main).collect()
+fn links(url: impl Fn(&str, &str) -> String) -> Markup {
+    let [.., (main_name, main_code)] = MODULES;
+    html! {
+        @for (name, text) in STYLES { link rel="stylesheet" href=(url(name, text)); }
+        @for (name, code) in LIBRARIES { script defer src=(url(name, code)) {} }
+        script type="module" src=(url(main_name, main_code)) {}
+    }
 }
 
 fn media_type(name: &str) -> &'static str {

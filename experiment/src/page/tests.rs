@@ -191,7 +191,7 @@ fn names_with_markup_are_shown_as_text_everywhere() {
     assert!(!html.contains("<img"), "a name must not become an element");
     // The page has three script elements: the data, the plot library and the report's own script.
     assert_eq!(html.matches("</script>").count(), 3, "a name must not end a script");
-    let escaped = "&lt;/script&gt;&lt;img src=x onerror=alert(1)&gt;&amp;&quot;&#39;\\\n{{";
+    let escaped = "&lt;/script&gt;&lt;img src=x onerror=alert(1)&gt;&amp;&quot;'\\\n{{";
     for name in [
         "run",
         "sample",
@@ -204,6 +204,13 @@ fn names_with_markup_are_shown_as_text_everywhere() {
     ] {
         assert!(html.contains(&format!("{name}{escaped}")), "{name} must be shown");
     }
+}
+
+#[test]
+fn control_characters_in_names_become_visible() {
+    let html = page(&labelled(with_suffix("\x1b\u{202e}")));
+    assert!(html.contains(r"<h1>sample\u001b\u202e</h1>"));
+    assert!(!html.contains(['\x1b', '\u{202e}']));
 }
 
 #[test]

@@ -1,7 +1,8 @@
-//! Texts of the report: escaping for HTML, and numbers with as many digits as their confidence
+//! Texts of the report: JSON for its script, and numbers with as many digits as their confidence
 //! interval supports.
 
-pub(super) use crate::escape::markup as escape;
+use maud::{Markup, PreEscaped};
+
 use crate::escape::script;
 use crate::summary::Estimate;
 
@@ -15,8 +16,8 @@ const DIGITS_MAX: i32 = 6;
 const DIGITS_WITHOUT_INTERVAL: i32 = 4;
 
 /// A value as JSON for a script element.
-pub(super) fn script_json(value: &impl serde::Serialize) -> String {
-    script(&serde_json::to_string(value).expect("all keys are strings"))
+pub(super) fn script_json(value: &impl serde::Serialize) -> Markup {
+    PreEscaped(script(&serde_json::to_string(value).expect("all keys are strings")))
 }
 
 /// A mean and its confidence interval, if it has one.

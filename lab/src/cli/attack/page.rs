@@ -1,96 +1,40 @@
 //! Writes the report of an attack as a self-contained HTML page.
 
-use std::fmt::Write as _;
-
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Serialize;
 use serde_json::{Map, Value};
-use synod_experiment::escape::markup as escape;
+use synod_experiment::escape;
 
 use crate::shell::{format_number, short};
 use synod_localnet::attack::{DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
 use synod_scenario::attack::script::Outcome;
 
-const STYLE: &str = "\
-body{font:15px/1.45 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 \
-                     1rem;color:#222}table{border-collapse:collapse;margin:.5rem 0 \
-                     1.5rem}td,th{border-bottom:1px solid #ccc;padding:.2rem \
-                     .8rem;text-align:left}td.number,th.number{text-align:right}.undone{color:#\
-                     b00020}.kept{color:#1b5e20}code{font-size:90%}";
+const STYLE: &str = "
+body { font: 15px/1.45 system-ui, sans-serif; color: #222 }
+body { max-width: 60rem; margin: 2rem auto; padding: 0 1rem }
+table { border-collapse: collapse; margin: .5rem 0 1.5rem }
+td, th { border-bottom: 1px solid #ccc; padding: .2rem .8rem; text-align: left }
+td.number, th.number { text-align: right }
+.undone { color: #b00020 }
+.kept { color: #1b5e20 }
+code { font-size: 90% }
+";
 
 /// Returns the page of a double-spend attack.
 pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
-    let mut html = String::new();
     let title = format!("{}: {}", report.attack, report.strategy);
-    let _ = write!(
-        html,
-        "<!doctype html><html lang=\"en\"><head><meta \
-         charset=\"utf-8\"><title>{}</title><style>{STYLE}</style></head><body>",
-        escape(&title)
-    );
-    let _ = write!(html, "<h1>{}</h1><p>{}</p>", escape(&title), escape(&summary(report)));
-    html.push_str(&params_table(report));
-    for run in &report.runs {
-        html.push_str(&attack_section(run));
-    }
-    html.push_str("</body></html>\n");
-    html
+    let details = html! {
+        (params_table(report))
+        @for run in &report.runs { (attack_section(run)) }
+    };
+    page(&title, &summary(report), details)
 }
 
 /// Returns the page of any other attack: a sentence with the result, and the report's JSON as
 /// tables.
 pub(super) fn report_page<T: Serialize>(attack: &str, sentence: &str, report: &T) -> String {
     let value = serde_json::to_value(report).expect("the value can be serialised");
-    let attack = escape(attack);
-    let sentence = escape(sentence);
-    format!(
-        "<!doctype html><html lang=\"en\"><head><meta \
-         charset=\"utf-8\"><title>{attack}</title><style>{STYLE}</style></\
-         head><body><h1>{attack}</h1><p>{sentence}</p>{}</body></html>\n",
-        value_html(&value)
-    )
-}
-
-/// Formats a JSON value as HTML. An object becomes a table with a row for each field, and a list of
-/// objects a table with a column for each field.
-fn value_html(value: &Value) -> String {
-    match value {
-        Value::Object(fields) => {
-            let row = |(name, value): (&String, &Value)| {
-                format!("<tr><th>{}</th>{}</tr>", field_label(name), cell(value))
-            };
-            format!("<table>{}</table>", fields.iter().map(row).collect::<String>())
-        }
-        Value::Array(items) if items.iter().any(Value::is_object) => {
-            let mut names: Vec<&String> = Vec::new();
-            for name in items.iter().filter_map(Value::as_object).flat_map(Map::keys) {
-                if !names.contains(&name) {
-                    names.push(name);
-                }
-            }
-            let header: String =
-                names.iter().map(|name| format!("<th>{}</th>", field_label(name))).collect();
-            let row = |item: &Value| {
-                let cells =
-                    names.iter().map(|name| cell(item.get(name.as_str()).unwrap_or(&Value::Null)));
-                format!("<tr>{}</tr>", cells.collect::<String>())
-            };
-            format!("<table><tr>{header}</tr>{}</table>", items.iter().map(row).collect::<String>())
-        }
-        Value::Array(items) => items.iter().map(value_html).collect::<Vec<_>>().join(", "),
-        Value::Bool(value) => if *value { "yes" } else { "no" }.to_owned(),
-        Value::Null => "–".to_owned(),
-        Value::Number(number) => escape(&number.to_string()),
-        Value::String(text) => escape(text),
-    }
-}
-
-fn cell(value: &Value) -> String {
-    let class = if value.is_number() { " class=\"number\"" } else { "" };
-    format!("<td{class}>{}</td>", value_html(value))
-}
-
-fn field_label(name: &str) -> String {
-    escape(&name.replace('_', " "))
+    page(attack, sentence, value_html(&value))
 }
 
 /// Summarises the result in a sentence.
@@ -108,84 +52,130 @@ pub(super) fn summary(report: &DoubleSpendReport) -> String {
     )
 }
 
-fn params_table(report: &DoubleSpendReport) -> String {
-    let rows = [
-        (
-            "network",
-            format!("{} ({} peers, chain {})", report.dir, report.peers, short(&report.chain_id)),
-        ),
-        ("what it takes", report.needs.clone()),
-        (
-            "the attacker's share of the hash rate, stake or validators",
-            format!("{} %", format_number(report.share * 100.0)),
-        ),
-        (
-            "peers of the attacker",
-            match report.corrupted_peers.as_slice() {
-                [] => "none of the network's".to_owned(),
-                peers => peers.join(", "),
-            },
-        ),
-        ("confirmations before the merchant delivers", report.confirmations.to_string()),
-        ("the attacker gives up", format!("{} blocks behind", report.give_up)),
-        ("the merchant's loss", format!("{} coins", report.lost)),
-    ];
-    let rows: String = rows
-        .iter()
-        .map(|(name, value)| format!("<tr><th>{name}</th><td>{}</td></tr>", escape(value)))
-        .collect();
-    format!("<table>{rows}</table>")
+fn page(title: &str, sentence: &str, details: Markup) -> String {
+    escape::page(html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                title { (title) }
+                style { (PreEscaped(STYLE)) }
+            }
+            body {
+                h1 { (title) }
+                p { (sentence) }
+                (details)
+            }
+        }
+    })
 }
 
-fn attack_section(run: &DoubleSpendRun) -> String {
+/// Formats a JSON value as HTML. An object becomes a table with a row for each field.
+fn value_html(value: &Value) -> Markup {
+    match value {
+        Value::Object(fields) => html! {
+            table { @for (name, value) in fields { tr { (field_heading(name)) (cell(value)) } } }
+        },
+        Value::Array(items) if items.iter().any(Value::is_object) => objects_table(items),
+        Value::Array(items) => html! {
+            @for (index, item) in items.iter().enumerate() {
+                @if index > 0 { ", " }
+                (value_html(item))
+            }
+        },
+        Value::Bool(true) => html! { "yes" },
+        Value::Bool(false) => html! { "no" },
+        Value::Null => html! { "–" },
+        Value::Number(number) => html! { (number) },
+        Value::String(text) => html! { (text) },
+    }
+}
+
+/// A table with a row for each object, and a column for each field that any of them has.
+fn objects_table(items: &[Value]) -> Markup {
+    let mut names: Vec<&String> = Vec::new();
+    for name in items.iter().filter_map(Value::as_object).flat_map(Map::keys) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    html! {
+        table {
+            tr { @for name in &names { (field_heading(name)) } }
+            @for item in items {
+                tr { @for name in &names { (cell(&item[name.as_str()])) } }
+            }
+        }
+    }
+}
+
+fn cell(value: &Value) -> Markup {
+    html! { td class=[value.is_number().then_some("number")] { (value_html(value)) } }
+}
+
+fn field_heading(name: &str) -> Markup {
+    html! { th { (name.replace('_', " ")) } }
+}
+
+fn params_table(report: &DoubleSpendReport) -> Markup {
+    let network =
+        format!("{} ({} peers, chain {})", report.dir, report.peers, short(&report.chain_id));
+    let corrupted_peers = match report.corrupted_peers.as_slice() {
+        [] => "none of the network's".to_owned(),
+        peers => peers.join(", "),
+    };
+    html! {
+        table {
+            tr { th { "network" } td { (network) } }
+            tr { th { "what it takes" } td { (report.needs) } }
+            tr {
+                th { "the attacker's share of the hash rate, stake or validators" }
+                td { (format_number(report.share * 100.0)) " %" }
+            }
+            tr { th { "peers of the attacker" } td { (corrupted_peers) } }
+            tr { th { "confirmations before the merchant delivers" } td { (report.confirmations) } }
+            tr { th { "the attacker gives up" } td { (report.give_up) " blocks behind" } }
+            tr { th { "the merchant's loss" } td { (report.lost) " coins" } }
+        }
+    }
+}
+
+fn attack_section(run: &DoubleSpendRun) -> Markup {
     let class = if run.outcome == Outcome::Undone { "undone" } else { "kept" };
-    let mut html = format!(
-        "<h2>Attack {}: <span class=\"{class}\">{}</span></h2><p>Payment <code>{}</code>, \
-         conflicting payment <code>{}</code>. Reorganisation of {} blocks; {} blocks mined in \
-         secret; {} hashes, {} J; {} messages with {} bytes; {} coins of stake slashed.</p>",
-        run.number,
-        run.outcome.name(),
-        run.payment,
-        run.rival,
-        run.reorganisation,
-        run.costs.blocks,
-        run.costs.hashes,
-        format_number(run.costs.joules),
-        run.costs.messages,
-        run.costs.bytes,
-        run.costs.stake,
-    );
-    html.push_str("<table><tr><th class=\"number\">ms</th><th>event</th></tr>");
-    for event in &run.timeline {
-        let _ = write!(
-            html,
-            "<tr><td class=\"number\">{}</td><td>{}</td></tr>",
-            event.at_ms,
-            escape(&event.what)
-        );
+    let costs = &run.costs;
+    html! {
+        h2 { "Attack " (run.number) ": " span class=(class) { (run.outcome.name()) } }
+        p {
+            "Payment " code { (run.payment) } ", conflicting payment " code { (run.rival) } ". "
+            "Reorganisation of " (run.reorganisation) " blocks; "
+            (costs.blocks) " blocks mined in secret; "
+            (costs.hashes) " hashes, " (format_number(costs.joules)) " J; "
+            (costs.messages) " messages with " (costs.bytes) " bytes; "
+            (costs.stake) " coins of stake slashed."
+        }
+        table {
+            tr { th class="number" { "ms" } th { "event" } }
+            @for event in &run.timeline {
+                tr { td class="number" { (event.at_ms) } td { (event.what) } }
+            }
+        }
+        table {
+            tr { th { "peer" } th { "payment" } th { "conflicting payment" } }
+            @for status in &run.pair_statuses {
+                tr {
+                    td { (status.peer) }
+                    td { (status.payment.name()) }
+                    td { (status.rival.name()) }
+                }
+            }
+        }
+        @for DoubleSpendEvidence { peer, kept, seen } in &run.evidence {
+            p {
+                (peer) " has evidence of the double spend: " code { (seen) }
+                " spends the same coin as " code { (kept) } "."
+            }
+        }
     }
-    html.push_str(
-        "</table><table><tr><th>peer</th><th>payment</th><th>conflicting payment</th></tr>",
-    );
-    for status in &run.pair_statuses {
-        let payment = status.payment.name();
-        let rival = status.rival.name();
-        let _ = write!(
-            html,
-            "<tr><td>{}</td><td>{payment}</td><td>{rival}</td></tr>",
-            escape(&status.peer)
-        );
-    }
-    html.push_str("</table>");
-    for DoubleSpendEvidence { peer, kept, seen } in &run.evidence {
-        let peer = escape(peer);
-        let _ = write!(
-            html,
-            "<p>{peer} has evidence of the double spend: <code>{seen}</code> spends the same coin \
-             as <code>{kept}</code>.</p>"
-        );
-    }
-    html
 }
 
 #[cfg(test)]

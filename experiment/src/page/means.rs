@@ -1,0 +1,106 @@
+//! The table of means: a row for each cell, and a column for each metric and execution.
+
+use maud::{Markup, html};
+
+use super::table::{cell_row, sortable, with_interval};
+use super::text::format_estimate;
+use super::{Page, section};
+use crate::summary::{Better, CellSummary, Estimate, Metric};
+use crate::words::title;
+
+impl Page<'_> {
+    pub(super) fn means(&self) -> Markup {
+        if self.grid.cells.is_empty() {
+            return section("means", "Means", html! { p { "There are no cells." } });
+        }
+        let rows = html! {
+            @for (key, cells) in &self.grid.cells {
+                (cell_row(&self.grid, key, self.mean_columns(cells)))
+            }
+        };
+        section("means", "Means", sortable("means", self.mean_headings(), rows))
+    }
+
+    /// If there are several executions, a second row of headings has their labels.
+    fn mean_headings(&self) -> Markup {
+        let has_labels = self.has_several_executions();
+        let rows: usize = if has_labels { 2 } else { 1 };
+        let scope = if has_labels { "colgroup" } else { "col" };
+        let columns = self.executions.len();
+        let labels = |metric_index: Option<usize>| {
+            html! {
+                @for (execution, (label, _)) in self.executions.iter().enumerate() {
+                    th scope="col" data-metric=[metric_index] data-run=(execution) { (label) }
+                }
+            }
+        };
+        html! {
+            tr {
+                @for axis in &self.grid.axes {
+                    th scope="col" class="axis" rowspan=(rows) { (axis.name) }
+                }
+                th scope=(scope) colspan=(columns) title="" { "Runs" }
+                @for (index, metric) in self.grid.metrics.iter().enumerate() {
+                    th scope=(scope) colspan=(columns) data-metric=(index) title=(metric.about) {
+                        (heading(metric))
+                    }
+                }
+            }
+            @if has_labels {
+                tr {
+                    (labels(None))
+                    @for index in 0..self.grid.metrics.len() { (labels(Some(index))) }
+                }
+            }
+        }
+    }
+
+    /// The runs and the means of one cell, given its summary in each execution.
+    fn mean_columns(&self, cells: &[Option<&CellSummary>]) -> Markup {
+        html! {
+            @for (execution, cell) in cells.iter().enumerate() { (runs(execution, *cell)) }
+            @for (index, metric) in self.grid.metrics.iter().enumerate() {
+                @for (execution, cell) in cells.iter().enumerate() {
+                    (mean(index, execution, cell.and_then(|cell| cell.figures.get(&metric.name))))
+                }
+            }
+        }
+    }
+}
+
+/// The column heading of a metric: its name, unit, and which values are better.
+fn heading(metric: &Metric) -> Markup {
+    let better = match metric.better {
+        Better::Less => "less is better",
+        Better::More => "more is better",
+        Better::Neither => "",
+    };
+    let notes: Vec<&str> =
+        [metric.unit.as_str(), better].into_iter().filter(|note| !note.is_empty()).collect();
+    html! { (title(metric)) " " small { (notes.join(", ")) } }
+}
+
+fn runs(execution: usize, cell: Option<&CellSummary>) -> Markup {
+    let Some(cell) = cell else {
+        return html! { td class="none" data-run=(execution) { "–" } };
+    };
+    html! {
+        td data-run=(execution) data-value=(cell.runs) {
+            (cell.runs)
+            @if cell.failed > 0 { " of " (u64::from(cell.runs) + u64::from(cell.failed)) }
+        }
+    }
+}
+
+fn mean(metric_index: usize, execution: usize, estimate: Option<&Estimate>) -> Markup {
+    let Some(estimate) = estimate else {
+        return html! { td class="none" data-metric=(metric_index) data-run=(execution) { "–" } };
+    };
+    let noun = if estimate.runs == 1 { "run" } else { "runs" };
+    let hint = format!("{}, {} {noun}", estimate.mean, estimate.runs);
+    html! {
+        td data-metric=(metric_index) data-run=(execution) data-value=(estimate.mean) title=(hint) {
+            (with_interval(format_estimate(estimate)))
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The parts that the report's tables share. The script sorts a column by its `data-value`.
+
+use maud::{Markup, Render, html};
+
+use super::grid::{CellKey, ReportGrid};
+
+/// A sortable table in a scrollable element. The heading of its section labels it.
+pub(super) fn sortable(id: &str, head: Markup, rows: Markup) -> Markup {
+    html! {
+        div class="wide" tabindex="0" role="region" aria-labelledby={ (id) "-title" } {
+            table id=(id) {
+                thead { (head) }
+                tbody { (rows) }
+            }
+        }
+    }
+}
+
+/// A column heading for each name.
+pub(super) fn headings(names: impl IntoIterator<Item = impl Render>) -> Markup {
+    html! { @for name in names { th scope="col" { (name) } } }
+}
+
+/// The row of a cell: its labels, and then `columns`. The attribute `data-place` has the labels'
+/// indices, which the filters use.
+pub(super) fn cell_row(grid: &ReportGrid<'_>, cell: &CellKey, columns: Markup) -> Markup {
+    let indices: Vec<String> =
+        cell.iter().map(|index| index.map_or("-1".into(), |index| index.to_string())).collect();
+    html! {
+        tr data-place=(indices.join(" ")) {
+            @for (axis, index) in grid.axes.iter().zip(cell) {
+                @if let Some(index) = *index {
+                    th scope="row" data-value=(axis.sort_key(index)) { (axis.labels[index]) }
+                } @else {
+                    (dashes(1))
+                }
+            }
+            (columns)
+        }
+    }
+}
+
+/// A table cell with a whole number.
+pub(super) fn number(value: u64) -> Markup {
+    html! { td data-value=(value) { (value) } }
+}
+
+/// A value, and its confidence interval in small print.
+pub(super) fn with_interval((value, interval): (String, Option<String>)) -> Markup {
+    html! {
+        (value)
+        @if let Some(interval) = interval { " " small { (interval) } }
+    }
+}
+
+/// Table cells for missing values.
+pub(super) fn dashes(count: usize) -> Markup {
+    html! { @for _ in 0..count { td class="none" { "–" } } }
+}
