@@ -19,8 +19,18 @@ use std::process::{Command, Output};
 use synod_scenario::swarm::Swarm;
 
 /// The crates that are copied.
-const CRATES: [&str; 9] =
-    ["consensus", "dht", "engines", "ledger", "machine", "peer", "scenario", "sim", "tables"];
+const CRATES: [&str; 10] = [
+    "consensus",
+    "dht",
+    "engines",
+    "ledger",
+    "machine",
+    "parallel",
+    "peer",
+    "scenario",
+    "sim",
+    "tables",
+];
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
 /// The patches that plain `cargo test` tries.

@@ -5,10 +5,20 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
-const EDGES: [(&str, &[&str]); 25] = [
+const EDGES: [(&str, &[&str]); 26] = [
     (
         "classics",
-        &["dht", "experiment", "ledger", "machine", "ordering", "sim", "snowman", "tables"],
+        &[
+            "dht",
+            "experiment",
+            "ledger",
+            "machine",
+            "ordering",
+            "parallel",
+            "sim",
+            "snowman",
+            "tables",
+        ],
     ),
     ("consensus", &["ledger", "machine"]),
     ("dht", &["machine"]),
@@ -38,7 +48,10 @@ const EDGES: [(&str, &[&str]); 25] = [
     ("engines/slots", &["consensus"]),
     ("engines/snowman", &["ordering"]),
     ("engines/tendermint", &["consensus"]),
-    ("experiment", &["consensus", "dht", "ledger", "machine", "peer", "scenario", "sim"]),
+    (
+        "experiment",
+        &["consensus", "dht", "ledger", "machine", "parallel", "peer", "scenario", "sim"],
+    ),
     (
         "lab",
         &[
@@ -52,6 +65,7 @@ const EDGES: [(&str, &[&str]); 25] = [
             "machine",
             "node",
             "ordering",
+            "parallel",
             "peer",
             "scenario",
             "sim",
@@ -61,12 +75,24 @@ const EDGES: [(&str, &[&str]); 25] = [
     ("ledger", &["machine"]),
     (
         "localnet",
-        &["consensus", "dht", "experiment", "ledger", "machine", "node", "peer", "scenario", "sim"],
+        &[
+            "consensus",
+            "dht",
+            "experiment",
+            "ledger",
+            "machine",
+            "node",
+            "parallel",
+            "peer",
+            "scenario",
+            "sim",
+        ],
     ),
     ("machine", &[]),
     ("node", &["consensus", "dht", "ledger", "machine", "peer"]),
+    ("parallel", &[]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),
-    ("scenario", &["consensus", "dht", "ledger", "machine", "peer", "sim"]),
+    ("scenario", &["consensus", "dht", "ledger", "machine", "parallel", "peer", "sim"]),
     ("sim", &["machine", "tables"]),
     ("tables", &[]),
     (

@@ -1,11 +1,12 @@
 //! Puts a claim to the test: one run that is shown, many seeds with faults, and costs over sizes.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread;
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 use synod_experiment::estimate;
 use synod_experiment::plot::{Plot, Point, Series};
+use synod_parallel::ParallelMap;
 
 use crate::classic::{Axis, Bound, Classic, Cost};
 use crate::diagram::Diagram;
@@ -320,34 +321,23 @@ fn run_all(
     must_stop: MustStop<'_>,
     setup: impl Fn(usize) -> Setup + Sync,
 ) -> Vec<Finding> {
-    let next = AtomicUsize::new(0);
-    let has_ended = AtomicBool::new(false);
     let is_cut_off = |finding: &Finding| finding.as_ref().is_ok_and(|seen| seen.is_cut_off);
-    let work = || {
-        let goes_on = || !must_stop() && !has_ended.load(Ordering::Relaxed);
-        let indices =
-            std::iter::from_fn(|| goes_on().then(|| next.fetch_add(1, Ordering::Relaxed)))
-                .take_while(|index| *index < runs);
-        let run = |index| {
-            let setup = setup(index);
-            let finding = (setup.classic.run)(&setup).finding;
-            has_ended.fetch_or(is_cut_off(&finding), Ordering::Relaxed);
-            (index, finding)
-        };
-        indices.map(run).collect::<Vec<_>>()
+    let run = |index, is_stopped: &AtomicBool| {
+        let setup = setup(index);
+        let finding = (setup.classic.run)(&setup).finding;
+        is_stopped.fetch_or(is_cut_off(&finding), Ordering::Relaxed);
+        Some(finding)
     };
-    let mut findings: Vec<_> = thread::scope(|scope| {
-        let threads: Vec<_> = (0..jobs.max(1)).map(|_| scope.spawn(work)).collect();
-        threads
-            .into_iter()
-            .flat_map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .collect()
+    let mut findings = Vec::new();
+    _ = ParallelMap::new(jobs).run((0..runs).take_while(|_| !must_stop()), run, |finding| {
+        findings.extend(finding);
+        if findings.last().is_some_and(is_cut_off) {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
     });
-    findings.sort_by_key(|(index, _)| *index);
-    if let Some(last) = findings.iter().position(|(_, finding)| is_cut_off(finding)) {
-        findings.truncate(last + 1);
-    }
-    findings.into_iter().map(|(_, finding)| finding).collect()
+    findings
 }
 
 impl Verdict {

@@ -1,12 +1,12 @@
 //! Runs an experiment on several threads. The outcome of each run is saved when the run ends, and
 //! runs that were completed before are skipped.
 
-use std::collections::VecDeque;
+use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::str::FromStr;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError, mpsc};
-use std::thread;
+
+use synod_parallel::ParallelMap;
 
 use crate::folder::ExperimentFolder;
 use crate::grid::GridCell;
@@ -99,67 +99,57 @@ pub fn run(
     stop: &AtomicBool,
     mut report: impl FnMut(&Progress),
 ) -> Result<bool, ExperimentError> {
-    let mut waiting = VecDeque::new();
+    let mut waiting = Vec::new();
     let mut progress = Progress { done: 0, total: runs.len(), failed: 0, last: None };
     for &(cell, seed) in runs {
         match folder.load(cell, seed)? {
             Some(RunOutcome::Done { .. }) => progress.done += 1,
-            Some(RunOutcome::Failed(_)) | None => waiting.push_back((cell, seed)),
+            Some(RunOutcome::Failed(_)) | None => waiting.push((cell, seed)),
         }
     }
     report(&progress);
-    let jobs = jobs.clamp(1, runner.jobs_max()).min(waiting.len().max(1));
-    let waiting = Mutex::new(waiting);
-    // The channel has no buffer, so a thread starts its next run only when its last outcome is
-    // about to be saved.
-    let (sender, receiver) = mpsc::sync_channel(0);
-    thread::scope(|scope| {
-        for thread_index in 0..jobs {
-            let sender = sender.clone();
-            let waiting = &waiting;
-            let work = move || {
-                loop {
-                    let next = waiting.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-                    let Some((cell, seed)) = next.filter(|_| !stop.load(Ordering::Relaxed)) else {
-                        return;
-                    };
-                    // A panic means that the run broke an invariant. It fails, and the other runs
-                    // continue.
-                    let result =
-                        catch_unwind(AssertUnwindSafe(|| runner.run(experiment, cell, seed, stop)));
-                    let outcome = match result.unwrap_or_else(|panic| Err(panic_message(&*panic))) {
-                        Ok(Some((record, cost))) => RunOutcome::Done { record, cost },
-                        Ok(None) => return,
-                        Err(reason) => RunOutcome::Failed(RunFailure {
-                            cell: cell.values.clone(),
-                            seed,
-                            reason,
-                        }),
-                    };
-                    if sender.send((cell, seed, outcome)).is_err() {
-                        return;
-                    }
-                }
-            };
-            let thread = thread::Builder::new().name(format!("{THREAD_PREFIX}{thread_index}"));
-            thread.spawn_scoped(scope, work).expect("the system can start the threads");
-        }
-        drop(sender);
-        for (cell, seed, outcome) in receiver {
+    let waiting = waiting.into_iter().take_while(|_| !stop.load(Ordering::Relaxed));
+    let mut saved = Ok(());
+    // Unordered, so that a slow run does not keep the outcomes of later ones from the disk.
+    let map = ParallelMap::new(jobs.min(runner.jobs_max())).named(THREAD_NAME).unordered();
+    _ = map.run(
+        waiting,
+        |(cell, seed), _| Some((cell, seed, try_run(experiment, runner, (cell, seed), stop)?)),
+        |ended| {
+            let Some((cell, seed, outcome)) = ended else { return ControlFlow::Continue(()) };
             progress.done += 1;
             progress.failed += usize::from(matches!(outcome, RunOutcome::Failed(_)));
             progress.last = Some((cell.values.clone(), seed));
-            if let Err(error) = folder.save(cell, seed, &outcome) {
+            saved = folder.save(cell, seed, &outcome);
+            if saved.is_err() {
                 // Further runs could not be saved either, for example because the disk is full.
                 stop.store(true, Ordering::Relaxed);
-                return Err(error);
+                return ControlFlow::Break(());
             }
             report(&progress);
-        }
-        Ok(progress.done == progress.total)
-    })
+            ControlFlow::Continue(())
+        },
+    );
+    saved.map(|()| progress.done == progress.total)
 }
 
-/// The prefix of these threads' names. The program does not print their panics, because reports
+/// The name of the threads that simulate. The program does not print their panics, because reports
 /// list them as failed runs.
-pub const THREAD_PREFIX: &str = "sim-";
+pub const THREAD_NAME: &str = "simulation";
+
+/// Does one run. Returns `None` if it was stopped.
+fn try_run(
+    experiment: &Experiment,
+    runner: &dyn Runner,
+    (cell, seed): PlannedRun<'_>,
+    stop: &AtomicBool,
+) -> Option<RunOutcome> {
+    // A panic means that the run broke an invariant. It fails, and the other runs continue.
+    let result = catch_unwind(AssertUnwindSafe(|| runner.run(experiment, cell, seed, stop)));
+    match result.unwrap_or_else(|panic| Err(panic_message(&*panic))) {
+        Ok(ended) => ended.map(|(record, cost)| RunOutcome::Done { record, cost }),
+        Err(reason) => {
+            Some(RunOutcome::Failed(RunFailure { cell: cell.values.clone(), seed, reason }))
+        }
+    }
+}

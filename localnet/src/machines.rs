@@ -26,10 +26,12 @@ mod survey;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::de::DeserializeOwned;
+use synod_parallel::ParallelMap;
 
 pub use self::archive::set_aside;
 pub(crate) use self::channel::Channel;
@@ -159,11 +161,17 @@ pub(crate) fn in_parallel<M: Send, T: Send>(
     machines: impl IntoIterator<Item = M>,
     work: impl Fn(M) -> T + Sync,
 ) -> Vec<T> {
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = machines.into_iter().map(|it| scope.spawn(|| work(it))).collect();
-        let results = threads.into_iter().map(|thread| thread.join());
-        results.map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-    })
+    let machines: Vec<M> = machines.into_iter().collect();
+    let mut results = Vec::new();
+    _ = ParallelMap::new(machines.len()).run(
+        machines.into_iter(),
+        |machine, _| Some(work(machine)),
+        |result| {
+            results.extend(result);
+            ControlFlow::Continue(())
+        },
+    );
+    results
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

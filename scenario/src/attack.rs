@@ -17,7 +17,6 @@ mod long_range;
 pub mod merchant;
 mod model;
 mod optimal_selfish;
-mod parallel;
 mod pre_mining;
 pub mod script;
 pub mod selfish;

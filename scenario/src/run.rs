@@ -1,6 +1,7 @@
 //! Runs a plan to its end and reports progress.
 
 use std::any::Any;
+use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
@@ -43,6 +44,16 @@ pub enum Watch {
     GoOn,
     /// Stop; the outcome has the results so far.
     Stop,
+}
+
+impl Watch {
+    /// The same answer for a parallel map.
+    pub(crate) const fn flow(self) -> ControlFlow<()> {
+        match self {
+            Self::GoOn => ControlFlow::Continue(()),
+            Self::Stop => ControlFlow::Break(()),
+        }
+    }
 }
 
 /// The number of events between two progress reports: few enough that a run stops within a moment

@@ -13,13 +13,12 @@ mod pow;
 mod trees;
 pub(crate) mod validators;
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::panic::catch_unwind;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc;
 use std::time::{Duration, Instant};
+
+use synod_parallel::ParallelMap;
 
 use crate::ScenarioPlan;
 pub use crate::compat::swarm::*;
@@ -159,37 +158,10 @@ pub(crate) fn run_seeds_within(
     jobs: usize,
     on_run: &mut dyn FnMut(SwarmRun) -> bool,
 ) {
-    let next = AtomicU64::new(seeds.start);
-    let is_over = AtomicBool::new(false);
-    let (sender, receiver) = mpsc::channel();
-    std::thread::scope(|scope| {
-        for _ in 0..jobs.max(1) {
-            let sender = sender.clone();
-            let next = &next;
-            let is_over = &is_over;
-            let seeds = &seeds;
-            scope.spawn(move || {
-                while !is_over.load(Ordering::Relaxed) {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= seeds.end || sender.send(try_seed(engine, seed, budget)).is_err() {
-                        return;
-                    }
-                }
-            });
-        }
-        drop(sender);
-        let mut finished: BTreeMap<u64, SwarmRun> = BTreeMap::new();
-        let mut next_seed = seeds.start;
-        for run in receiver {
-            finished.insert(run.seed, run);
-            while let Some(run) = finished.remove(&next_seed) {
-                next_seed += 1;
-                if !on_run(run) {
-                    is_over.store(true, Ordering::Relaxed);
-                    return;
-                }
-            }
-        }
+    let work = |seed, _: &_| Some(try_seed(engine, seed, budget));
+    _ = ParallelMap::new(jobs).run(seeds, work, |run| match run.map(&mut *on_run) {
+        Some(false) => ControlFlow::Break(()),
+        Some(true) | None => ControlFlow::Continue(()),
     });
 }
 

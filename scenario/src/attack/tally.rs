@@ -5,8 +5,10 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use synod_parallel::ParallelMap;
+
+use super::GridProgress;
 use super::selfish::Ties;
-use super::{GridProgress, parallel};
 use crate::Watch;
 use crate::stats::Counts;
 
@@ -127,9 +129,8 @@ pub(super) fn run_cells(
         runs_done: 0,
         runs: run_counts.iter().sum(),
     };
-    let ended = parallel::run_in_order(
+    let ended = ParallelMap::new(threads).run(
         batches,
-        threads,
         |batch, is_over| {
             let mut sum = Tally::default();
             for run in batch.run_numbers.clone() {
@@ -138,7 +139,7 @@ pub(super) fn run_cells(
                 }
                 sum.add(Tally { runs: 1, ..work(batch.cell, run, is_over)? });
             }
-            Some(sum)
+            Some((batch, sum))
         },
         |result| {
             if let Some((batch, sum)) = result {
@@ -146,10 +147,10 @@ pub(super) fn run_cells(
                 progress.runs_done += batch.run_numbers.end - batch.run_numbers.start;
                 progress.cells_done += u64::from(batch.run_numbers.end == run_counts[batch.cell]);
             }
-            watch(progress)
+            watch(progress).flow()
         },
     );
-    (sums, ended == Watch::GoOn || progress.runs_done == progress.runs)
+    (sums, ended.is_continue() || progress.runs_done == progress.runs)
 }
 
 /// Consecutive runs of a cell, which one thread executes.

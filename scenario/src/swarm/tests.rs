@@ -1,5 +1,7 @@
 //! Fixed seeds of all engines, and properties of generated scenarios.
 
+use std::collections::BTreeMap;
+
 use synod_consensus::adversary::Behaviour;
 use synod_sim::model::Topology;
 

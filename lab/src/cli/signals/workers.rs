@@ -5,13 +5,13 @@
 //! without the workers that have not noticed it. They end with the process.
 
 use std::cell::OnceCell;
-use std::sync::Arc;
+use std::iter;
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use synod_localnet::LocalnetError;
+use synod_parallel::ParallelMap;
 use synod_scenario::Watch;
 
 use super::{Activity, is_interrupted, set_activity, since_signal};
@@ -22,38 +22,38 @@ use crate::error::CommandError;
 pub(in crate::cli) fn compute<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, CommandError> {
-    set_activity(Activity::Computing);
     let mut result = None;
-    if !is_interrupted() {
-        let (sender, receiver) = mpsc::channel();
-        // The receiver is gone if this worker was left behind.
-        let worker = thread::spawn(move || drop(sender.send(work())));
-        receive(&receiver, vec![worker], |value| result = Some(value));
-    }
+    map(ParallelMap::new(1), iter::once(work), |work| work(), |value| result = Some(value));
     result.ok_or_else(|| LocalnetError::Interrupted.into())
 }
 
-/// Runs `work` on each of `count` workers with the name `name`, and passes all that they send to
-/// `on_result`. Returns when each has ended or was left behind.
-pub(in crate::cli) fn collect<T: Send + 'static>(
-    name: &str,
-    count: usize,
-    work: impl Fn(&Sender<T>) + Send + Sync + 'static,
-    on_result: impl FnMut(T),
+/// Runs `work` for each item on workers, and passes the results to `on_result`. After a signal no
+/// further item is begun. Returns when each worker has ended or was left behind.
+pub(in crate::cli) fn map<T, R: Send + 'static>(
+    workers: ParallelMap,
+    items: impl Iterator<Item = T> + Send + 'static,
+    work: impl Fn(T) -> R + Send + Sync + 'static,
+    mut on_result: impl FnMut(R),
 ) {
     set_activity(Activity::Computing);
-    let work = Arc::new(work);
-    let (sender, receiver) = mpsc::channel();
-    let start = |_| {
-        let sender = sender.clone();
-        let work = Arc::clone(&work);
-        thread::Builder::new().name(name.to_owned()).spawn(move || work(&sender)).ok()
-    };
-    // If the system refuses a thread, those that did start do all the work.
-    let workers: Vec<_> = (0..count.max(1)).map_while(start).collect();
-    assert!(!workers.is_empty(), "the system can start a thread");
-    drop(sender);
-    receive(&receiver, workers, on_result);
+    let items = items.take_while(|_| !is_interrupted());
+    // The command leaves one silence later, because an awaited worker may have sent its result and
+    // ended just before the check.
+    let mut may_leave = false;
+    _ = workers.run_detached(
+        items,
+        move |item, _| Some(work(item)),
+        |result| {
+            let has_waited_enough = since_signal().is_some_and(|since| since >= GRACE)
+                && AWAITED_COUNT.load(Ordering::SeqCst) == 0;
+            match result {
+                Some(result) => on_result(result),
+                None if may_leave && has_waited_enough => return ControlFlow::Break(()),
+                None => may_leave = has_waited_enough,
+            }
+            ControlFlow::Continue(())
+        },
+    );
 }
 
 /// Tells a worker whether to stop. Once it is told so, the command waits until it has ended, so
@@ -87,30 +87,5 @@ impl Drop for Awaited {
     }
 }
 
-/// Passes on the results of workers, and the panic of any of them.
-fn receive<T>(
-    results: &mpsc::Receiver<T>,
-    workers: Vec<JoinHandle<()>>,
-    mut on_result: impl FnMut(T),
-) {
-    loop {
-        let is_late = since_signal().is_some_and(|since| since >= GRACE);
-        if is_late && AWAITED_COUNT.load(Ordering::SeqCst) == 0 {
-            results.try_iter().for_each(on_result);
-            return;
-        }
-        match results.recv_timeout(POLL) {
-            Ok(result) => on_result(result),
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => break,
-        }
-    }
-    for worker in workers {
-        worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-    }
-}
-
 /// How long after a signal the command waits for workers that have not noticed it.
 const GRACE: Duration = Duration::from_secs(1);
-/// The interval at which the command looks for a signal while no result arrives.
-const POLL: Duration = Duration::from_millis(50);

@@ -2,18 +2,17 @@
 //! Results are reported in the order of the seeds, even if the simulations finish in another order.
 
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::Sender;
 use std::thread;
 
+use synod_experiment::pool::THREAD_NAME;
 use synod_machine::Time;
+use synod_parallel::ParallelMap;
 use synod_scenario::Broken;
 
-use crate::cli::signals::{is_interrupted, workers};
+use crate::cli::signals::workers;
 
 /// Runs `work` for every seed on `jobs` threads, and passes the results to `on_result` in the order
 /// of the seeds. After a signal no further seed is run. Returns the first seed without a result, if
@@ -25,31 +24,13 @@ pub(in crate::cli) fn batch<T: Send + 'static>(
     mut on_result: impl FnMut(u64, Result<T, Broken>),
 ) -> Option<u64> {
     silence_panics();
-    let (first, last) = seeds.into_inner();
-    // An offset from the first seed, so that counting cannot wrap around before the last one.
-    let next_to_run = AtomicU64::new(0);
-    let run = move |results: &Sender<_>| {
-        while !is_interrupted() {
-            let offset = next_to_run.fetch_add(1, Ordering::Relaxed);
-            if offset > last - first {
-                return;
-            }
-            let seed = first + offset;
-            if results.send((seed, catch_panic(|| work(seed)))).is_err() {
-                return;
-            }
-        }
-    };
-    let mut finished = BTreeMap::new();
-    let mut next_to_report = Some(first);
-    workers::collect(THREAD_NAME_PREFIX, jobs, run, |(seed, result)| {
-        finished.insert(seed, result);
-        while let Some((seed, result)) = next_to_report.and_then(|it| finished.remove_entry(&it)) {
-            on_result(seed, result);
-            next_to_report = (seed < last).then(|| seed + 1);
-        }
+    let mut unreported = seeds.clone();
+    let threads = ParallelMap::new(jobs).named(THREAD_NAME);
+    let run = move |seed| catch_panic(|| work(seed));
+    workers::map(threads, seeds, run, |result| {
+        on_result(unreported.next().expect("each result has a seed"), result);
     });
-    next_to_report
+    unreported.next()
 }
 
 /// A batch of one seed. Returns `None` if a signal left it without a result.
@@ -82,15 +63,12 @@ pub(in crate::cli) fn silence_panics() {
     ONCE.call_once(|| {
         let default_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            if !thread::current().name().is_some_and(|name| name.starts_with(THREAD_NAME_PREFIX)) {
+            if thread::current().name() != Some(THREAD_NAME) {
                 default_hook(info);
             }
         }));
     });
 }
-
-/// The prefix of the names of simulation threads, also of those in `synod_experiment::pool`.
-const THREAD_NAME_PREFIX: &str = "sim-";
 
 #[cfg(test)]
 mod tests {
