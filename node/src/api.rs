@@ -1,8 +1,8 @@
 //! The HTTP API: REST and JSON over axum, server-sent events, metrics and an OpenAPI document.
 //!
-//! Handlers parse a request, query the engine thread and convert the result to JSON. Long work,
+//! Handlers parse a request, query the protocol thread and convert the result to JSON. Long work,
 //! such as iterating over all coins or reading blocks, runs on other threads, which read clones of
-//! the engine's state and the disk. [`Access`] decides who may use the API.
+//! the driver's state and the disk. [`Access`] decides who may use the API.
 
 mod access;
 mod balance;
@@ -162,6 +162,6 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 /// content protocol refuses them with a clearer message.
 const ITEM_BYTES_MAX: usize = synod_dht::content::CONTENT_BYTES_MAX as usize + 1_024;
 
-/// The maximum number of concurrent reads, half of which may be scans. More would slow the engine
+/// The maximum number of concurrent reads, half of which may be scans. More would slow the driver
 /// down.
 const READERS_MAX: usize = 4;

@@ -19,7 +19,7 @@ pub enum SearchBackend {
     Ours(SearchMode),
 }
 
-/// A request to the engine thread.
+/// A request to the protocol thread.
 #[derive(Debug)]
 pub enum ContentRequest {
     /// Store an item and share it.

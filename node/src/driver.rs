@@ -1,6 +1,6 @@
-//! The engine: the thread that owns the peer and drives it.
+//! The driver owns the peer and steps it, on the node's protocol thread.
 //!
-//! The engine takes all waiting inputs as one batch and steps the peer with each. The records that
+//! The driver takes all waiting inputs as one batch and steps the peer with each. The records that
 //! the steps write go to the disk thread in one transaction. Once it is durable, the other effects
 //! of the batch are carried out in order. So nothing is sent, forwarded or acknowledged before
 //! earlier records are on disk, and one sync of the disk serves many steps.
@@ -56,7 +56,7 @@ use self::submissions::Submissions;
 pub use self::traffic::OverlayTraffic;
 pub(crate) use self::turn::Turn;
 use crate::config::OverlaysConfig;
-use crate::handle::{EngineRequest, NodeHandle, NodeInfo};
+use crate::handle::{DriverRequest, NodeHandle, NodeInfo};
 use crate::metrics::ChainMetrics;
 use crate::miner::{Found, Miner};
 use crate::net::{self, MessageId, NetCommand, NetEvent, Network, PeerId};
@@ -66,7 +66,7 @@ use crate::store::{Store, StoreError};
 /// new input.
 const BATCH_MAX: usize = 512;
 /// The maximum number of effects that wait for the disk, and of inputs that wait for coins on disk.
-/// While so many wait, the engine takes neither network events nor API requests.
+/// While so many wait, the driver takes neither network events nor API requests.
 const EFFECTS_MAX: usize = 8_192;
 /// The number of faults after which a peer is disconnected. A fault is a message that no honest
 /// peer sends, see [`Reject::is_fault`].
@@ -77,15 +77,15 @@ const FAULTS_LOGGED_MAX: u32 = 3;
 /// The maximum number of refused peers that the status lists.
 const REFUSED_MAX: usize = 64;
 
-/// The longest sleep. The engine wakes up to notice that the machine's clock was set forth, or that
+/// The longest sleep. The driver wakes up to notice that the machine's clock was set forth, or that
 /// the machine has slept. Once a minute costs nothing.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 
-/// Everything that the engine needs to start.
-pub(crate) struct EngineParts {
+/// Everything that the driver needs to start.
+pub(crate) struct DriverParts {
     /// The genesis's time, in milliseconds since the Unix epoch.
     pub(crate) genesis_unix_ms: u64,
-    /// The peer's parts. The engine adds the overlays.
+    /// The peer's parts. The driver adds the overlays.
     pub(crate) params: synod_peer::Parts,
     /// The peer's disk.
     pub(crate) store: Arc<Store>,
@@ -94,10 +94,10 @@ pub(crate) struct EngineParts {
     /// Events from the network.
     pub(crate) net_events: mpsc::Receiver<NetEvent>,
     /// Requests from the API.
-    pub(crate) requests: mpsc::UnboundedReceiver<EngineRequest>,
+    pub(crate) requests: mpsc::UnboundedReceiver<DriverRequest>,
     /// Publishes events to the API's subscribers.
     pub(crate) handle: NodeHandle,
-    /// The metrics that the engine fills.
+    /// The metrics that the driver fills.
     pub(crate) chain_metrics: ChainMetrics,
     /// The miner threads.
     pub(crate) miner: Miner,
@@ -115,7 +115,7 @@ pub(crate) struct EngineParts {
     pub(crate) is_first: bool,
     /// The seed of the overlays' random choices.
     pub(crate) seed: (u64, u64),
-    /// What the engine needs for a chain to play with.
+    /// What the driver needs for a chain to play with.
     pub(crate) play: Play,
     /// Whether the node deletes old blocks.
     pub(crate) prune: bool,
@@ -125,9 +125,9 @@ pub(crate) struct EngineParts {
     pub(crate) ready: oneshot::Sender<()>,
 }
 
-/// Why the engine ended on its own.
+/// Why the driver ended on its own.
 #[derive(Debug, thiserror::Error)]
-pub enum EngineError {
+pub enum DriverError {
     /// The network's task ended, which is a bug.
     #[error("the network task has ended")]
     Network,
@@ -136,9 +136,9 @@ pub enum EngineError {
     Store(#[from] StoreError),
 }
 
-/// An input of the engine. `Download` stands for the next waiting block, `Durable` returns a batch
+/// An input of the driver. `Download` stands for the next waiting block, `Durable` returns a batch
 /// from the disk thread, and `FollowUp` is a command that resulted from a released effect.
-enum EngineInput {
+enum DriverInput {
     Download,
     Durable(Result<Batch, StoreError>),
     FollowUp(Command),
@@ -147,23 +147,23 @@ enum EngineInput {
     InvalidBytes { peer: PeerId, reason: Reject },
     Message { peer: PeerId, message: Message },
     Net(NetEvent),
-    Request(EngineRequest),
+    Request(DriverRequest),
     Stop,
     Timer,
 }
 
 /// The payments in an input. The signatures of a whole batch's payments are checked together.
-fn received_payments(input: &EngineInput) -> &[Tx] {
+fn received_payments(input: &DriverInput) -> &[Tx] {
     match input {
-        EngineInput::Message { message: Message::Replica(message), .. } => message.payments(),
-        EngineInput::Gossip(Gossiped { item: Ok(GossipItem::Payment(tx)), .. })
-        | EngineInput::Request(EngineRequest::Submit { tx, .. }) => std::slice::from_ref(tx),
+        DriverInput::Message { message: Message::Replica(message), .. } => message.payments(),
+        DriverInput::Gossip(Gossiped { item: Ok(GossipItem::Payment(tx)), .. })
+        | DriverInput::Request(DriverRequest::Submit { tx, .. }) => std::slice::from_ref(tx),
         _ => &[],
     }
 }
 
-struct Engine {
-    parts: EngineParts,
+struct Driver {
+    parts: DriverParts,
     host: Host<Peer>,
     peer_table: PeerTable,
     dialler: Dialler,
@@ -200,22 +200,22 @@ struct Engine {
     observed_gossip: BTreeMap<GossipId, MessageFacts>,
 }
 
-/// Runs the engine on this thread until the node stops or the disk fails.
-pub(crate) fn run(parts: EngineParts) -> Result<(), EngineError> {
+/// Runs the driver on this thread until the node stops or the disk fails.
+pub(crate) fn run(parts: DriverParts) -> Result<(), DriverError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     runtime.block_on(async {
-        let mut engine = Engine::start(parts)?;
-        if engine.parts.info.mining_paused || engine.parts.info.faults.behaviour.is_some() {
-            engine.apply_faults(None);
+        let mut driver = Driver::start(parts)?;
+        if driver.parts.info.mining_paused || driver.parts.info.faults.behaviour.is_some() {
+            driver.apply_faults(None);
         }
-        engine.start_play();
-        engine.serve().await
+        driver.start_play();
+        driver.serve().await
     })
 }
 
-impl Engine {
-    fn start(mut parts: EngineParts) -> Result<Self, EngineError> {
+impl Driver {
+    fn start(mut parts: DriverParts) -> Result<Self, DriverError> {
         let mut clock = Clock::start(parts.genesis_unix_ms);
         clock.error = parts.info.faults.clock;
         let mut failure = None;
@@ -268,7 +268,7 @@ impl Engine {
         })
     }
 
-    async fn serve(&mut self) -> Result<(), EngineError> {
+    async fn serve(&mut self) -> Result<(), DriverError> {
         let mut is_ready = false;
         loop {
             self.read_early()?;
@@ -290,11 +290,11 @@ impl Engine {
             let input = self.next().await;
             self.greet_observers();
             match input {
-                EngineInput::Durable(batch) => {
+                DriverInput::Durable(batch) => {
                     self.release_all(batch?).await?;
                     continue;
                 }
-                EngineInput::Stop => {
+                DriverInput::Stop => {
                     self.parts.miner.set_job(None);
                     return Ok(());
                 }
@@ -306,7 +306,7 @@ impl Engine {
         }
     }
 
-    async fn next(&mut self) -> EngineInput {
+    async fn next(&mut self) -> DriverInput {
         let now = self.clock.now();
         let wait = self.host.next_deadline().map_or(SLEEP_MAX, |at| at.since(now).min(SLEEP_MAX));
         let wait = self
@@ -319,37 +319,37 @@ impl Engine {
         let parts = &mut self.parts;
         tokio::select! {
             biased;
-            _ = parts.stop.wait_for(|&stop| stop) => EngineInput::Stop,
-            batch = self.disk.durable(), if self.disk.is_busy() => EngineInput::Durable(batch),
+            _ = parts.stop.wait_for(|&stop| stop) => DriverInput::Stop,
+            batch = self.disk.durable(), if self.disk.is_busy() => DriverInput::Durable(batch),
             () = std::future::ready(()), if !self.follow_up.is_empty() => {
-                EngineInput::FollowUp(self.follow_up.pop_front().expect("the queue is not empty"))
+                DriverInput::FollowUp(self.follow_up.pop_front().expect("the queue is not empty"))
             }
-            Some(found) = parts.found_nonces.recv() => EngineInput::Found(found),
-            () = std::future::ready(()), if has_room && is_download_due => EngineInput::Download,
-            Some(event) = parts.net_events.recv(), if has_room => EngineInput::Net(event),
-            Some(request) = parts.requests.recv(), if has_room => EngineInput::Request(request),
-            () = tokio::time::sleep(wait) => EngineInput::Timer,
+            Some(found) = parts.found_nonces.recv() => DriverInput::Found(found),
+            () = std::future::ready(()), if has_room && is_download_due => DriverInput::Download,
+            Some(event) = parts.net_events.recv(), if has_room => DriverInput::Net(event),
+            Some(request) = parts.requests.recv(), if has_room => DriverInput::Request(request),
+            () = tokio::time::sleep(wait) => DriverInput::Timer,
         }
     }
 
-    fn try_next(&mut self) -> Option<EngineInput> {
+    fn try_next(&mut self) -> Option<DriverInput> {
         // These include records from disk, for which other inputs wait.
         if let Some(command) = self.follow_up.pop_front() {
-            return Some(EngineInput::FollowUp(command));
+            return Some(DriverInput::FollowUp(command));
         }
         if let Ok(found) = self.parts.found_nonces.try_recv() {
-            return Some(EngineInput::Found(found));
+            return Some(DriverInput::Found(found));
         }
         if !self.has_room() {
             return None;
         }
         if let Ok(event) = self.parts.net_events.try_recv() {
-            return Some(EngineInput::Net(event));
+            return Some(DriverInput::Net(event));
         }
-        self.parts.requests.try_recv().ok().map(EngineInput::Request)
+        self.parts.requests.try_recv().ok().map(DriverInput::Request)
     }
 
-    /// Whether the engine takes more input from the network and the API.
+    /// Whether the driver takes more input from the network and the API.
     fn has_room(&self) -> bool {
         let delayed = match self.host.protocol().chain_node() {
             ChainNode::Full(replica) => replica.delayed_inputs(),
@@ -360,7 +360,7 @@ impl Engine {
 
     /// Processes `first` and the inputs that are already waiting as one batch of at most
     /// [`BATCH_MAX`].
-    fn process_batch(&mut self, first: EngineInput) {
+    fn process_batch(&mut self, first: DriverInput) {
         let mut batch = vec![self.decode(first)];
         while batch.len() < BATCH_MAX
             && let Some(input) = self.try_next()
@@ -379,42 +379,42 @@ impl Engine {
     }
 
     /// Decodes the input if it is a frame or gossip. Returns other inputs unchanged.
-    fn decode(&mut self, input: EngineInput) -> EngineInput {
+    fn decode(&mut self, input: DriverInput) -> DriverInput {
         match input {
-            EngineInput::Net(NetEvent::Frame { peer, .. })
+            DriverInput::Net(NetEvent::Frame { peer, .. })
                 if self.parts.network.loses_frame_from(&peer) =>
             {
-                EngineInput::Timer
+                DriverInput::Timer
             }
-            EngineInput::Net(NetEvent::Frame { peer, bytes }) => {
+            DriverInput::Net(NetEvent::Frame { peer, bytes }) => {
                 let message = codec::decode_message(&bytes).map_err(reject_reason);
                 match message.and_then(|message| self.resolve_nodes(peer, message, bytes.len())) {
                     Ok(message) => {
                         self.observe(|| Detail::received(peer.to_string(), &message, bytes.len()));
-                        EngineInput::Message { peer, message }
+                        DriverInput::Message { peer, message }
                     }
-                    Err(reason) => EngineInput::InvalidBytes { peer, reason },
+                    Err(reason) => DriverInput::InvalidBytes { peer, reason },
                 }
             }
-            EngineInput::Net(NetEvent::Gossip { id, source, topic, bytes }) => {
-                EngineInput::Gossip(Gossiped::decode(id, source, topic, &bytes))
+            DriverInput::Net(NetEvent::Gossip { id, source, topic, bytes }) => {
+                DriverInput::Gossip(Gossiped::decode(id, source, topic, &bytes))
             }
             other => other,
         }
     }
 
-    fn process(&mut self, input: EngineInput) {
+    fn process(&mut self, input: DriverInput) {
         match input {
-            EngineInput::Download => self.deliver_download(),
-            EngineInput::Found(Found { job, nonce }) => {
+            DriverInput::Download => self.deliver_download(),
+            DriverInput::Found(Found { job, nonce }) => {
                 self.command(Command::Replica(ReplicaCommand::Mined {
                     job,
                     seen: Solution::Nonce(nonce),
                 }));
             }
-            EngineInput::Gossip(gossiped) => self.on_gossip(gossiped),
-            EngineInput::InvalidBytes { peer, reason } => self.reject_bytes(peer, reason),
-            EngineInput::Message { peer, message } => {
+            DriverInput::Gossip(gossiped) => self.on_gossip(gossiped),
+            DriverInput::InvalidBytes { peer, reason } => self.reject_bytes(peer, reason),
+            DriverInput::Message { peer, message } => {
                 if let Message::Replica(ReplicaMessage::Missing(missing)) = &message {
                     self.log_missing(&peer, missing);
                 }
@@ -434,10 +434,10 @@ impl Engine {
                     self.step(Input::Message { from, message });
                 }
             }
-            EngineInput::Net(event) => self.on_net(event),
-            EngineInput::Request(request) => self.on_request(request),
-            EngineInput::FollowUp(command) => self.command(command),
-            EngineInput::Durable(_) | EngineInput::Stop | EngineInput::Timer => {}
+            DriverInput::Net(event) => self.on_net(event),
+            DriverInput::Request(request) => self.on_request(request),
+            DriverInput::FollowUp(command) => self.command(command),
+            DriverInput::Durable(_) | DriverInput::Stop | DriverInput::Timer => {}
         }
     }
 
@@ -472,7 +472,7 @@ impl Engine {
 
     /// Passes waiting effects to the disk thread if it is free, or carries them out at once if
     /// nothing is to be written.
-    async fn flush(&mut self) -> Result<(), EngineError> {
+    async fn flush(&mut self) -> Result<(), DriverError> {
         while !self.disk.is_busy() && (!self.effects.is_empty() || self.peer_table.has_commands()) {
             let batch = std::mem::take(&mut self.effects);
             if batch.iter().any(release::is_write) {
@@ -485,7 +485,7 @@ impl Engine {
     }
 
     /// Carries out the effects of a durable batch, in order.
-    async fn release_all(&mut self, batch: Batch) -> Result<(), EngineError> {
+    async fn release_all(&mut self, batch: Batch) -> Result<(), DriverError> {
         let mut to_load = Vec::new();
         let mut pooled = Vec::new();
         for effect in batch {
@@ -502,8 +502,8 @@ impl Engine {
         self.release_queued().await
     }
 
-    async fn send(&self, command: NetCommand) -> Result<(), EngineError> {
-        self.parts.network.commands().send(command).await.map_err(|_| EngineError::Network)
+    async fn send(&self, command: NetCommand) -> Result<(), DriverError> {
+        self.parts.network.commands().send(command).await.map_err(|_| DriverError::Network)
     }
 }
 

@@ -1,6 +1,6 @@
-//! The interface of the engine thread for the rest of the process.
+//! The interface of the protocol thread for the rest of the process.
 //!
-//! The engine thread owns the peer. A query is a closure over a [`View`] that runs between two
+//! The protocol thread owns the peer. A query is a closure over a [`View`] that runs between two
 //! steps and must be short. Longer work, such as reading blocks or iterating over all coins, uses a
 //! cheap clone or the [`Archive`] on another thread.
 
@@ -28,8 +28,8 @@ use crate::observers::Observers;
 use crate::play::PlayRequest;
 use crate::store::{StoreError, StoreSizes};
 
-/// A request to the engine thread.
-pub enum EngineRequest {
+/// A request to the protocol thread.
+pub enum DriverRequest {
     /// Find, fetch or share content.
     Discovery(ContentRequest),
     /// Make blocks or move the time of a chain to play with.
@@ -54,7 +54,7 @@ pub enum EngineRequest {
     },
 }
 
-impl fmt::Debug for EngineRequest {
+impl fmt::Debug for DriverRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Discovery(request) => write!(f, "{request:?}"),
@@ -278,7 +278,7 @@ impl RecentBlocks for Replica {
     }
 }
 
-/// The node itself, as the API reports it. The engine thread keeps it up to date.
+/// The node itself, as the API reports it. The protocol thread keeps it up to date.
 #[derive(Clone, Debug)]
 pub struct NodeInfo {
     /// The node's name.
@@ -387,7 +387,7 @@ impl Acknowledged {
     }
 }
 
-/// The engine thread has ended or is ending, and has not answered the request.
+/// The protocol thread has ended or is ending, and has not answered the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the node is stopping")]
 pub struct Stopped;
@@ -406,7 +406,7 @@ pub enum SubmitError {
     Unknown,
 }
 
-/// A handle of the engine thread. Clones are cheap.
+/// A handle of the protocol thread. Clones are cheap.
 #[derive(Clone)]
 pub struct NodeHandle {
     inner: Arc<Inner>,
@@ -414,7 +414,7 @@ pub struct NodeHandle {
 }
 
 struct Inner {
-    send: Box<dyn Fn(EngineRequest) -> Result<(), Stopped> + Send + Sync>,
+    send: Box<dyn Fn(DriverRequest) -> Result<(), Stopped> + Send + Sync>,
     events: broadcast::Sender<ApiEvent>,
     archive: Arc<dyn Archive>,
     slots: Semaphore,
@@ -424,7 +424,7 @@ impl NodeHandle {
     /// A handle that passes requests to `send`, which must not block. At most [`REQUESTS_MAX`]
     /// requests are open at a time; further callers wait.
     pub fn new(
-        send: impl Fn(EngineRequest) -> Result<(), Stopped> + Send + Sync + 'static,
+        send: impl Fn(DriverRequest) -> Result<(), Stopped> + Send + Sync + 'static,
         archive: Arc<dyn Archive>,
     ) -> Self {
         let (events, _) = broadcast::channel(EVENTS_MAX);
@@ -435,7 +435,7 @@ impl NodeHandle {
         }
     }
 
-    /// Runs `query` on the engine thread between two steps and returns its result. The query must
+    /// Runs `query` on the protocol thread between two steps and returns its result. The query must
     /// be short.
     pub async fn query<T: Send + 'static>(
         &self,
@@ -447,7 +447,7 @@ impl NodeHandle {
             // The caller may be gone.
             let _ = reply.send(query(view));
         });
-        (self.inner.send)(EngineRequest::Query(query))?;
+        (self.inner.send)(DriverRequest::Query(query))?;
         answer.await.map_err(|_| Stopped)
     }
 
@@ -469,7 +469,7 @@ impl NodeHandle {
             .into_iter()
             .map(|tx| {
                 let (reply, answer) = oneshot::channel();
-                (self.inner.send)(EngineRequest::Submit { tx, reply }).map(|()| answer)
+                (self.inner.send)(DriverRequest::Submit { tx, reply }).map(|()| answer)
             })
             .collect();
         let mut results = Vec::with_capacity(answers.len());
@@ -492,7 +492,7 @@ impl NodeHandle {
     ) -> Result<T, Stopped> {
         let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
         let (reply, answer) = oneshot::channel();
-        (self.inner.send)(EngineRequest::Discovery(request(reply)))?;
+        (self.inner.send)(DriverRequest::Discovery(request(reply)))?;
         answer.await.map_err(|_| Stopped)
     }
 
@@ -503,7 +503,7 @@ impl NodeHandle {
     ) -> Result<T, Stopped> {
         let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
         let (reply, answer) = oneshot::channel();
-        (self.inner.send)(EngineRequest::Play(request(reply)))?;
+        (self.inner.send)(DriverRequest::Play(request(reply)))?;
         answer.await.map_err(|_| Stopped)
     }
 
@@ -511,7 +511,7 @@ impl NodeHandle {
     pub async fn set_faults(&self, faults: Faults, mining_paused: bool) -> Result<(), Stopped> {
         let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
         let (reply, answer) = oneshot::channel();
-        (self.inner.send)(EngineRequest::SetFaults {
+        (self.inner.send)(DriverRequest::SetFaults {
             faults: faults.into(),
             mining_paused,
             reply,
@@ -525,7 +525,7 @@ impl NodeHandle {
         self.inner.events.subscribe()
     }
 
-    /// Publishes an event to all subscribers. Called by the engine.
+    /// Publishes an event to all subscribers. Called by the driver.
     pub fn publish(&self, event: ApiEvent) {
         // Sending fails only without subscribers.
         let _ = self.inner.events.send(event);
@@ -541,6 +541,6 @@ impl NodeHandle {
 /// load.
 pub const EVENTS_MAX: usize = 4_096;
 
-/// The maximum number of requests that wait for the engine thread: more than one batch, but a
+/// The maximum number of requests that wait for the protocol thread: more than one batch, but a
 /// bounded amount of memory.
 pub const REQUESTS_MAX: usize = 4_096;

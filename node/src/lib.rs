@@ -1,7 +1,7 @@
 //! A node: one [`synod_peer::Peer`] with a libp2p network, a disk, a miner and an HTTP API.
 //!
-//! [`run`] runs a whole node in the foreground. One thread, the engine ([`driver`]), owns the peer;
-//! everything else communicates with it through channels.
+//! [`run`] runs a whole node in the foreground. The [`driver`] owns the peer and runs on the
+//! protocol thread; everything else communicates with it through channels.
 
 pub mod api;
 pub mod config;

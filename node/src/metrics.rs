@@ -1,6 +1,6 @@
 //! The node's metrics: chain, mempool, messages, store and submitted payments.
 //!
-//! Most figures are read when `/metrics` is requested: a query to the engine gives a [`Snapshot`],
+//! Most figures are read when `/metrics` is requested: a query to the driver gives a [`Snapshot`],
 //! which is encoded after the registry that libp2p fills.
 
 mod format;
@@ -31,7 +31,7 @@ pub const CONTENT_TYPE: &str = Format::OpenMetrics.content_type();
 /// Submitted payments by result: `accepted`, or the code of the refusal.
 pub type Submits = Family<[(&'static str, String); 1], Counter>;
 
-/// The metrics that the engine fills as things happen.
+/// The metrics that the driver fills as things happen.
 #[derive(Clone, Debug)]
 pub(crate) struct ChainMetrics {
     pub(crate) block_delay: Histogram,
@@ -58,7 +58,7 @@ impl ChainMetrics {
     }
 }
 
-/// The engine's figures at one time.
+/// The driver's figures at one time.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     counters: Counters,

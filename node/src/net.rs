@@ -1,11 +1,11 @@
 //! The node's network: a libp2p swarm in one task, which transports bytes without decoding them.
 //!
-//! The engine sends [`NetCommand`]s and receives [`NetEvent`]s through bounded channels. The
-//! network never waits for the engine. While the engine is busy, frames stay unread on their
+//! The driver sends [`NetCommand`]s and receives [`NetEvent`]s through bounded channels. The
+//! network never waits for the driver. While the driver is busy, frames stay unread on their
 //! streams, which slows down their senders, and gossip messages wait in a queue. Those that do not
 //! fit are ignored.
 //!
-//! The engine decides which peers to connect to, with two exceptions: the network dials the
+//! The driver decides which peers to connect to, with two exceptions: the network dials the
 //! bootstrap addresses at the start and whenever no peer is connected, and Kademlia lookups open
 //! short connections.
 //!
@@ -83,7 +83,7 @@ pub struct NetConfig {
     pub connections_max: usize,
     /// Whether to search for other peers than those in `bootstrap`.
     pub discover: bool,
-    /// The gossip protocol. All but gossipsub run in the engine and use frames. Nodes with
+    /// The gossip protocol. All but gossipsub run in the driver and use frames. Nodes with
     /// different gossip protocols refuse each other.
     pub gossip: GossipKind,
     /// Whether to subscribe to gossip. A node without a subscription can still publish.
@@ -119,7 +119,7 @@ pub enum Topic {
     Transactions,
 }
 
-/// A command from the engine.
+/// A command from the driver.
 #[derive(Debug)]
 pub enum NetCommand {
     /// Close the peer's connections and accept no more, until [`NetCommand::Unban`].
@@ -144,7 +144,7 @@ pub enum NetCommand {
     /// Look up the closest peers to a key in the chain's Kademlia. Answered by
     /// [`NetEvent::Closest`].
     FindClosest {
-        /// The engine's id of the request.
+        /// The driver's id of the request.
         query: u64,
         /// The key.
         key: Bytes<32>,
@@ -152,7 +152,7 @@ pub enum NetCommand {
     /// Look up the provider records of a key in the chain's Kademlia. Answered by
     /// [`NetEvent::Providers`].
     FindProviders {
-        /// The engine's id of the request.
+        /// The driver's id of the request.
         query: u64,
         /// The key.
         key: Bytes<32>,
@@ -208,12 +208,12 @@ pub enum NetCommand {
     },
 }
 
-/// An event for the engine.
+/// An event for the driver.
 #[derive(Debug)]
 pub enum NetEvent {
     /// The answer to a [`NetCommand::FindClosest`].
     Closest {
-        /// The engine's id of the request.
+        /// The driver's id of the request.
         query: u64,
         /// The closest peers that answered, the closest first.
         peers: Vec<PeerId>,
@@ -281,7 +281,7 @@ pub enum NetEvent {
     Listening(Multiaddr),
     /// The answer to a [`NetCommand::FindProviders`].
     Providers {
-        /// The engine's id of the request.
+        /// The driver's id of the request.
         query: u64,
         /// The providers.
         peers: Vec<PeerId>,
@@ -396,7 +396,7 @@ pub struct Network {
 
 impl Network {
     /// The channel for commands. Waiting for room in it cannot deadlock, because the network never
-    /// waits for the engine.
+    /// waits for the driver.
     pub const fn commands(&self) -> &mpsc::Sender<NetCommand> {
         &self.commands
     }
@@ -504,7 +504,7 @@ pub async fn start(
 
 /// Unused connections are closed after this time: three times libp2p's default, for slow strangers.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The maximum number of waiting commands. One step of the engine sends a few for each peer.
+/// The maximum number of waiting commands. One step of the driver sends a few for each peer.
 const COMMANDS_MAX: usize = 4_096;
 
 #[cfg(test)]

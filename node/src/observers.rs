@@ -1,5 +1,5 @@
 //! The readers of a node's [`Observation`](synod_peer::observation::Observation)s. While there are
-//! none, the engine makes no observations.
+//! none, the driver makes no observations.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +13,7 @@ const OBSERVATIONS_MAX: usize = 4_096;
 /// An observation that names nodes by their peer ids.
 pub(crate) type Shared = Arc<Detailed<String>>;
 
-/// The channel from the engine to the readers.
+/// The channel from the driver to the readers.
 #[derive(Clone)]
 pub(crate) struct Observers {
     sender: broadcast::Sender<Shared>,
@@ -34,7 +34,7 @@ impl Observers {
         }
     }
 
-    /// Adds a reader. When the engine wakes up next, it describes the node's present state.
+    /// Adds a reader. When the driver wakes up next, it describes the node's present state.
     pub(crate) fn subscribe(&self) -> broadcast::Receiver<Shared> {
         let receiver = self.sender.subscribe();
         self.has_newcomer.store(true, Ordering::Release);

@@ -5,7 +5,7 @@ use synod_ledger::{Address, BlockId, Height, Tx};
 use synod_machine::Time;
 use tokio::sync::oneshot;
 
-/// A request to the engine thread.
+/// A request to the protocol thread.
 #[derive(Debug)]
 pub enum PlayRequest {
     /// Make blocks. The reply is sent once they are on disk.

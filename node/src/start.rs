@@ -25,7 +25,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use self::faults::FirstFaults;
 use self::params::{check_adversary, params};
 use crate::config::{Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis};
-use crate::driver::{self, EngineError, Records};
+use crate::driver::{self, DriverError, Records};
 use crate::handle::{NodeHandle, NodeInfo, Stopped};
 use crate::metrics::ChainMetrics;
 use crate::miner::Miner;
@@ -33,10 +33,10 @@ use crate::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
 use crate::store::{self, Store, StoreError, StoreIdentity, Write};
 use crate::{api, damage_report};
 
-/// The maximum number of events that wait between the network and the engine. While so many wait,
+/// The maximum number of events that wait between the network and the driver. While so many wait,
 /// the network reads nothing from peers.
 const EVENTS_MAX: usize = 1_024;
-/// The number of threads for the network and the API. The engine and the miner, which do most of
+/// The number of threads for the network and the API. The driver and the miner, which do most of
 /// the work, have their own.
 const WORKERS: usize = 2;
 
@@ -109,10 +109,10 @@ pub enum StartError {
         /// The folder.
         path: PathBuf,
     },
-    /// The engine ended.
+    /// The driver ended.
     #[error("the node stopped: {0}")]
-    Engine(#[from] EngineError),
-    /// The engine's thread panicked, which is a bug. Acknowledged payments are on disk.
+    Driver(#[from] DriverError),
+    /// The protocol thread panicked, which is a bug. Acknowledged payments are on disk.
     #[error("the node stopped because of an internal error; its log has the details")]
     Internal,
     /// The node's key cannot be read or created.
@@ -181,7 +181,7 @@ impl StartError {
             | Self::Data { .. }
             | Self::DataGone { .. }
             | Self::Net(_) => 4,
-            Self::Engine(_) | Self::Internal | Self::System(_) => 1,
+            Self::Driver(_) | Self::Internal | Self::System(_) => 1,
         }
     }
 
@@ -206,7 +206,7 @@ impl StartError {
             Self::Data { .. } => {
                 "make the folder writable, or set another `data` folder in the configuration"
             }
-            Self::Engine(EngineError::Network) | Self::Internal => {
+            Self::Driver(DriverError::Network) | Self::Internal => {
                 "start the node again; no acknowledged payment is lost"
             }
             Self::Identity(_) => "restore the key file, or remove it to start as a new peer",
@@ -222,7 +222,7 @@ impl StartError {
                 "set `listen` and `api` in the configuration to addresses of 127.0.0.1"
             }
             Self::Damaged { source, .. }
-            | Self::Engine(EngineError::Store(source))
+            | Self::Driver(DriverError::Store(source))
             | Self::Store { source, .. } => source.hint(),
             Self::System(_) => "raise the limits on threads and open files",
         }
@@ -248,7 +248,7 @@ pub fn run(
     let emptied = damage_report::empty(&data);
     emptied.map_err(|source| StartError::Data { path: data.clone(), source })?;
     match runtime.block_on(serve(config, emulation, on_ready)) {
-        Err(StartError::Engine(EngineError::Store(source)) | StartError::Store { source, .. })
+        Err(StartError::Driver(DriverError::Store(source)) | StartError::Store { source, .. })
             if source.is_damage() =>
         {
             Err(report_damage(&data, source))
@@ -318,7 +318,7 @@ async fn serve(
     );
     let (found_sender, found) = mpsc::unbounded_channel();
     let (ready_sender, ready) = oneshot::channel();
-    let parts = driver::EngineParts {
+    let parts = driver::DriverParts {
         genesis_unix_ms: chain.genesis().time_unix_ms,
         params,
         store: Arc::clone(&store),
@@ -328,7 +328,7 @@ async fn serve(
         handle: handle.clone(),
         chain_metrics: ChainMetrics::new(&mut registry),
         miner: miner(config.mining.as_ref(), &identity, move |found| {
-            // This fails only if the engine has ended.
+            // This fails only if the driver has ended.
             let _ = found_sender.send(found);
         }),
         found_nonces: found,
@@ -346,8 +346,8 @@ async fn serve(
         stop: stop.clone(),
         ready: ready_sender,
     };
-    let (result_sender, mut engine_end) = oneshot::channel();
-    let engine_thread = spawn_engine(parts, result_sender)?;
+    let (result_sender, mut driver_end) = oneshot::channel();
+    let protocol_thread = spawn_driver(parts, result_sender)?;
 
     let api_address = listener.local_addr().map_err(StartError::System)?;
     let mut api_stop = stop;
@@ -361,7 +361,7 @@ async fn serve(
     let result = loop {
         tokio::select! {
             error = &mut data_failure => break Err(error),
-            result = &mut engine_end => {
+            result = &mut driver_end => {
                 break result.map_err(|_| StartError::Internal).and_then(|result| Ok(result?));
             }
             _ = interrupt.recv() => break Ok(()),
@@ -389,15 +389,15 @@ async fn serve(
     if let Err(error) = server.await {
         tracing::warn!(%error, "the API has failed");
     }
-    shut_down(engine_thread, network).await.and(result)
+    shut_down(protocol_thread, network).await.and(result)
 }
 
 /// Waits for the protocol thread to end, and then stops the network.
 async fn shut_down(
-    engine_thread: thread::JoinHandle<()>,
+    protocol_thread: thread::JoinHandle<()>,
     network: Arc<net::Network>,
 ) -> Result<(), StartError> {
-    let joined = tokio::task::spawn_blocking(move || engine_thread.join()).await;
+    let joined = tokio::task::spawn_blocking(move || protocol_thread.join()).await;
     if let Ok(network) = Arc::try_unwrap(network) {
         network.stop().await;
     }
@@ -408,14 +408,14 @@ async fn shut_down(
 }
 
 /// Starts the protocol thread. If it panics, `result` is dropped without a value.
-fn spawn_engine(
-    parts: driver::EngineParts,
-    result: oneshot::Sender<Result<(), EngineError>>,
+fn spawn_driver(
+    parts: driver::DriverParts,
+    result: oneshot::Sender<Result<(), DriverError>>,
 ) -> Result<thread::JoinHandle<()>, StartError> {
-    let engine = move || {
+    let driver = move || {
         let _ = result.send(driver::run(parts));
     };
-    thread::Builder::new().name("synod-engine".into()).spawn(engine).map_err(StartError::System)
+    thread::Builder::new().name("synod-protocol".into()).spawn(driver).map_err(StartError::System)
 }
 
 /// Waits until a read has found the store damaged, or until the data folder no longer contains this
@@ -430,7 +430,7 @@ async fn data_failure(
     loop {
         checks.tick().await;
         if let Some(damage) = store.damage() {
-            return EngineError::Store(damage).into();
+            return DriverError::Store(damage).into();
         }
         match std::fs::read(key_path) {
             Ok(key) if key == identity.secret() => {}

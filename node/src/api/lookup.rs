@@ -1,6 +1,6 @@
 //! Finds blocks and transactions, in memory and on disk.
 //!
-//! The index of transactions on disk can lag behind the engine, and the engine may be reorganising.
+//! The index of transactions on disk can lag behind the driver, and the driver may be reorganising.
 //! In neither case may a transaction appear lost. A lookup therefore searches recent blocks in
 //! memory, too, and reports a transaction as unknown only while the ledger is settled.
 
@@ -115,7 +115,7 @@ enum FoundTx {
     Pending { tx: Tx, fee: Option<Amount>, amounts: Vec<Amount> },
 }
 
-/// What the engine of a full peer knows of a transaction.
+/// What the driver of a full peer knows of a transaction.
 #[derive(Default)]
 struct TxState {
     found: Option<FoundTx>,
@@ -215,7 +215,7 @@ pub(super) async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
     Err(Failure::unsettled())
 }
 
-/// Finds a transaction in the engine's state. `indexed` has the blocks, on any branch, that contain
+/// Finds a transaction in the driver's state. `indexed` has the blocks, on any branch, that contain
 /// it according to the index on disk, and its index in each of them.
 fn find(
     view: &View<'_>,
@@ -364,7 +364,7 @@ fn in_block(
 /// many blocks.
 const RECENT_BLOCKS: usize = 64;
 
-/// The interval at which a lookup tries again while the engine is not settled.
+/// The interval at which a lookup tries again while the driver is not settled.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The maximum number of attempts of a lookup, which take about a second in all.

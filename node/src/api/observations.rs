@@ -38,7 +38,7 @@ pub(super) async fn stream(
     let kinds = kinds.split(',').map(parse).collect::<Result<Vec<_>, _>>()?.concat();
     let interest = kinds.contains(&ENGINE_KIND).then(|| api.handle.observers.want_engine());
     let observations = api.handle.observers.subscribe();
-    // Wakes the engine up.
+    // Wakes the driver up.
     api.handle.query(|_| ()).await?;
     Ok(stream::unfold(
         (observations, api.stop.clone(), kinds, interest),

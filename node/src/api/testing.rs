@@ -29,7 +29,7 @@ use tower::ServiceExt;
 use super::types::ApiEvent;
 use super::{hex, router, views};
 use crate::handle::{
-    Acknowledged, Archive, EngineRequest, NodeHandle, NodeInfo, PeerInfo, Stopped, View,
+    Acknowledged, Archive, DriverRequest, NodeHandle, NodeInfo, PeerInfo, Stopped, View,
 };
 use crate::net::Faults;
 use crate::store::{StoreError, StoreSizes};
@@ -183,15 +183,15 @@ impl Archive for Disk {
     }
 }
 
-enum EngineInput {
+enum DriverInput {
     Block(Block),
     Mine,
-    Request(EngineRequest),
+    Request(DriverRequest),
     Stop,
 }
 
-/// The engine thread's work, without a network.
-struct TestEngine {
+/// The protocol thread's work, without a network.
+struct TestDriver {
     /// `None` until `run` starts it.
     host: Option<Host<Replica>>,
     disk: Arc<Disk>,
@@ -207,8 +207,8 @@ struct TestEngine {
         BTreeMap<u64, (oneshot::Sender<Result<Acknowledged, synod_consensus::SubmitError>>, bool)>,
 }
 
-impl TestEngine {
-    fn run(mut self, inputs: &Receiver<EngineInput>) {
+impl TestDriver {
+    fn run(mut self, inputs: &Receiver<DriverInput>) {
         let params = Params {
             chain: chain(),
             limits: limits(),
@@ -229,7 +229,7 @@ impl TestEngine {
         while let Ok(input) = inputs.recv() {
             self.now = self.now + Duration::from_secs(2);
             match input {
-                EngineInput::Block(block) => {
+                DriverInput::Block(block) => {
                     let id = block.id().0;
                     self.step(Command::Gossip {
                         id,
@@ -237,33 +237,33 @@ impl TestEngine {
                         item: GossipItem::Block(block),
                     });
                 }
-                EngineInput::Mine => {
+                DriverInput::Mine => {
                     self.draws += 1;
                     self.step(Command::Mined {
                         job: self.job,
                         seen: Solution::Declared { draw: self.draws },
                     });
                 }
-                EngineInput::Request(request) => self.on_request(request),
-                EngineInput::Stop => return,
+                DriverInput::Request(request) => self.on_request(request),
+                DriverInput::Stop => return,
             }
         }
     }
 
-    fn on_request(&mut self, request: EngineRequest) {
+    fn on_request(&mut self, request: DriverRequest) {
         match request {
-            EngineRequest::Discovery(_) => panic!("this peer takes part in no overlay"),
-            EngineRequest::Play(_) => panic!("this chain is not for play"),
-            EngineRequest::Query(question) => {
+            DriverRequest::Discovery(_) => panic!("this peer takes part in no overlay"),
+            DriverRequest::Play(_) => panic!("this chain is not for play"),
+            DriverRequest::Query(question) => {
                 let host = self.host.as_ref().expect("`run` has started the host");
                 question(&View::full(host.protocol(), host.counters(), &self.node));
             }
-            EngineRequest::SetFaults { faults, mining_paused, reply } => {
+            DriverRequest::SetFaults { faults, mining_paused, reply } => {
                 self.node.faults = *faults;
                 self.node.mining_paused = mining_paused;
                 reply.send(()).expect("the caller waits");
             }
-            EngineRequest::Submit { tx, reply } => {
+            DriverRequest::Submit { tx, reply } => {
                 // The time is a unique ticket, because it advances with each payment.
                 let ticket = self.now.0;
                 self.now.0 += 1;
@@ -363,7 +363,7 @@ pub(super) struct Node {
     pub(super) handle: NodeHandle,
     app: Router,
     disk: Arc<Disk>,
-    inputs: Sender<EngineInput>,
+    inputs: Sender<DriverInput>,
     /// The API stops when this is dropped.
     _stop: watch::Sender<bool>,
     thread: Option<JoinHandle<()>>,
@@ -378,9 +378,9 @@ impl Node {
         let (inputs, inbox) = channel();
         let disk = Arc::new(Disk::default());
         let sender = inputs.clone();
-        let send = move |request| sender.send(EngineInput::Request(request)).map_err(|_| Stopped);
+        let send = move |request| sender.send(DriverInput::Request(request)).map_err(|_| Stopped);
         let handle = NodeHandle::new(send, disk.clone());
-        let engine = TestEngine {
+        let driver = TestDriver {
             host: None,
             disk: Arc::clone(&disk),
             handle: handle.clone(),
@@ -390,21 +390,21 @@ impl Node {
             draws: 0,
             submits: BTreeMap::new(),
         };
-        let thread = std::thread::spawn(move || engine.run(&inbox));
+        let thread = std::thread::spawn(move || driver.run(&inbox));
         let (app, stop) = app(handle.clone());
         Self { handle, app, disk, inputs, _stop: stop, thread: Some(thread) }
     }
 
     /// Mines one block on the tip.
     pub(super) async fn mine(&self) -> BlockId {
-        self.inputs.send(EngineInput::Mine).expect("the engine runs");
-        self.handle.query(|view| view.tip()).await.expect("the engine runs")
+        self.inputs.send(DriverInput::Mine).expect("the driver runs");
+        self.handle.query(|view| view.tip()).await.expect("the driver runs")
     }
 
     /// Receives a block from a neighbour.
     pub(super) async fn receive(&self, block: Block) {
-        self.inputs.send(EngineInput::Block(block)).expect("the engine runs");
-        self.handle.query(|_| ()).await.expect("the engine runs");
+        self.inputs.send(DriverInput::Block(block)).expect("the driver runs");
+        self.handle.query(|_| ()).await.expect("the driver runs");
     }
 
     /// Deletes the body and the undo data of a block from the disk.
@@ -414,11 +414,11 @@ impl Node {
         records.remove(&Record::undo_key(id));
     }
 
-    /// Stops the engine thread but not the API.
-    pub(super) fn stop_engine(&mut self) {
-        let _ = self.inputs.send(EngineInput::Stop);
+    /// Stops the protocol thread but not the API.
+    pub(super) fn stop_driver(&mut self) {
+        let _ = self.inputs.send(DriverInput::Stop);
         if let Some(thread) = self.thread.take() {
-            thread.join().expect("the engine does not panic");
+            thread.join().expect("the driver does not panic");
         }
     }
 
@@ -474,7 +474,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        self.stop_engine();
+        self.stop_driver();
     }
 }
 

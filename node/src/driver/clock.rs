@@ -1,7 +1,7 @@
-//! The engine's clock, and whether the chain lies ahead of it.
+//! The driver's clock, and whether the chain lies ahead of it.
 //!
 //! One scale serves timers and the times of blocks: time since the genesis. It follows the wall
-//! clock as long as that runs forwards. After the wall clock was set back, the engine's clock runs
+//! clock as long as that runs forwards. After the wall clock was set back, the driver's clock runs
 //! on with the monotonic clock, a quarter slower, until the wall clock has caught up. So timers
 //! always fire, and blocks get plausible times again.
 
@@ -14,7 +14,7 @@ use synod_machine::Time;
 use crate::api::types::{ClockError, ClockWait};
 use crate::net::PeerId;
 
-/// The part of the passed time by which the engine's clock runs slower while it is ahead of the
+/// The part of the passed time by which the driver's clock runs slower while it is ahead of the
 /// wall clock. With a quarter, a clock that was set back by an hour is correct after four hours,
 /// and timeouts are a third longer.
 const SLOWDOWN: u32 = 4;

@@ -14,7 +14,7 @@ use synod_machine::Bytes;
 use synod_peer::Command;
 use tokio::sync::oneshot;
 
-use super::{Engine, EngineError};
+use super::{Driver, DriverError};
 use crate::config::DhtKind;
 use crate::content_requests::{
     ContentRequest, FetchResult, FindHit, FindResult, LookupResult, SearchBackend,
@@ -63,7 +63,7 @@ pub(super) struct Libp2pSearch {
 /// The time in which a search in libp2p's Kademlia may start lookups.
 const LIBP2P_SEARCH_TIME: Duration = Duration::from_secs(10);
 
-impl Engine {
+impl Driver {
     pub(super) fn on_content_request(&mut self, request: ContentRequest) {
         self.last_ticket += 1;
         let query = QueryId(self.last_ticket);
@@ -228,7 +228,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn on_discovery(&mut self, event: DiscoveryEvent) -> Result<(), EngineError> {
+    pub(super) fn on_discovery(&mut self, event: DiscoveryEvent) -> Result<(), DriverError> {
         match event {
             DiscoveryEvent::Added { ticket, result } => {
                 if let Some(PendingQuery::Add { item, replaced, reply }) =

@@ -88,7 +88,7 @@ impl Timeouts {
     }
 }
 
-/// What the engine must do after a tick.
+/// What the driver must do after a tick.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Due {
     pub(super) to_close: Vec<PeerId>,

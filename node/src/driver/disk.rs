@@ -1,7 +1,7 @@
 //! The disk thread. It commits the records of a batch of effects and then returns the batch to the
-//! engine.
+//! driver.
 //!
-//! The engine continues while the disk syncs. One batch is in progress at a time and the next batch
+//! The driver continues while the disk syncs. One batch is in progress at a time and the next batch
 //! waits, so that no effect is carried out before earlier records are durable.
 
 use std::sync::{Arc, mpsc};
@@ -17,7 +17,7 @@ use crate::store::{Store, StoreError};
 /// The effects of one or more steps, in order.
 pub(super) type Batch = Vec<Effect<Peer>>;
 
-/// The engine's handle of the disk thread. Dropping the handle ends the thread.
+/// The driver's handle of the disk thread. Dropping the handle ends the thread.
 pub(super) struct Disk {
     batches: Option<mpsc::Sender<Batch>>,
     durable: async_mpsc::UnboundedReceiver<Result<Batch, StoreError>>,
@@ -74,7 +74,7 @@ impl Drop for Disk {
     fn drop(&mut self) {
         drop(self.batches.take());
         if let Some(thread) = self.thread.take() {
-            // The engine has already seen a panic of the thread as a closed channel.
+            // The driver has already seen a panic of the thread as a closed channel.
             let _ = thread.join();
         }
     }

@@ -3,8 +3,8 @@
 //! replica requests more blocks only when it gets some, so a download in order stays within its
 //! cache and is not read from disk again.
 //!
-//! The engine never waits for the thread. A payment remembers that its signatures are valid, and
-//! the engine verifies those that the thread has not reached.
+//! The driver never waits for the thread. A payment remembers that its signatures are valid, and
+//! the driver verifies those that the thread has not reached.
 
 use std::collections::VecDeque;
 use std::sync::mpsc;
@@ -16,7 +16,7 @@ use synod_ledger::{Block, BlockStatus};
 use synod_machine::Input;
 use synod_peer::{ChainNode, Message};
 
-use super::Engine;
+use super::Driver;
 use crate::net::PeerId;
 
 /// The maximum number of waiting blocks: all that the replica requests at a time.
@@ -45,7 +45,7 @@ impl Downloads {
     pub(super) fn start() -> Self {
         let (verifier, to_verify) = mpsc::sync_channel::<Block>(BLOCKS_MAX);
         // Anybody can send a known header with another body. The thread must drop that as quickly
-        // as the engine does.
+        // as the driver does.
         let has_its_body = |block: &Block| block.merkle_root() == block.header().root;
         let work = move || {
             to_verify
@@ -59,7 +59,7 @@ impl Downloads {
     }
 }
 
-impl Engine {
+impl Driver {
     /// Lets a block wait, if the replica has its header only. Returns false if the replica must get
     /// it at once.
     pub(super) fn queue_download(&mut self, peer: PeerId, block: &Block) -> bool {
@@ -77,8 +77,8 @@ impl Engine {
         {
             return false;
         }
-        // The engine reaches the first block before the thread is done with it. If the thread is
-        // far behind, the engine verifies this one, too.
+        // The driver reaches the first block before the thread is done with it. If the thread is
+        // far behind, the driver verifies this one, too.
         if !blocks.is_empty() {
             let _ = verifier.try_send(block.clone());
         }

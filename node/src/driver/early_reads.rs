@@ -10,7 +10,7 @@ use synod_ledger::BlockId;
 use synod_machine::{Effect, Key};
 use synod_peer::{Command, Event, Peer, Record};
 
-use super::{Engine, EngineError};
+use super::{Driver, DriverError};
 
 /// The records to read next.
 #[derive(Default)]
@@ -53,9 +53,9 @@ impl EarlyReads {
     }
 }
 
-impl Engine {
+impl Driver {
     /// Reads the coins and blocks that the last steps have asked for.
-    pub(super) fn read_early(&mut self) -> Result<(), EngineError> {
+    pub(super) fn read_early(&mut self) -> Result<(), DriverError> {
         let coins = std::mem::take(&mut self.early_reads.coins);
         self.load(coins)?;
         for key in std::mem::take(&mut self.early_reads.blocks) {

@@ -16,7 +16,7 @@ use synod_ledger::{Block, BlockId, Height};
 use synod_machine::Bytes;
 use synod_peer::{ChainNode, Command};
 
-use super::{Engine, EngineError};
+use super::{Driver, DriverError};
 use crate::ledger_items::{SharedPayment, block_item, payment_item};
 
 /// The number of peers that share an item: as many as store a record by default, see
@@ -107,9 +107,9 @@ impl LedgerSharing {
     }
 }
 
-impl Engine {
+impl Driver {
     /// Shares this peer's part of the blocks that the new tip adds to the main chain.
-    pub(super) fn share_ledger(&mut self, tip: BlockId, height: Height) -> Result<(), EngineError> {
+    pub(super) fn share_ledger(&mut self, tip: BlockId, height: Height) -> Result<(), DriverError> {
         if !self.parts.overlays.ledger || self.host.protocol().content_routing().is_none() {
             return Ok(());
         }

@@ -11,7 +11,7 @@ use synod_peer::observation::Observation;
 use synod_peer::{ChainNode, Command, codec};
 
 use super::peer_table::Verdict;
-use super::{Engine, FAULTS_LOGGED_MAX, FAULTS_MAX, REFUSED_MAX, peer_table, reject_reason};
+use super::{Driver, FAULTS_LOGGED_MAX, FAULTS_MAX, REFUSED_MAX, peer_table, reject_reason};
 use crate::api::types::{ApiEvent, RefusedPeer};
 use crate::net::{
     FrameRefusal, GossipRefusal, MessageAcceptance, MessageId, Multiaddr, NetCommand, NetEvent,
@@ -38,7 +38,7 @@ impl Gossiped {
     }
 }
 
-impl Engine {
+impl Driver {
     pub(super) fn on_net(&mut self, event: NetEvent) {
         match event {
             NetEvent::DialFailed { peer, error, is_refused } => {
@@ -63,7 +63,7 @@ impl Engine {
                 self.deliver_downloads_from(peer);
                 self.on_down(peer);
             }
-            // `Engine::decode` has turned these into other inputs.
+            // `Driver::decode` has turned these into other inputs.
             NetEvent::Frame { .. } | NetEvent::Gossip { .. } => {}
             NetEvent::FrameRefused { peer, reason } => self.reject_bytes(
                 peer,

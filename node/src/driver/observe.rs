@@ -8,13 +8,13 @@ use synod_peer::detail::{Detail, EngineWatch};
 use synod_peer::observation::{MessageFacts, Observation, Observed, short_id, stored_block};
 use synod_peer::{ChainNode, Event, Peer};
 
-use super::Engine;
+use super::Driver;
 use crate::net::PeerId;
 
 /// The number of blocks up to the tip that a new reader is told of.
 const BLOCKS_TOLD: usize = 30;
 
-impl Engine {
+impl Driver {
     /// Publishes an observation, which is only made if somebody reads it.
     pub(super) fn observe<T: Into<Detail<String>>>(&self, make: impl FnOnce() -> T) {
         if self.is_observed {

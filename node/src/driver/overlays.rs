@@ -14,7 +14,7 @@ use synod_peer::{Command, Message, codec};
 
 use super::dialler::Timeouts;
 use super::peer_table::PeerTable;
-use super::{Engine, EngineParts};
+use super::{Driver, DriverParts};
 use crate::config::{DhtKind, SearchKind};
 use crate::net::{Multiaddr, NetCommand, PeerId};
 
@@ -22,7 +22,7 @@ use crate::net::{Multiaddr, NetCommand, PeerId};
 const NODES_MAX: usize = chord::FINGERS_SENT_MAX;
 
 /// The setup of all configured overlays, or `None` if there are none.
-pub(super) fn setup(parts: &EngineParts, peer_table: &mut PeerTable) -> Option<Setup> {
+pub(super) fn setup(parts: &DriverParts, peer_table: &mut PeerTable) -> Option<Setup> {
     let config = Some(&parts.overlays).filter(|config| config.is_on())?;
     let mut wiring = Wiring::default();
     wiring.round = config.round();
@@ -51,7 +51,7 @@ pub(super) fn setup(parts: &EngineParts, peer_table: &mut PeerTable) -> Option<S
     Some(setup)
 }
 
-impl Engine {
+impl Driver {
     /// Sends a message of an overlay. Receivers that are not connected are dialled.
     pub(super) fn send_to_nodes(
         &mut self,

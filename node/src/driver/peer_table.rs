@@ -23,7 +23,7 @@ const KNOWN_MAX: usize = 16_384;
 /// The maximum number of addresses in a contact that is sent to other peers.
 const CONTACT_ADDRESSES_MAX: usize = 3; // One for TCP, one for QUIC, and one to spare.
 
-/// All known peers by handle, and the commands that the engine has queued for the network.
+/// All known peers by handle, and the commands that the driver has queued for the network.
 ///
 /// A peer keeps its handle when it disconnects, because overlays refer to peers that are not
 /// connected. If a peer is evicted, its handle becomes invalid and messages to it are dropped.

@@ -10,14 +10,14 @@ use synod_machine::Time;
 use synod_peer::{ChainNode, Command};
 use tokio::sync::oneshot;
 
-use super::Engine;
+use super::Driver;
 use super::turn::{AWAKE_INTERVAL, Turn};
 use crate::config::MineWhen;
 use crate::play::{MineError, MineOrder, PlayRequest};
 
 type MineReply = oneshot::Sender<Result<Vec<BlockId>, MineError>>;
 
-/// What the engine keeps for a chain to play with.
+/// What the driver keeps for a chain to play with.
 pub(crate) struct Play {
     /// Who gets the rewards by default.
     reward_to: Option<Address>,
@@ -76,7 +76,7 @@ impl Play {
         }
     }
 
-    /// How long the engine may sleep.
+    /// How long the driver may sleep.
     pub(super) fn sleep_max(&self) -> Duration {
         match self.mine {
             Some(MineWhen::Payments) if self.wants_block => TURN_INTERVAL,
@@ -113,7 +113,7 @@ impl Play {
     }
 }
 
-impl Engine {
+impl Driver {
     /// Lets the payments of this peer's user go, unless they are to wait for a command.
     pub(super) fn start_play(&mut self) {
         if self.parts.play.mine == Some(MineWhen::Payments) {

@@ -12,7 +12,7 @@ use synod_ledger::{BlockId, BlockTree, Height, STAKE_HISTORY_BLOCKS};
 use synod_machine::Effect;
 use synod_peer::ChainNode;
 
-use super::{Engine, EngineError};
+use super::{Driver, DriverError};
 use crate::net::PeerId;
 
 /// The number of blocks below the tip and below the snapshot that are kept: the maximum depth of a
@@ -21,9 +21,9 @@ const KEPT_BLOCKS: u64 = STAKE_HISTORY_BLOCKS as u64;
 /// The maximum number of heights that are pruned with one new tip.
 const HEIGHTS_MAX: u64 = 64;
 
-impl Engine {
+impl Driver {
     /// Deletes the next old blocks, if the node prunes.
-    pub(super) fn prune(&mut self) -> Result<(), EngineError> {
+    pub(super) fn prune(&mut self) -> Result<(), DriverError> {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return Ok(()) };
         let tree = replica.tree();
         let state = replica.state();
@@ -60,7 +60,7 @@ impl Engine {
     }
 }
 
-impl Engine {
+impl Driver {
     /// Logs that a peer lacks the block that this node needs next to catch up. If all peers have
     /// pruned it, the node would otherwise wait without a word.
     pub(super) fn log_missing(&mut self, peer: &PeerId, missing: &[BlockId]) {

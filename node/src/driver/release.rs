@@ -13,7 +13,7 @@ use synod_machine::{Effect, Key, PeerId as Handle, Reject, wire};
 use synod_peer::{ChainNode, Command, Event, Message, Peer, Record, codec};
 
 use super::peer_table::Verdict;
-use super::{Engine, EngineError, peer_table};
+use super::{Driver, DriverError, peer_table};
 use crate::api::types::ApiEvent;
 use crate::miner::Job;
 use crate::net::{MessageAcceptance, NetCommand, Topic};
@@ -52,9 +52,9 @@ fn index_entries(block: &Block) -> impl Iterator<Item = Write> + '_ {
     ids.zip(0..).map(|(tx, position)| Write::Index { tx: tx.0, block: block.id().0, position })
 }
 
-impl Engine {
+impl Driver {
     /// Carries out an effect. All earlier records must be durable.
-    pub(super) async fn release(&mut self, effect: Effect<Peer>) -> Result<(), EngineError> {
+    pub(super) async fn release(&mut self, effect: Effect<Peer>) -> Result<(), DriverError> {
         self.observe_effect(&effect);
         match effect {
             Effect::Broadcast { to, message } => self.send_message(&to, message).await?,
@@ -86,7 +86,7 @@ impl Engine {
         Ok(())
     }
 
-    async fn send_message(&mut self, to: &[Handle], message: Message) -> Result<(), EngineError> {
+    async fn send_message(&mut self, to: &[Handle], message: Message) -> Result<(), DriverError> {
         let frame = |message: Message| -> Arc<[u8]> {
             let message = message.map(&mut |_| unreachable!("only overlays name nodes"));
             Arc::from(codec::encode_message(&message))
@@ -108,7 +108,7 @@ impl Engine {
         }
     }
 
-    async fn on_replica_event(&mut self, event: ReplicaEvent) -> Result<(), EngineError> {
+    async fn on_replica_event(&mut self, event: ReplicaEvent) -> Result<(), DriverError> {
         match event {
             ReplicaEvent::Conflict(conflict) => {
                 let conflict = crate::api::views::conflict(&conflict);
@@ -165,7 +165,7 @@ impl Engine {
         Ok(())
     }
 
-    async fn on_publish(&mut self, item: GossipItem) -> Result<(), EngineError> {
+    async fn on_publish(&mut self, item: GossipItem) -> Result<(), DriverError> {
         if let GossipItem::Block(block) = &item {
             self.parts.play.on_published(&block.id());
         }
@@ -178,7 +178,7 @@ impl Engine {
 
     /// Blocks that voters decide are not gossiped, but other libp2p programs still read them on the
     /// topic. They need none of those with which this peer catches up.
-    async fn show_to_strangers(&self, block: &Block) -> Result<(), EngineError> {
+    async fn show_to_strangers(&self, block: &Block) -> Result<(), DriverError> {
         let chain_node = self.host.protocol().chain_node();
         let best = chain_node.tree().best_header().height();
         let is_new = block.height().0 + NEW_BLOCKS >= best.0;
@@ -192,7 +192,7 @@ impl Engine {
 
     /// Payments in batches are not gossiped either, so other libp2p programs get those that have
     /// entered the mempool.
-    pub(super) async fn show_payments_to_strangers(&self, ids: &[TxId]) -> Result<(), EngineError> {
+    pub(super) async fn show_payments_to_strangers(&self, ids: &[TxId]) -> Result<(), DriverError> {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return Ok(()) };
         let is_heard = !ids.is_empty() && self.parts.network.may_have_strangers();
         if !is_heard || replica.chain().payment_route() != PaymentRoute::Batches {
@@ -221,7 +221,7 @@ impl Engine {
         }
     }
 
-    fn on_tip(&mut self, tip: BlockId, height: Height, depth: u64) -> Result<(), EngineError> {
+    fn on_tip(&mut self, tip: BlockId, height: Height, depth: u64) -> Result<(), DriverError> {
         if depth > 0 {
             self.parts.chain_metrics.reorganisation_depth.observe(depth as f64);
             tracing::info!(%tip, height = height.0, depth, "reorganised");
@@ -259,7 +259,7 @@ impl Engine {
     }
 
     /// Reads records for the replica. All earlier records must be durable.
-    pub(super) fn load(&mut self, keys: Vec<Key>) -> Result<(), EngineError> {
+    pub(super) fn load(&mut self, keys: Vec<Key>) -> Result<(), DriverError> {
         if keys.is_empty() {
             return Ok(());
         }
@@ -275,8 +275,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Sends the commands that the engine itself has queued for the network.
-    pub(super) async fn release_queued(&mut self) -> Result<(), EngineError> {
+    /// Sends the commands that the driver itself has queued for the network.
+    pub(super) async fn release_queued(&mut self) -> Result<(), DriverError> {
         for Verdict { id, source, acceptance } in std::mem::take(&mut self.peer_table.verdicts) {
             self.send(NetCommand::Verdict { id, source, acceptance }).await?;
         }

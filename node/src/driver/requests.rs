@@ -5,17 +5,17 @@ use std::time::{Duration, Instant};
 use synod_consensus::Command as ReplicaCommand;
 use synod_peer::{Behaviour, ChainNode, Command};
 
-use super::{Engine, clock, waiting};
+use super::{Driver, clock, waiting};
 use crate::api::types::ClockWait;
 use crate::config::DhtKind;
-use crate::handle::{Acknowledged, EngineRequest, OverlaysView, View};
+use crate::handle::{Acknowledged, DriverRequest, OverlaysView, View};
 
-impl Engine {
-    pub(super) fn on_request(&mut self, request: EngineRequest) {
+impl Driver {
+    pub(super) fn on_request(&mut self, request: DriverRequest) {
         match request {
-            EngineRequest::Discovery(request) => self.on_content_request(request),
-            EngineRequest::Play(request) => self.on_play_request(request),
-            EngineRequest::Query(query) => {
+            DriverRequest::Discovery(request) => self.on_content_request(request),
+            DriverRequest::Play(request) => self.on_play_request(request),
+            DriverRequest::Query(query) => {
                 self.refresh_info();
                 let now = self.clock.now();
                 let peer = self.host.protocol();
@@ -51,7 +51,7 @@ impl Engine {
                 };
                 query(&View { overlays, waiting: Some(&waiting), ..view });
             }
-            EngineRequest::SetFaults { faults, mining_paused, reply } => {
+            DriverRequest::SetFaults { faults, mining_paused, reply } => {
                 self.peer_table.shape = Some(*faults.clone());
                 let before = std::mem::replace(&mut self.parts.info.faults, *faults);
                 self.parts.info.mining_paused = mining_paused;
@@ -59,7 +59,7 @@ impl Engine {
                 self.observe_faults();
                 self.peer_table.shape_replies.push(reply);
             }
-            EngineRequest::Submit { tx, reply } => {
+            DriverRequest::Submit { tx, reply } => {
                 let is_known = match self.host.protocol().chain_node() {
                     ChainNode::Full(replica) => Acknowledged::is_known(replica, &tx.id()),
                     ChainNode::Light(_) => false,
@@ -74,7 +74,7 @@ impl Engine {
         }
     }
 
-    /// Applies those of the faults that concern the engine. `turned_to` is the behaviour that
+    /// Applies those of the faults that concern the driver. `turned_to` is the behaviour that
     /// earlier faults have given the peer.
     pub(super) fn apply_faults(&mut self, turned_to: Option<Behaviour>) {
         let info = &self.parts.info;

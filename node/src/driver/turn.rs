@@ -17,7 +17,7 @@ pub(crate) struct Turn {
     /// Whether the network has no other peer.
     is_alone: bool,
     started_at: Instant,
-    /// When the engine last ran.
+    /// When the driver last ran.
     awake_at: Instant,
     /// When the process last went on after it was paused.
     resumed_at: Option<Instant>,
@@ -28,7 +28,7 @@ impl Turn {
         Self { earlier, is_alone, started_at: now, awake_at: now, resumed_at: None }
     }
 
-    /// The engine runs. It must do so at least every [`AWAKE_INTERVAL`].
+    /// The driver runs. It must do so at least every [`AWAKE_INTERVAL`].
     pub(super) fn on_awake(&mut self, now: Instant) {
         if now - self.awake_at > PAUSE_MIN {
             self.resumed_at = Some(now);
@@ -63,7 +63,7 @@ impl Turn {
     }
 }
 
-/// The longest sleep of the engine, by which it tells a pause from idleness.
+/// The longest sleep of the driver, by which it tells a pause from idleness.
 pub(super) const AWAKE_INTERVAL: Duration = Duration::from_millis(500);
 /// A longer gap was a pause. After a shorter one, no other peer has taken over.
 const PAUSE_MIN: Duration = Duration::from_millis(1_500);

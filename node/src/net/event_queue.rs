@@ -1,4 +1,4 @@
-//! Events from the network task to the engine. The task must not block, so its events wait here
+//! Events from the network task to the driver. The task must not block, so its events wait here
 //! while the channel is full, up to a bound. Sessions write to the channel directly, and block
 //! while it is full.
 
@@ -10,7 +10,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use super::NetEvent;
 use super::metrics::Metrics;
 
-/// The queue of events for the engine.
+/// The queue of events for the driver.
 pub(super) struct EventQueue {
     events: mpsc::Sender<NetEvent>,
     waiting: VecDeque<NetEvent>,
@@ -51,7 +51,7 @@ impl EventQueue {
         true
     }
 
-    /// Sends the first waiting event as soon as the channel has room. Returns false if the engine
+    /// Sends the first waiting event as soon as the channel has room. Returns false if the driver
     /// is gone. If no event is waiting, the future never completes. Cancelling it loses no event.
     pub(super) async fn forward_next(&mut self) -> bool {
         if self.waiting.is_empty() {
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn events_wait_in_order_for_a_slow_engine_and_are_dropped_above_the_bound() {
+    async fn events_wait_in_order_for_a_slow_driver_and_are_dropped_above_the_bound() {
         let (sender, mut receiver) = mpsc::channel(1);
         let metrics = Metrics::new(&mut Registry::default());
         let mut event_queue = EventQueue::new(sender, metrics.clone());

@@ -43,7 +43,7 @@ pub struct Faults {
     pub omit_sent: f64,
     /// The share of received frames that are lost.
     pub omit_received: f64,
-    /// The error of the engine's clock.
+    /// The error of the driver's clock.
     pub clock: Option<ClockError>,
     /// The behaviour, in place of the configured one.
     pub behaviour: Option<synod_peer::Behaviour>,

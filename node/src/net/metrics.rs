@@ -43,10 +43,10 @@ impl Metrics {
             counter
         };
         let counters = Counters {
-            dial_failures: counter("dial_failures", "Failed dials that the engine had asked for"),
+            dial_failures: counter("dial_failures", "Failed dials that the driver had asked for"),
             events_dropped: counter(
                 "events_dropped",
-                "Events dropped because the engine was too slow",
+                "Events dropped because the driver was too slow",
             ),
             frames_dropped: counter(
                 "frames_dropped",
@@ -64,7 +64,7 @@ impl Metrics {
             ),
             gossip_ignored: counter(
                 "gossip_ignored",
-                "Gossip messages ignored because the engine was too slow",
+                "Gossip messages ignored because the driver was too slow",
             ),
             gossip_published: counter("gossip_published", "Messages published"),
             gossip_unpublished: counter(

@@ -1,4 +1,4 @@
-//! Provider records and lookups in libp2p's Kademlia, on the engine's behalf.
+//! Provider records and lookups in libp2p's Kademlia, on the driver's behalf.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -31,10 +31,10 @@ const LOST_MAX: usize = 1_024;
 /// The interval at which expired provider records are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The engine's lookups in progress, by libp2p's id of the lookup, and this node's provider
+/// The driver's lookups in progress, by libp2p's id of the lookup, and this node's provider
 /// records.
 pub(super) struct Queries {
-    /// The engine's ids of lookups for the closest peers.
+    /// The driver's ids of lookups for the closest peers.
     pub(super) closest: HashMap<kad::QueryId, u64>,
     providers: HashMap<kad::QueryId, Search>,
     publications: HashMap<kad::QueryId, Bytes<32>>,
@@ -115,7 +115,7 @@ impl Queries {
 
 /// A search for providers.
 struct Search {
-    /// The engine's id of the search.
+    /// The driver's id of the search.
     query: u64,
     key: kad::RecordKey,
     found: BTreeSet<PeerId>,

@@ -1,5 +1,5 @@
 //! The exchange of frames with one peer. A task opens this node's stream, waits for the peer's, and
-//! transfers frames until the peer disconnects. Only this task sends the engine the peer's
+//! transfers frames until the peer disconnects. Only this task sends the driver the peer's
 //! [`NetEvent::Up`], [`NetEvent::Frame`] and [`NetEvent::Down`], so that they arrive in this order.
 //!
 //! Each direction has a stream of its own. If a stream breaks while the connection is intact, a new
@@ -29,7 +29,7 @@ pub(super) struct Session {
     pub(super) events: mpsc::Sender<NetEvent>,
     pub(super) metrics: Metrics,
     pub(super) table: Table,
-    /// Tells the network task that the peer is up, just before the engine receives
+    /// Tells the network task that the peer is up, just before the driver receives
     /// [`NetEvent::Up`].
     pub(super) up_notifications: mpsc::UnboundedSender<PeerId>,
     pub(super) channels: SessionChannels,
@@ -133,7 +133,7 @@ impl Session {
         let events = self.events.clone();
         let metrics = self.metrics.clone();
         let table = self.table.clone();
-        // The network task must know first, because the engine may answer the event with a frame at
+        // The network task must know first, because the driver may answer the event with a frame at
         // once.
         let _ = self.up_notifications.send(peer);
         if events.send(self.up_event()).await.is_err() {
@@ -376,7 +376,7 @@ impl Reader {
     }
 }
 
-/// Passes frames to the engine until the stream ends. If the stream is invalid, returns the reason.
+/// Passes frames to the driver until the stream ends. If the stream is invalid, returns the reason.
 async fn read_all(
     entry: &PeerEntry,
     frame_bytes_max: usize,
@@ -393,7 +393,7 @@ async fn read_all(
         metrics.frames_received.inc();
         metrics.frames_received_bytes.inc_by(bytes.len() as u64);
         entry.received_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-        // While the engine is busy, this waits and the stream is not read, which slows the sender
+        // While the driver is busy, this waits and the stream is not read, which slows the sender
         // down.
         events.send(NetEvent::Frame { peer: entry.peer, bytes }).await.ok()?;
     }

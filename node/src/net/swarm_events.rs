@@ -136,7 +136,7 @@ impl Task {
         if let (Some(peer), DialError::Transport(_)) = (peer, error) {
             self.queries.on_lost(peer);
         }
-        // If there is a connection to the peer, its result answers the engine's `Dial` command.
+        // If there is a connection to the peer, its result answers the driver's `Dial` command.
         if let Some(peer) = peer.filter(|peer| self.peers.connections_of(peer).next().is_none()) {
             self.report_dial_end(&peer, &dial_error_text(error), is_over_limit(error));
         }

@@ -1,4 +1,4 @@
-//! The network task: a loop over swarm events, the engine's commands, sessions and a timer.
+//! The network task: a loop over swarm events, the driver's commands, sessions and a timer.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
@@ -51,10 +51,10 @@ pub(super) struct Task {
     pub(super) sessions: JoinSet<(PeerId, SessionEnd)>,
     /// The channel through which a session notifies this task that its peer is up.
     pub(super) up_notifications: (mpsc::UnboundedSender<PeerId>, mpsc::UnboundedReceiver<PeerId>),
-    /// Dials that the engine requested and dials of bootstrap addresses, as opposed to those of
+    /// Dials that the driver requested and dials of bootstrap addresses, as opposed to those of
     /// lookups.
     pub(super) requested_dials: BTreeSet<ConnectionId>,
-    /// Peers that the engine has asked to dial, until the result is known.
+    /// Peers that the driver has asked to dial, until the result is known.
     pub(super) requested_peers: BTreeSet<PeerId>,
     /// Peers that a cut keeps away, with the addresses to dial when the cut ends.
     pub(super) cut_off_peers: BTreeMap<PeerId, Vec<Multiaddr>>,
@@ -64,7 +64,7 @@ pub(super) struct Task {
     pub(super) may_have_strangers: Arc<AtomicBool>,
     /// Frames that an emulated link holds back, by the time at which they are sent.
     pub(super) held_frames: BTreeMap<Instant, Vec<HeldFrame>>,
-    /// The engine's lookups in Kademlia.
+    /// The driver's lookups in Kademlia.
     pub(super) queries: Queries,
 }
 
@@ -86,7 +86,7 @@ impl Task {
         }
     }
 
-    /// Runs until `stop` is dropped or the engine ends. All tasks that it started end with it.
+    /// Runs until `stop` is dropped or the driver ends. All tasks that it started end with it.
     pub(super) async fn run(
         mut self,
         mut commands: mpsc::Receiver<NetCommand>,
@@ -108,8 +108,8 @@ impl Task {
                 Some((peer, stream)) = streams.recv() => self.on_stream(peer, stream),
                 Some(peer) = self.up_notifications.1.recv() => self.on_up(&peer),
                 Some(ended) = self.sessions.join_next() => self.on_session_end(ended),
-                is_engine_running = self.event_queue.forward_next() => {
-                    if !is_engine_running {
+                is_driver_running = self.event_queue.forward_next() => {
+                    if !is_driver_running {
                         return;
                     }
                 }
@@ -167,7 +167,7 @@ impl Task {
     /// Dials a peer to exchange frames with it.
     pub(super) fn dial(&mut self, peer: PeerId, mut addresses: Vec<Multiaddr>) {
         if self.links.is_cut(&peer) {
-            // The dial fails, and the engine waits longer and longer. The cut's end does not.
+            // The dial fails, and the driver waits longer and longer. The cut's end does not.
             self.cut_off_peers.entry(peer).or_insert_with(|| addresses.clone());
         }
         addresses
@@ -259,8 +259,8 @@ impl Task {
     }
 
     fn on_send(&mut self, to: &[PeerId], frame: &Arc<[u8]>) {
-        // The engine may send to a peer as soon as it knows that the peer is up. Sessions notify
-        // this task before the engine, so read their notifications first.
+        // The driver may send to a peer as soon as it knows that the peer is up. Sessions notify
+        // this task before the driver, so read their notifications first.
         while let Ok(peer) = self.up_notifications.1.try_recv() {
             self.on_up(&peer);
         }
@@ -422,7 +422,7 @@ impl Task {
         }
     }
 
-    /// Reports a failed dial, if the engine has asked for the peer.
+    /// Reports a failed dial, if the driver has asked for the peer.
     pub(super) fn report_dial_failure(&mut self, peer: &PeerId, error: &str) {
         self.report_dial_end(peer, error, false);
     }

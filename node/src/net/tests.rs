@@ -1,4 +1,4 @@
-//! Whole networks on loopback, observed through the engine's events.
+//! Whole networks on loopback, observed through the driver's events.
 
 mod chains;
 mod faults;

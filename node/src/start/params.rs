@@ -16,7 +16,7 @@ use super::{Emulation, StartError, public_key, seed_of, unix_ms};
 use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use crate::net::Identity;
 
-/// The parts of the peer but its overlays, which depend on the engine's table of peers.
+/// The parts of the peer but its overlays, which depend on the driver's table of peers.
 pub(super) fn params(
     config: &Config,
     chain: &Arc<Chain>,

@@ -12,7 +12,7 @@ use crate::config::Config;
 use crate::driver::{Play, Turn};
 use crate::net::Multiaddr;
 
-/// Returns what the engine needs. `is_restored` says whether the peer returns from a snapshot.
+/// Returns what the driver needs. `is_restored` says whether the peer returns from a snapshot.
 pub(super) fn start(config: &Config, chain: &Chain, is_restored: bool) -> Play {
     let reward_to = config.mining.as_ref().map(|mining| mining.address);
     let turn = Turn::new(config.mine_after.clone(), config.bootstrap.is_empty(), Instant::now());

@@ -212,6 +212,6 @@ const CHAIN_DEFAULT: u32 = 20;
 const CHAIN_MAX: u32 = 200;
 /// The default number of heights in the tree, which fill one screen.
 const TREE_DEFAULT: u32 = 20;
-/// The maximum number of heights in the tree. The engine thread iterates over them, at a
+/// The maximum number of heights in the tree. The protocol thread iterates over them, at a
 /// microsecond each.
 const TREE_MAX: u32 = 1_000;

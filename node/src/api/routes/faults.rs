@@ -153,7 +153,7 @@ fn parse_shape(shape: &Shape) -> Result<net::Shape, Failure> {
 
 /// The maximum of a delay and of its jitter: an hour.
 const DELAY_MS_MAX: u64 = 3_600_000;
-/// A hundred years. The engine's time does not overflow with such errors.
+/// A hundred years. The driver's time does not overflow with such errors.
 const CLOCK_MS_MAX: u64 = 3_155_760_000_000;
 /// As in scenarios: half as fast, or half as fast again.
 const DRIFT_PPM_MAX: u64 = 500_000;

@@ -196,7 +196,7 @@ impl From<DraftError> for Failure {
     }
 }
 
-/// The maximum number of blocks in one request. The engine makes them in less than a second.
+/// The maximum number of blocks in one request. The driver makes them in less than a second.
 const BLOCKS_MAX: u32 = 1_000;
 /// How long validators may take to decide the payments. Clients wait for 30 seconds.
 const DECISION_TIME_MAX: Duration = Duration::from_secs(20);

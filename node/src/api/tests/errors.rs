@@ -59,7 +59,7 @@ async fn a_body_longer_than_the_limit_is_refused() {
 #[tokio::test]
 async fn every_route_reports_a_stopped_node() {
     let mut node = Node::start();
-    node.stop_engine();
+    node.stop_driver();
     let id = "00".repeat(32);
     let paths = [
         "/health",
@@ -85,7 +85,7 @@ async fn every_route_reports_a_stopped_node() {
 #[tokio::test]
 async fn a_submission_without_an_answer_has_an_unknown_result() {
     let disk = std::sync::Arc::new(Disk::default());
-    // The request is accepted but never answered, as if the engine stopped after writing the
+    // The request is accepted but never answered, as if the driver stopped after writing the
     // payment to disk.
     let handle = crate::handle::NodeHandle::new(|_| Ok(()), disk);
     let (app, _stop) = app(handle);

@@ -1,4 +1,4 @@
-//! The handle of the engine thread: its limit on waiting requests, the order of a batch, and its
+//! The handle of the protocol thread: its limit on waiting requests, the order of a batch, and its
 //! errors.
 
 use std::pin::pin;
@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use crate::api::testing::{ALICE, Disk, coin, pay};
-use crate::handle::{Acknowledged, EngineRequest, NodeHandle, REQUESTS_MAX, Stopped, SubmitError};
+use crate::handle::{Acknowledged, DriverRequest, NodeHandle, REQUESTS_MAX, Stopped, SubmitError};
 
 /// A handle, and the list in which it records its requests.
-fn recording_handle() -> (NodeHandle, Arc<Mutex<Vec<EngineRequest>>>) {
+fn recording_handle() -> (NodeHandle, Arc<Mutex<Vec<DriverRequest>>>) {
     let list = Arc::new(Mutex::new(Vec::new()));
     let inbox = Arc::clone(&list);
     let send = move |request| {
@@ -51,9 +51,9 @@ fn a_batch_is_sent_in_order_before_the_first_answer() {
         list.lock().expect("no test panics while it holds the lock").drain(..).collect();
     let mut sent_ids = Vec::new();
     for (index, request) in taken.into_iter().enumerate() {
-        let EngineRequest::Submit { tx, reply } = request else { panic!("only submits were sent") };
+        let DriverRequest::Submit { tx, reply } = request else { panic!("only submits were sent") };
         sent_ids.push(tx.id());
-        // Leave the last request without an answer, as an engine does when it stops.
+        // Leave the last request without an answer, as a driver does when it stops.
         if index < 2 {
             reply
                 .send(Ok(Acknowledged { id: tx.id(), is_known: false }))
@@ -67,7 +67,7 @@ fn a_batch_is_sent_in_order_before_the_first_answer() {
 }
 
 #[tokio::test]
-async fn a_handle_reports_that_the_engine_has_ended() {
+async fn a_handle_reports_that_the_driver_has_ended() {
     let handle = NodeHandle::new(|_| Err(Stopped), Arc::new(Disk::default()));
     assert_eq!(handle.query(|_| ()).await, Err(Stopped));
     assert_eq!(handle.set_faults(crate::net::Faults::default(), false).await, Err(Stopped));

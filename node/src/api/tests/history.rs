@@ -18,7 +18,7 @@ use crate::api::types::{
     AbandonedBlock, ApiEvent, BlockIds, BlockInfo, BlockSummary, MatchingIds, NodeStatus, SealKind,
     Status, TransactionInfo, TransactionStatus, TreeNode,
 };
-use crate::handle::{ChainView, EngineRequest, FullChainView, NodeHandle, RecentBlocks, View};
+use crate::handle::{ChainView, DriverRequest, FullChainView, NodeHandle, RecentBlocks, View};
 
 /// A block at `height` on `parent` that Bob has mined.
 pub(super) fn block_by_bob(parent: BlockId, height: u64, payments: Vec<Tx>) -> Block {
@@ -257,7 +257,7 @@ impl RecentBlocks for NoRecentBlocks {
     }
 }
 
-/// A handle whose engine is settled from the `first_settled`-th query on, and the number of queries
+/// A handle whose driver is settled from the `first_settled`-th query on, and the number of queries
 /// so far.
 fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
     let chain = chain();
@@ -267,7 +267,7 @@ fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
     let queries = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&queries);
     let send = move |request| {
-        let EngineRequest::Query(question) = request else { panic!("only queries are sent") };
+        let DriverRequest::Query(question) = request else { panic!("only queries are sent") };
         question(&View {
             chain: &chain,
             engine: None,

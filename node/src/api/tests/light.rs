@@ -19,7 +19,7 @@ use super::history::block_by_bob;
 use crate::api::testing::{ALICE, Disk, NEIGHBOUR, app, call, chain, code, coin, node_info, pay};
 use crate::content_requests::{ContentRequest, FetchResult, FindHit, FindResult};
 use crate::driver::OverlayTraffic;
-use crate::handle::{EngineRequest, NodeHandle, OverlaysView, PeerNames, View};
+use crate::handle::{DriverRequest, NodeHandle, OverlaysView, PeerNames, View};
 use crate::ledger_items::{SharedPayment, block_item, payment_item};
 use crate::net::PeerId;
 
@@ -98,7 +98,7 @@ fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
     let machine = overlays();
     let send = move |request| {
         match request {
-            EngineRequest::Query(question) => {
+            DriverRequest::Query(question) => {
                 let counters = Counters::default();
                 let node = node_info();
                 let names = NoPeers;
@@ -111,7 +111,7 @@ fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
                 let overlays = shared.is_some().then_some(overlays);
                 question(&View { overlays, ..View::light(light.protocol(), &counters, &node) });
             }
-            EngineRequest::Discovery(ContentRequest::Find { question, reply, .. }) => {
+            DriverRequest::Discovery(ContentRequest::Find { question, reply, .. }) => {
                 let shared = shared.as_ref().expect("a peer without overlays does not search");
                 let peer: PeerId = NEIGHBOUR.parse().expect("a peer id");
                 let hits = shared.items.iter().filter(|item| question.is_answered_by(item));
@@ -120,7 +120,7 @@ fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
                 let result = if hits.is_empty() { Err(Failure::NotFound) } else { Ok(hits) };
                 reply.send(FindResult { result, cost: Cost::default() }).expect("the caller waits");
             }
-            EngineRequest::Discovery(ContentRequest::Fetch { item, holders, reply }) => {
+            DriverRequest::Discovery(ContentRequest::Fetch { item, holders, reply }) => {
                 let content = shared.as_ref().and_then(|shared| shared.contents.get(&item.hash));
                 let result =
                     content.map(|content| (content.clone(), holders[0])).ok_or(Failure::NotFound);

@@ -190,11 +190,11 @@ async fn ports_in_use_and_invalid_addresses_are_reported() {
 }
 
 #[tokio::test]
-async fn a_busy_engine_delays_only_frames() {
+async fn a_busy_driver_delays_only_frames() {
     let mut first = Node::new(&[]).await;
     let second = Node::with_room_for(config(&[&first]), 1).await;
     first.wait_up(second.peer()).await;
-    // The second engine reads nothing from here on, although far more arrives than fits into its
+    // The second driver reads nothing from here on, although far more arrives than fits into its
     // queue.
     for number in 0_u32..2_000 {
         first.send(&second, &[&number.to_le_bytes()[..], &[0; 10_000]].concat()).await;
@@ -206,7 +206,7 @@ async fn a_busy_engine_delays_only_frames() {
     first.finish_commands().await;
     let [info] = &first.network.peers()[..] else { panic!("expected exactly one peer") };
     assert!(info.dropped_frames > 0, "frames above the queue's limit must be dropped and counted");
-    // The remaining frames arrive in order once the second engine reads again.
+    // The remaining frames arrive in order once the second driver reads again.
     let mut second = second;
     let mut last_number = None;
     let remaining = 2_000 - info.dropped_frames;
