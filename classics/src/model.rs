@@ -1,14 +1,13 @@
 //! [`Model`]: the faults under which a claim holds. Random runs draw from it, and `--break` leaves
 //! it.
 
+mod draw;
+mod exclusions;
+
 use std::time::Duration;
 
-use synod_machine::Rng;
-
 use crate::classic::Classic;
-use crate::faults::{Delay, Episode, Faults, When};
-use crate::process::{Id, ms};
-use crate::setup::Setup;
+use crate::process::ms;
 
 /// In a synchronous network, each message takes at most this long,
 pub(crate) const DELAY_MAX: Duration = ms(20);
@@ -145,139 +144,6 @@ impl Model {
             format!(", not {}", classic.roles[..self.spared].join(" or "))
         };
         format!("{timing}; {links}; {failures}{spared}")
-    }
-
-    /// The first of a setup's faults that the model excludes.
-    pub(crate) fn excluded(&self, setup: &Setup) -> Option<&'static str> {
-        let Faults {
-            crashes,
-            pauses,
-            partitions,
-            omitters,
-            traitors,
-            loss,
-            delay,
-            reorder,
-            arrivals,
-            amnesia,
-            drift,
-        } = &setup.faults;
-        let mut crashed: Vec<Id> =
-            crashes.iter().flat_map(|crash| crash.nodes.iter().copied()).collect();
-        crashed.sort_unstable();
-        crashed.dedup();
-        let returns = |crash: &Episode| crash.lasts.is_some();
-        let (crashes_max, traitors_max) = match self.failures {
-            Failures::Lie(some) => (0, some.of(setup.nodes - self.spared)),
-            Failures::None => (0, 0),
-            Failures::Recover(some) | Failures::Stop(some) => {
-                (some.of(setup.nodes - self.spared), 0)
-            }
-        };
-        let is_timed = self.is_synchronous();
-        // For safety, a fault that never ends is no worse than one that lasts long.
-        let must_end = setup.classic.promises_progress;
-        let is_lossy = self.links == Links::Lossy;
-        let is_slow = delay.max > ms(250)
-            || *drift > 0.0
-            || pauses.iter().any(|pause| pause.lasts > Some(ms(1_000)));
-        let cases = [
-            (self.timing == Timing::Bounded && is_slow, "such delays, pauses or clocks"),
-            (*amnesia, "lost disks"),
-            (
-                crashed.iter().chain(traitors).any(|node| *node < self.spared),
-                "a fault of this node",
-            ),
-            (
-                crashed.len() > crashes_max,
-                if crashes_max == 0 { "crashes" } else { "so many crashes" },
-            ),
-            (
-                traitors.len() > traitors_max,
-                if traitors_max == 0 { "traitors" } else { "so many traitors" },
-            ),
-            (matches!(self.failures, Failures::Stop(_)) && crashes.iter().any(returns), "restarts"),
-            (
-                matches!(self.failures, Failures::Recover(_))
-                    && must_end
-                    && !crashes.iter().all(returns),
-                "crashes for good",
-            ),
-            (!is_lossy && !partitions.is_empty(), "partitions"),
-            (!is_lossy && (*loss > 0.0 || !omitters.is_empty()), "lost messages"),
-            (*reorder && self.links == Links::Ordered, "messages that overtake each other"),
-            (is_timed && (delay.min < DELAY_MIN || delay.max > DELAY_MAX), "such delays"),
-            (
-                pauses.iter().any(|pause| is_timed || (must_end && pause.lasts.is_none())),
-                "such pauses",
-            ),
-            // A message that is held back outlasts any bound, and also the notice of a crash.
-            (
-                !arrivals.is_empty()
-                    && (self.timing != Timing::Asynchronous
-                        || (matches!(self.failures, Failures::Stop(_)) && !crashes.is_empty())),
-                "messages that are held back",
-            ),
-            (
-                is_timed && *drift > if self.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 },
-                "such clocks",
-            ),
-        ];
-        cases.into_iter().find_map(|(applies, what)| applies.then_some(what))
-    }
-
-    /// Random faults that the model allows.
-    pub(crate) fn draw(&self, nodes: usize, classic: &Classic, rng: &mut Rng) -> Faults {
-        let mut faults = Faults::none(self);
-        let is_timed = self.is_synchronous();
-        let least = 2 + rng.below(9);
-        let spread = if is_timed { 20 - least } else { [5, 50, 200][rng.below(3) as usize] };
-        faults.delay = Delay { min: ms(least), max: ms(least + rng.below(spread + 1)) };
-        let some = |from: usize, most: usize, rng: &mut Rng| {
-            let mut chosen: Vec<Id> = (from..nodes).collect();
-            rng.shuffle(&mut chosen);
-            // The last node is often special: the highest, or the tail.
-            let favours_last = rng.below(2) == 0;
-            chosen.sort_by_key(|node| favours_last && *node != nodes - 1);
-            // Mostly as many as are allowed.
-            chosen.truncate(most.min(rng.below(2 * most as u64 + 1) as usize));
-            chosen
-        };
-        let episode = |nodes: Vec<Id>, ends: bool, rng: &mut Rng| {
-            let at = When::At(ms(1 + rng.below(self.busy.as_millis() as u64)));
-            let begins = rng
-                .pick(classic.moments)
-                .copied()
-                .filter(|_| rng.below(2) == 0)
-                .map_or(at, When::Moment);
-            let longest = [10, 100, 1_000][rng.below(3) as usize];
-            Episode { nodes, begins, lasts: ends.then(|| ms(1 + rng.below(longest))) }
-        };
-        match self.failures {
-            Failures::Lie(most) => {
-                faults.traitors = some(self.spared, most.of(nodes - self.spared), rng)
-            }
-            Failures::None => {}
-            Failures::Recover(most) | Failures::Stop(most) => {
-                let returns = matches!(self.failures, Failures::Recover(_));
-                let crashed = some(self.spared, most.of(nodes - self.spared), rng);
-                let crash = |node| {
-                    let ends = returns && (classic.promises_progress || rng.below(8) > 0);
-                    episode(vec![node], ends, rng)
-                };
-                faults.crashes = crashed.into_iter().map(crash).collect();
-            }
-        }
-        if !is_timed {
-            faults.pauses =
-                some(0, 2, rng).into_iter().map(|node| episode(vec![node], true, rng)).collect();
-        }
-        if self.links == Links::Lossy {
-            faults.loss = [0.0, 0.05, 0.2][rng.below(3) as usize];
-            let side = some(0, nodes / 2, rng);
-            faults.partitions.extend((!side.is_empty()).then(|| episode(side, true, rng)));
-        }
-        faults
     }
 }
 

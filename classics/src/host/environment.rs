@@ -12,7 +12,8 @@ use synod_sim::{
 };
 
 use super::arrivals::{Gate, Waiting};
-use super::{Command, Crash, Erased, Event, Host, Node, Reported};
+use super::node::{Command, Erased, Event, Host, Node};
+use super::{Crash, Reported};
 use crate::diagram::{Diagram, LANES_MAX, Line, ZoneChange};
 use crate::faults::{Delay, Episode, Faults, When};
 use crate::model::Timing;
