@@ -32,7 +32,7 @@ use crate::files;
 use crate::lock::{LOCK, NetworkLock};
 use crate::manifest::{MANIFEST, Manifest, PeerEntry, SCHEMA};
 use crate::ports;
-use crate::scenario::Blueprint;
+use crate::scenario::RealScenario;
 use crate::settings::{Settings, Transport, peer_name};
 use crate::wallets::{Wallets, new_key};
 
@@ -259,11 +259,11 @@ fn check_empty(dir: &Path) -> Result<(), LocalnetError> {
     }
 }
 
-/// Creates the files of a network in `dir`. With a blueprint, `settings` are its own.
+/// Creates the files of a network in `dir`. With a scenario, `settings` are its own.
 pub(crate) fn fill(
     dir: &Path,
     settings: &Settings,
-    blueprint: Option<&Blueprint>,
+    real_scenario: Option<&RealScenario>,
 ) -> Result<(), LocalnetError> {
     let wallets = Wallets::of(dir);
     let mut balances = Vec::new();
@@ -289,8 +289,8 @@ pub(crate) fn fill(
         .collect();
     let peers = peers.into_iter().map(|(entry, _)| entry).collect();
     // A scenario's hash rate is divided among its miners, so it counts light peers too.
-    let (scenario, miners) = match blueprint {
-        Some(blueprint) => (blueprint.scenario().clone(), settings.nodes),
+    let (scenario, miners) = match real_scenario {
+        Some(real_scenario) => (real_scenario.scenario().clone(), settings.nodes),
         None => (settings.scenario()?, settings.full_count()),
     };
     let mut founders = founders(&scenario, settings, balances, validators);
@@ -302,8 +302,8 @@ pub(crate) fn fill(
     let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
     files::write(&dir.join(GENESIS), text.as_bytes())?;
     let chain_id = genesis.chain_id().to_string();
-    blueprint.map_or(Ok(()), |blueprint| blueprint.save(dir))?;
-    let layout = blueprint.map(Blueprint::layout);
+    real_scenario.map_or(Ok(()), |real_scenario| real_scenario.save(dir))?;
+    let layout = real_scenario.map(RealScenario::layout);
     let manifest = Manifest { schema: SCHEMA, chain_id, settings: settings.clone(), layout, peers };
     for (index, entry) in manifest.peers.iter().enumerate() {
         save_config(&dir.join(&entry.name).join(CONFIG), &node_config(&manifest, index))?;

@@ -15,7 +15,7 @@ use crate::lock::NetworkLock;
 use crate::machines::{self, Keep, Placement, Uncollected};
 use crate::network::{Network, POLL, PeerState, STOP_GRACE};
 use crate::process::{self, PeerProcess};
-use crate::scenario::Blueprint;
+use crate::scenario::RealScenario;
 use crate::settings::{NODES_MAX, Settings, peer_name};
 
 /// The progress of starting a network.
@@ -141,13 +141,13 @@ impl Network {
         dir: &Path,
         program: &Path,
         placement: &Placement,
-        blueprint: &Blueprint,
+        real_scenario: &RealScenario,
     ) -> Result<PreparedNetwork, LocalnetError> {
-        let settings = blueprint.settings();
+        let settings = real_scenario.settings();
         settings.check()?;
         placement.check(&settings)?;
         check_open_files(settings.nodes, process::raise_open_files())?;
-        let fill = |draft: &Path| create::fill(draft, &settings, Some(blueprint));
+        let fill = |draft: &Path| create::fill(draft, &settings, Some(real_scenario));
         let lock = create::create_with(&with_parents(dir)?, fill)?;
         let network = Self::open(dir, program)?;
         Ok(PreparedNetwork { network, lock, created: true, new_ports: Vec::new() })
@@ -280,7 +280,7 @@ impl Network {
 
     async fn stop_keeping(&mut self, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
         self.end_episode();
-        stop_processes(self.conductor().into_iter().collect()).await?;
+        stop_processes(self.scenario_player().into_iter().collect()).await?;
         let mut stopped = collect(self.dir(), self.program(), keep).await?;
         let own = self.own(&self.indices());
         let mut running = own.clone();

@@ -26,9 +26,9 @@ pub use self::virtual_time::simulate;
 pub use self::whole_run::run;
 use crate::error::LocalnetError;
 use crate::files;
-use crate::machines::{Patience, Placement};
+use crate::machines::{Deadline, Placement};
 use crate::network::Network;
-use crate::scenario::{Blueprint, first_peers};
+use crate::scenario::{RealScenario, first_peers};
 
 /// Where real peers run.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ impl Options<'_> {
             network.place(
                 &self.placement,
                 &[],
-                &Patience::new(MACHINES_LIMIT, self.stop),
+                &Deadline::new(MACHINES_LIMIT, self.stop),
                 &drop,
             )?;
             if network.spans_machines() {
@@ -77,18 +77,22 @@ const START_LIMIT: Duration = Duration::from_secs(60);
 
 /// Creates and starts the network of a scenario, runs `work` on it, and stops it.
 async fn on_network<T>(
-    blueprint: &Blueprint,
+    real_scenario: &RealScenario,
     options: &Options<'_>,
     on_start: impl FnMut(crate::lifecycle::StartProgress),
     work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
 ) -> Result<T, LocalnetError> {
-    let network =
-        Network::prepare_scenario(&options.dir, &options.program, &options.placement, blueprint)?
-            .network;
+    let network = Network::prepare_scenario(
+        &options.dir,
+        &options.program,
+        &options.placement,
+        real_scenario,
+    )?
+    .network;
     options
         .run(network, async |network| {
             network
-                .start_peers(&first_peers(blueprint.plan()), true, START_LIMIT, on_start)
+                .start_peers(&first_peers(real_scenario.plan()), true, START_LIMIT, on_start)
                 .await?;
             work(network).await
         })

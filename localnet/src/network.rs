@@ -282,7 +282,7 @@ impl Network {
             self.state(index) == PeerState::Stopped
                 && create::run_file(&self.data_path(index)).is_some()
         };
-        self.conductor().is_some()
+        self.scenario_player().is_some()
             || self.manifest.settings.play.is_some() && self.indices().into_iter().any(was_killed)
     }
 

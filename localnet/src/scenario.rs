@@ -1,14 +1,15 @@
 //! Scenarios on real nodes: each peer is a process, with the links, the load and the actions that
 //! the simulator would give it.
 //!
-//! A [`Blueprint`] becomes a network's files. Each node finds its routes there ([`emulation()`]). A
-//! `Performance` then submits the payments and executes the actions, on the scenario's clock.
+//! A [`RealScenario`] becomes a network's files. Each node finds its routes there
+//! ([`emulation()`]). A `RunningScenario` then submits the payments and executes the actions, on
+//! the scenario's clock.
 
-mod blueprint;
-mod conductor;
 mod emulation;
-mod performance;
+mod real_scenario;
+mod running_scenario;
 mod schedule;
+mod schedule_runner;
 mod sightings;
 mod users;
 
@@ -18,12 +19,12 @@ use serde::{Deserialize, Serialize};
 use synod_node::config::{Config, MiningConfig, NetworkConfig};
 use synod_scenario::{Scenario, ScenarioPlan};
 
-pub use self::blueprint::Blueprint;
-pub(crate) use self::conductor::{Clock, Conductor};
 pub use self::emulation::emulation;
-pub(crate) use self::performance::Performance;
-pub use self::performance::{first_peers, play};
+pub use self::real_scenario::RealScenario;
+pub(crate) use self::running_scenario::RunningScenario;
+pub use self::running_scenario::{first_peers, play};
 pub(crate) use self::schedule::Schedule;
+pub(crate) use self::schedule_runner::{Clock, ScheduleRunner};
 pub(crate) use self::sightings::{Payment, Sightings};
 use crate::error::LocalnetError;
 use crate::files;

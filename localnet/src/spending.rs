@@ -1,7 +1,7 @@
 //! Spends coins of a wallet: chooses coins that no other payment spends, and others if somebody was
 //! faster.
 
-mod patience;
+mod backoff;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::time::Instant;
 
-use self::patience::Patience;
+use self::backoff::Backoff;
 use crate::error::LocalnetError;
 use crate::reach::ReachablePeer;
 use crate::reservations::{Reservations, Reserved};
@@ -72,7 +72,7 @@ impl Spender<'_> {
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         sent: &Cell<Option<TxId>>,
     ) -> Result<Tx, LocalnetError> {
-        let mut patience = Patience::new(Instant::now());
+        let mut backoff = Backoff::new(Instant::now());
         // Unconfirmed coins at the end of a chain that must not grow.
         let mut chain_ends = BTreeSet::new();
         loop {
@@ -135,7 +135,7 @@ impl Spender<'_> {
                 Err(error) => return Err(error),
             };
             let coins = unspent.iter().filter(|coin| is_spendable(coin)).map(outpoint).collect();
-            tokio::time::sleep(patience.next_pause(coins, Instant::now()).ok_or(error)?).await;
+            tokio::time::sleep(backoff.next_pause(coins, Instant::now()).ok_or(error)?).await;
         }
     }
 

@@ -3,7 +3,7 @@
 
 use synod_dht::Id;
 use synod_localnet::measure::{self, MessageCosts, Options};
-use synod_localnet::scenario::Blueprint;
+use synod_localnet::scenario::RealScenario;
 use synod_machine::Rng;
 use synod_node::api::types::{FindMode, LookupRequest};
 use synod_node::config::DhtKind;
@@ -20,8 +20,9 @@ type Figure = fn(&MessageCosts) -> Option<f64>;
 async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payment() {
     let scenario =
         Scenario::parse(include_str!("../../scenarios/pow-small.toml")).expect("a scenario");
-    let blueprint = Blueprint::new(&scenario, scenario.seed, |_| unreachable!("it has no files"))
-        .expect("real nodes can run it");
+    let real_scenario =
+        RealScenario::new(&scenario, scenario.seed, |_| unreachable!("it has no files"))
+            .expect("real nodes can run it");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let options = Options {
         program: program().to_owned(),
@@ -29,8 +30,8 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
         placement: Default::default(),
         stop: &false.into(),
     };
-    let real = measure::run(&blueprint, &options, |_| {}).await.expect("a run with real peers");
-    let simulated = measure::simulate(&blueprint, || Watch::GoOn);
+    let real = measure::run(&real_scenario, &options, |_| {}).await.expect("a run with real peers");
+    let simulated = measure::simulate(&real_scenario, || Watch::GoOn);
     eprintln!("real {real:#?}\nsimulated {simulated:#?}");
     assert_eq!((real.peers, real.gossip), (12, "mesh"));
     assert!(real.blocks >= 30, "expected at least 30 blocks, got {}", real.blocks);

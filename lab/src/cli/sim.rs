@@ -164,13 +164,13 @@ pub(super) fn first_events(
 }
 
 /// Reads a scenario for real nodes, with other values in some fields.
-pub(super) fn blueprint(
+pub(super) fn real_scenario(
     path: &std::path::Path,
     set: &[(String, String)],
-) -> Result<synod_localnet::scenario::Blueprint, CommandError> {
+) -> Result<synod_localnet::scenario::RealScenario, CommandError> {
     let file =
         file::ScenarioFile::read(path, &Overrides { set: set.to_vec(), ..Overrides::default() })?;
-    file.blueprint(file.scenario.seed)
+    file.real_scenario(file.scenario.seed)
 }
 
 #[cfg(test)]

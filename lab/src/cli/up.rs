@@ -17,9 +17,9 @@ use synod_localnet::LocalnetError;
 use synod_localnet::create::miner_wallet;
 use synod_localnet::lifecycle::{PreparedNetwork, StartProgress};
 use synod_localnet::lock::NetworkLock;
-use synod_localnet::machines::{Patience, Placement};
+use synod_localnet::machines::{Deadline, Placement};
 use synod_localnet::network::Network;
-use synod_localnet::scenario::{Blueprint, first_peers};
+use synod_localnet::scenario::{RealScenario, first_peers};
 use synod_localnet::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_localnet::status::{NetworkStatus, SafetyViolation};
 use synod_localnet::waiting;
@@ -199,13 +199,15 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         drop(unless_interrupted(copying).await?);
     }
     let parent = std::os::unix::process::parent_id();
-    let blueprint = args.scenario.as_deref().map(|it| sim::blueprint(it, &args.set)).transpose()?;
-    let PreparedNetwork { mut network, mut lock, created, new_ports } = match blueprint.clone() {
-        Some(blueprint) => {
+    let real_scenario =
+        args.scenario.as_deref().map(|it| sim::real_scenario(it, &args.set)).transpose()?;
+    let PreparedNetwork { mut network, mut lock, created, new_ports } = match real_scenario.clone()
+    {
+        Some(real_scenario) => {
             let dir = context.dir.clone();
             let placement = placement.clone();
             workers::compute(move || {
-                Network::prepare_scenario(&dir, &program, &placement, &blueprint)
+                Network::prepare_scenario(&dir, &program, &placement, &real_scenario)
             })??
         }
         None => {
@@ -221,7 +223,7 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
     let ready = tokio::select! {
         biased; // After a signal, no further peer starts.
         () = &mut signal => Err(LocalnetError::Interrupted),
-        result = start(context, &mut network, &args, &placement, blueprint.as_ref()) => result,
+        result = start(context, &mut network, &args, &placement, real_scenario.as_ref()) => result,
     };
     let damage = match ready {
         Ok(damage) => damage.map(CommandError::from),
@@ -445,13 +447,13 @@ async fn start(
     network: &mut Network,
     args: &UpArgs,
     placement: &Placement,
-    blueprint: Option<&Blueprint>,
+    real_scenario: Option<&RealScenario>,
 ) -> Result<Option<LocalnetError>, LocalnetError> {
     placement.warnings(network.manifest()).iter().for_each(|it| write_remark("warning", it));
     let bar = context.shell.spinner("starting");
-    let patience = Patience::new(args.timeout, stop_flag());
+    let deadline = Deadline::new(args.timeout, stop_flag());
     let uncollected = network
-        .place(placement, &args.machines.abandon, &patience, &|text| bar.set_message(text))?;
+        .place(placement, &args.machines.abandon, &deadline, &|text| bar.set_message(text))?;
     bar.suspend(|| machines::warn_of(&uncollected));
     let total = network.peers().len();
     let show = |progress| {
@@ -463,7 +465,7 @@ async fn start(
             }
         });
     };
-    let peers = blueprint.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
+    let peers = real_scenario.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
     let peers = network.without(&peers, &uncollected);
     let damage = match network.start_peers(&peers, !args.detach, args.timeout, show).await {
         Ok(()) => None,
@@ -471,7 +473,7 @@ async fn start(
         Err(error) => return Err(error),
     };
     // A scenario's clock runs already, and an overlay may wait for a damaged peer in vain.
-    if blueprint.is_none() && damage.is_none() {
+    if real_scenario.is_none() && damage.is_none() {
         bar.set_message("the overlays are forming");
         overlay::wait_formed(network, args.timeout).await;
     }
@@ -480,11 +482,11 @@ async fn start(
     if args.detach {
         network.detach()?;
     }
-    let Some(blueprint) = blueprint else { return Ok(damage) };
-    for approximation in blueprint.approximations() {
+    let Some(real_scenario) = real_scenario else { return Ok(damage) };
+    for approximation in real_scenario.approximations() {
         write_remark("note", &format!("real nodes only approximate {approximation}"));
     }
-    network.start_conductor(!args.detach)?;
+    network.start_scenario_player(!args.detach)?;
     Ok(damage)
 }
 

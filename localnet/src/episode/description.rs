@@ -32,7 +32,7 @@ mod tests {
 
     use super::*;
     use crate::manifest::MANIFEST;
-    use crate::scenario::Blueprint;
+    use crate::scenario::RealScenario;
     use crate::settings::{Consensus, Gossip, Settings};
 
     #[test]
@@ -68,8 +68,9 @@ mod tests {
             let text = network.and_then(|it| it.export()).expect("a scenario").to_toml();
             let scenario = Scenario::parse(&text).expect("a valid scenario");
             assert_eq!(scenario.links.locations, settings.regions);
-            let blueprint = Blueprint::new(&scenario, 1, |_| unreachable!("there are no files"));
-            let again = blueprint.expect("real nodes can run it").settings();
+            let real_scenario =
+                RealScenario::new(&scenario, 1, |_| unreachable!("there are no files"));
+            let again = real_scenario.expect("real nodes can run it").settings();
             let essence = |it: Settings| {
                 (
                     it.consensus,

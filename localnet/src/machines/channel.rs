@@ -34,7 +34,7 @@ impl Channel {
     }
 
     /// Sets how long the other end may be silent, or not read. At first it is [`SILENCE_MAX`].
-    pub(super) fn set_patience(&self, limit: Option<Duration>) -> io::Result<()> {
+    pub(super) fn set_timeout(&self, limit: Option<Duration>) -> io::Result<()> {
         self.stream.set_read_timeout(limit)?;
         self.stream.set_write_timeout(limit)
     }

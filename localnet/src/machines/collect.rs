@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::roster::{Machine, Roster};
 use super::ssh::Launcher;
-use super::{Patience, Request, Session, archive, in_parallel, slurm};
+use super::{Deadline, Request, Session, archive, in_parallel, slurm};
 use crate::error::LocalnetError;
 use crate::lifecycle::StoppedPeers;
 use crate::network::Network;
@@ -130,8 +130,8 @@ fn reach(
     hold().or_else(|error| {
         let host = machine.host.as_ref().filter(|_| holds_peers).ok_or(error)?;
         let never = AtomicBool::new(false);
-        let patience = Patience::new(LAUNCH_TIME_MAX, &never);
-        let launched = Launcher::new(dir, roster, program)?.launch(host, &patience);
+        let deadline = Deadline::new(LAUNCH_TIME_MAX, &never);
+        let launched = Launcher::new(dir, roster, program)?.launch(host, &deadline);
         // The old one may have been cut off only for a moment.
         launched.or_else(|error| hold().or(Err(error)))
     })

@@ -14,7 +14,7 @@ use super::collect::{self, LOST};
 use super::roster::{self, Machine, Roster};
 use super::ssh::Launcher;
 use super::{
-    Host, Keep, Patience, Placement, Request, Session, Uncollected, archive, in_parallel, lock,
+    Deadline, Host, Keep, Placement, Request, Session, Uncollected, archive, in_parallel, lock,
     own_address_towards, placement, slurm,
 };
 use crate::create::{CONFIG, DATA, GENESIS};
@@ -40,7 +40,7 @@ impl Network {
         &mut self,
         placement: &Placement,
         abandoned: &[String],
-        patience: &Patience<'_>,
+        deadline: &Deadline<'_>,
         on_progress: &dyn Fn(String),
     ) -> Result<Vec<Uncollected>, LocalnetError> {
         let last = Placement::last(self.dir())?;
@@ -61,12 +61,12 @@ impl Network {
             Some(_) | None => Roster::new(&dir, last)?,
         };
         roster.save(&dir)?;
-        let mut machines = self.launch(placement, &mut roster, patience, on_progress)?;
+        let mut machines = self.launch(placement, &mut roster, deadline, on_progress)?;
         roster.machines.retain(|machine| !abandoned.contains(&machine.name));
         let placed = enter(&dir, &mut roster, &mut machines).and_then(|()| {
             on_progress(format!("copying the peers to {} machines", machines.len()));
             let sockets = machines.iter().flat_map(|it| it.session.channel.socket()).collect();
-            patience.cutting_short(sockets, || self.distribute(&mut machines, abandoned, patience))
+            deadline.cutting_short(sockets, || self.distribute(&mut machines, abandoned, deadline))
         });
         self.machines.holds = machines.into_iter().map(|machine| machine.session).collect();
         lock(&self.machines.survey).expire();
@@ -117,7 +117,7 @@ impl Network {
                 let host = roster.find(name).and_then(|it| it.host.clone()).ok_or(failure)?;
                 let launcher = Launcher::new(self.dir(), &roster, self.program())?;
                 let never = AtomicBool::new(false);
-                let session = launcher.launch(&host, &Patience::new(limit, &never))?;
+                let session = launcher.launch(&host, &Deadline::new(limit, &never))?;
                 let mut started = [Started { session, host: Some(host) }];
                 enter(self.dir(), &mut roster, &mut started)?;
                 started[0].session.ask::<()>(&Request::Release)?;
@@ -147,14 +147,14 @@ impl Network {
         &self,
         placement: &Placement,
         roster: &mut Roster,
-        patience: &Patience<'_>,
+        deadline: &Deadline<'_>,
         on_progress: &dyn Fn(String),
     ) -> Result<Vec<Started>, LocalnetError> {
         match placement {
             Placement::Here => Ok(Vec::new()),
             Placement::Hosts(hosts) => {
                 on_progress(format!("starting synod on {} machines", hosts.len()));
-                launch_hosts(&Launcher::new(self.dir(), roster, self.program())?, hosts, patience)
+                launch_hosts(&Launcher::new(self.dir(), roster, self.program())?, hosts, deadline)
             }
             Placement::Slurm(options) => {
                 let cluster = SlurmCluster {
@@ -162,7 +162,7 @@ impl Network {
                     options: options.clone(),
                     ..SlurmCluster::default()
                 };
-                let sessions = slurm::launch(self.dir(), roster, &cluster, patience, on_progress)?;
+                let sessions = slurm::launch(self.dir(), roster, &cluster, deadline, on_progress)?;
                 Ok(sessions.into_iter().map(|session| Started { session, host: None }).collect())
             }
         }
@@ -173,7 +173,7 @@ impl Network {
         &mut self,
         machines: &mut [Started],
         abandoned: &[String],
-        patience: &Patience<'_>,
+        deadline: &Deadline<'_>,
     ) -> Result<Vec<Uncollected>, LocalnetError> {
         check_addresses(machines)?;
         let dir = self.dir().to_owned();
@@ -198,7 +198,7 @@ impl Network {
         let sent = in_parallel(machines, |Started { session, .. }| {
             let machine = session.machine.clone();
             for index in shares.get(machine.as_str()).into_iter().flatten() {
-                patience.check_stop()?;
+                deadline.check_stop()?;
                 let peer = &self.peers()[*index].name;
                 archive::send(&dir.join(peer), &machine, |file| session.upload(peer, file))?;
             }
@@ -267,10 +267,10 @@ impl Network {
 fn launch_hosts(
     launcher: &Launcher<'_>,
     hosts: &[Host],
-    patience: &Patience<'_>,
+    deadline: &Deadline<'_>,
 ) -> Result<Vec<Started>, LocalnetError> {
     let launch = |host: Host| {
-        launcher.launch(&host, patience).map(|session| Started { session, host: Some(host) })
+        launcher.launch(&host, deadline).map(|session| Started { session, host: Some(host) })
     };
     let (local, remote): (Vec<Host>, Vec<Host>) = hosts.iter().cloned().partition(Host::is_local);
     let mut results = in_parallel(remote, launch);

@@ -143,11 +143,11 @@ impl Session {
 
     fn exchange<T: DeserializeOwned>(
         &mut self,
-        patience: Duration,
+        timeout: Duration,
         begin: impl FnOnce(&mut Channel) -> io::Result<()>,
     ) -> Result<T, LocalnetError> {
         let channel = &mut self.channel;
-        let sent = channel.set_patience(Some(patience)).and_then(|()| begin(channel));
+        let sent = channel.set_timeout(Some(timeout)).and_then(|()| begin(channel));
         let answer = sent.and_then(|()| channel.receive::<Result<T, String>>());
         let answer = answer.unwrap_or_else(|error| Err(error.to_string()));
         answer.map_err(|reason| LocalnetError::machine(&self.machine, reason))

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use synod_experiment::escape;
 use synod_experiment::slurm::{SlurmCluster, SlurmJob};
 
-use super::patience::Patience;
+use super::deadline::Deadline;
 use super::roster::{self, Roster};
 use super::supervisor::{Assignment, Greeting};
 use super::{Session, archive, own_address_towards};
@@ -24,7 +24,7 @@ pub(super) fn launch(
     dir: &Path,
     roster: &mut Roster,
     cluster: &SlurmCluster,
-    patience: &Patience<'_>,
+    deadline: &Deadline<'_>,
     on_progress: &dyn Fn(String),
 ) -> Result<Vec<Session>, LocalnetError> {
     let job = submit(dir, roster, cluster)?;
@@ -66,7 +66,7 @@ pub(super) fn launch(
         let what = format!("waiting for {awaited} of Slurm's job {} ({state})", job.id);
         on_progress(what.clone());
         let log = missing.first().map_or("output".to_owned(), |name| format!("{name}.log"));
-        patience.check(|| what + &logs::printed(&folder.join(log)))?;
+        deadline.check(|| what + &logs::printed(&folder.join(log)))?;
         sleep(4 * POLL);
     }
 }

@@ -20,8 +20,8 @@ use sha2::{Digest as _, Sha256};
 use synod_machine::Bytes;
 
 use self::login::{Login, Turn};
+use super::deadline::Deadline;
 use super::hosts::{Destination, folder};
-use super::patience::Patience;
 use super::roster::{self, Roster};
 use super::supervisor::{Assignment, Greeting, MARK};
 use super::{Host, Session, archive};
@@ -72,12 +72,12 @@ impl<'a> Launcher<'a> {
     pub(super) fn launch(
         &self,
         host: &Host,
-        patience: &Patience<'_>,
+        deadline: &Deadline<'_>,
     ) -> Result<Session, LocalnetError> {
-        self.log_in(host, patience).inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
+        self.log_in(host, deadline).inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
     }
 
-    fn log_in(&self, host: &Host, patience: &Patience<'_>) -> Result<Session, LocalnetError> {
+    fn log_in(&self, host: &Host, deadline: &Deadline<'_>) -> Result<Session, LocalnetError> {
         // An error must not quote an earlier command's log.
         self.new_log(host)?;
         let mut login = Login::new();
@@ -86,11 +86,11 @@ impl<'a> Launcher<'a> {
                 if self.has_failed.load(Ordering::Relaxed) {
                     return Err(LocalnetError::Interrupted);
                 }
-                self.check(host, patience)?;
+                self.check(host, deadline)?;
                 thread::sleep(POLL);
                 continue;
             };
-            match self.attempt(host, &login, turn, patience)? {
+            match self.attempt(host, &login, turn, deadline)? {
                 Attempt::NoLogin(printed) if login.retry(&printed, Instant::now()) => {}
                 Attempt::NoLogin(printed) => {
                     let reason =
@@ -107,7 +107,7 @@ impl<'a> Launcher<'a> {
         host: &Host,
         login: &Login,
         turn: Turn,
-        patience: &Patience<'_>,
+        deadline: &Deadline<'_>,
     ) -> Result<Attempt, LocalnetError> {
         let failed = |reason: String| LocalnetError::machine(&host.name, reason);
         let folder = host.folder.as_deref().map(folder::split).transpose().map_err(failed)?;
@@ -131,7 +131,7 @@ impl<'a> Launcher<'a> {
                 greeting
             });
             while !talking.is_finished() {
-                if let Err(error) = self.check(host, patience) {
+                if let Err(error) = self.check(host, deadline) {
                     // That closes the pipes, and so ends the thread.
                     let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
                     return Err(error);
@@ -188,8 +188,8 @@ impl<'a> Launcher<'a> {
         Ok(serde_json::from_str(&output.next_word()?)?)
     }
 
-    fn check(&self, host: &Host, patience: &Patience<'_>) -> Result<(), LocalnetError> {
-        patience.check(|| {
+    fn check(&self, host: &Host, deadline: &Deadline<'_>) -> Result<(), LocalnetError> {
+        deadline.check(|| {
             format!("starting machine {}{}", host.name, logs::printed(&self.log_path(host)))
         })
     }
@@ -310,8 +310,8 @@ mod tests {
             ..Host::default()
         };
         let stop = AtomicBool::new(false);
-        let patience = Patience::new(Duration::from_secs(60), &stop);
-        launcher.launch(&host, &patience).expect_err("no supervisor starts").to_string()
+        let deadline = Deadline::new(Duration::from_secs(60), &stop);
+        launcher.launch(&host, &deadline).expect_err("no supervisor starts").to_string()
     }
 
     #[test]

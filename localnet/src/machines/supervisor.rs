@@ -137,7 +137,7 @@ impl Supervisor {
                 holds = matches!(request, Request::Hold);
                 self.was_held.store(true, Ordering::SeqCst);
             }
-            let patient = channel.set_patience(None);
+            let patient = channel.set_timeout(None);
             if patient.and_then(|()| self.share.answer(request, &mut channel)).is_err() {
                 break;
             }

@@ -20,7 +20,7 @@ use super::{MACHINES, Options, metrics, search, window};
 use crate::create::LOG;
 use crate::error::LocalnetError;
 use crate::machines::Placement;
-use crate::scenario::Blueprint;
+use crate::scenario::RealScenario;
 
 /// Runs cells with real processes, one at a time.
 #[derive(Clone, Debug)]
@@ -148,9 +148,16 @@ impl RealPeers {
                         Err(LocalnetError::unreal("attack", "`synod attack` attacks real peers"))
                     }
                     Workload::Chain(scenario) => {
-                        let blueprint = Blueprint::new(scenario, seed, |name| cell.read(name))?;
-                        window::measure(&blueprint, rate, cell.window, &experiment.energy, &options)
-                            .await
+                        let real_scenario =
+                            RealScenario::new(scenario, seed, |name| cell.read(name))?;
+                        window::measure(
+                            &real_scenario,
+                            rate,
+                            cell.window,
+                            &experiment.energy,
+                            &options,
+                        )
+                        .await
                     }
                     Workload::Search(config) => search::measure(config, seed, &options).await,
                 }

@@ -26,7 +26,7 @@ use crate::create::overlays_config;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::overlays::{search_message_kinds, wait_published};
-use crate::scenario::{Clock, Conductor, Schedule};
+use crate::scenario::{Clock, Schedule, ScheduleRunner};
 use crate::settings::{NODES_MAX, Settings};
 
 /// Runs the queries of a cell. Its processes end when this function returns or the calling thread
@@ -109,20 +109,20 @@ async fn run_queries(
     let mut meter = Meter::new(super::Traffic::Overlays);
     total_when_idle(mode, &mut meter, network).await;
     let clock = Clock::new(Time::ZERO);
-    let mut conductor = Conductor::new(Schedule::new(Vec::new(), &churn), clock, meter, &[]);
+    let mut runner = ScheduleRunner::new(Schedule::new(Vec::new(), &churn), clock, meter, &[]);
     // The background traffic, which is not caused by queries, in messages and bytes per second.
-    conductor.advance(network, None, idle_from).await?;
-    let first = conductor.meter.total(network).await;
-    conductor.advance(network, None, queries_from).await?;
-    let before = conductor.meter.total(network).await;
+    runner.advance(network, None, idle_from).await?;
+    let first = runner.meter.total(network).await;
+    runner.advance(network, None, queries_from).await?;
+    let before = runner.meter.total(network).await;
     let idle = total(&before.clone().since(&first).sent, IDLE_TIME.as_secs_f64());
     let started_at = clock.now();
     let (advanced, answers) = tokio::join!(
-        conductor.advance(network, None, due(workload.asks.len())),
+        runner.advance(network, None, due(workload.asks.len())),
         send_queries(mode, &clients, workload)
     );
     advanced?;
-    let counters = total_when_idle(mode, &mut conductor.meter, network).await.since(&before);
+    let counters = total_when_idle(mode, &mut runner.meter, network).await.since(&before);
     let seconds = clock.now().since(started_at).as_secs_f64();
     let ids: Vec<String> = network.peers().iter().map(|entry| entry.peer_id.to_string()).collect();
     let successful: Vec<SuccessfulQuery> = workload
@@ -166,7 +166,7 @@ async fn run_queries(
             ("leaves_max", *most as f64),
         ]);
     }
-    figures.extend(conductor.meter.memory_peak().map(|peak| ("memory_peak", peak)));
+    figures.extend(runner.meter.memory_peak().map(|peak| ("memory_peak", peak)));
     Ok(Measured { figures, sent: counters.sent, cpu_seconds: counters.cpu_seconds })
 }
 

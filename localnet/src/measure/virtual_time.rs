@@ -7,13 +7,13 @@ use synod_scenario::checked_run::{RunOptions, examine_observed};
 use synod_scenario::measure::measure_so_far;
 
 use super::costs::{Extent, MeasuredSpan};
-use crate::scenario::Blueprint;
+use crate::scenario::RealScenario;
 
 /// Simulates what [`run`](super::run()) runs. `watch` is called now and then, and can stop the run.
-pub fn simulate(blueprint: &Blueprint, mut watch: impl FnMut() -> Watch) -> MeasuredSpan {
-    let plan = blueprint.plan();
+pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) -> MeasuredSpan {
+    let plan = real_scenario.plan();
     let options =
-        RunOptions { checks: blueprint.scenario().checks.clone(), ..RunOptions::default() };
+        RunOptions { checks: real_scenario.scenario().checks.clone(), ..RunOptions::default() };
     let run = examine_observed(
         plan.clone(),
         &options,

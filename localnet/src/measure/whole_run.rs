@@ -11,7 +11,7 @@ use super::costs::{Extent, MeasuredSpan};
 use super::{Options, figures, on_network};
 use crate::error::LocalnetError;
 use crate::lifecycle::StartProgress;
-use crate::scenario::{Blueprint, Performance};
+use crate::scenario::{RealScenario, RunningScenario};
 use crate::status::SafetyViolation;
 
 /// The interval at which a run looks whether it has ended.
@@ -21,21 +21,21 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 /// receives progress messages. The processes end when this function returns or the calling thread
 /// ends.
 pub async fn run(
-    blueprint: &Blueprint,
+    real_scenario: &RealScenario,
     options: &Options<'_>,
     on_stage: impl Fn(String),
 ) -> Result<MeasuredSpan, LocalnetError> {
-    let plan = blueprint.plan();
+    let plan = real_scenario.plan();
     let on_start = |progress| {
         if let StartProgress::Starting { ready } = progress {
             on_stage(format!("{ready} of {} peers are connected", plan.graph.peer_count()));
         }
     };
-    on_network(blueprint, options, on_start, async |network| {
+    on_network(real_scenario, options, on_start, async |network| {
         // Peers make blocks while the others start.
         let first_height = network.status().await.height_max.map_or(0, |height| height.0);
-        let mut run = Performance::begin(network, plan)?;
-        let before = run.conductor.meter.total(run.network).await;
+        let mut run = RunningScenario::begin(network, plan)?;
+        let before = run.runner.meter.total(run.network).await;
         let from = run.now();
         let shortfall = loop {
             run.advance(plan.stop.time.min(run.now() + LOOK_INTERVAL)).await?;
@@ -52,7 +52,7 @@ pub async fn run(
             }
         };
         let window = from..run.now();
-        let counters = run.conductor.meter.total(run.network).await.since(&before);
+        let counters = run.runner.meter.total(run.network).await.since(&before);
         let violation = violation(&run).await;
         let seen = run.seen();
         let extent = Extent {
@@ -60,7 +60,7 @@ pub async fn run(
             blocks: seen.blocks.values().filter(|block| block.height > first_height).count() as u64,
             payments: seen.payments.len() as u64,
         };
-        let checks = &blueprint.scenario().checks;
+        let checks = &real_scenario.scenario().checks;
         let has_height = checks.contains(&Check::Agreement) && plan.stop.blocks != u64::MAX;
         let gossip = run.network.manifest().settings.gossip.name();
         let sent = counters.sent.iter().map(|(kind, count)| (kind.as_str(), count));
@@ -76,7 +76,7 @@ pub async fn run(
 
 /// Why the run has not reached its height with all honest peers on one tip, if it has not. At that
 /// height the payments end. Where blocks are made for payments only, the last get theirs first.
-async fn shortfall(run: &Performance<'_>, height: u64) -> Option<String> {
+async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
     let expected = run.plan.stop.blocks;
     if height < expected {
         return Some(format!("no progress: the chain has height {height}, expected {expected}"));
@@ -95,14 +95,13 @@ async fn shortfall(run: &Performance<'_>, height: u64) -> Option<String> {
         .then(|| format!("no agreement: peers have several tips, the highest at height {height}"))
 }
 
-async fn violation(run: &Performance<'_>) -> Option<String> {
+async fn violation(run: &RunningScenario<'_>) -> Option<String> {
     let status = run.network.status().await;
     let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
     let violation = SafetyViolation::find(honest.filter_map(|(_, peer)| peer.status.as_ref()))?;
     Some(violation.error().to_string())
 }
 
-fn is_honest(run: &Performance<'_>, index: usize) -> bool {
-    !run.plan.adversaries.contains_key(&PeerId(index as u32))
-        && !run.conductor.turned.contains(&index)
+fn is_honest(run: &RunningScenario<'_>, index: usize) -> bool {
+    !run.plan.adversaries.contains_key(&PeerId(index as u32)) && !run.runner.turned.contains(&index)
 }

@@ -10,7 +10,7 @@ use super::experiment::Measured;
 use super::figures::{self, commits};
 use super::{Options, on_network};
 use crate::error::LocalnetError;
-use crate::scenario::{Blueprint, Performance, Sightings};
+use crate::scenario::{RealScenario, RunningScenario, Sightings};
 
 /// The interval at which a run looks whether it can end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
@@ -19,32 +19,32 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// are committed after the window. Its processes end when this function returns or the calling
 /// thread ends.
 pub(super) async fn measure(
-    blueprint: &Blueprint,
+    real_scenario: &RealScenario,
     rate: Option<f64>,
     window: Window,
     energy: &EnergyModel,
     options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
-    let mut plan = blueprint.plan().clone();
+    let mut plan = real_scenario.plan().clone();
     plan.load.rate = rate.unwrap_or(plan.load.rate);
-    on_network(blueprint, options, drop, async |network| {
-        let mut run = Performance::begin(network, &plan)?;
+    on_network(real_scenario, options, drop, async |network| {
+        let mut run = RunningScenario::begin(network, &plan)?;
         let from = Time(window.warm_up.nanos()).max(run.now());
         let window = from..from + window.duration.duration();
         run.advance(window.start).await?;
-        let before = run.conductor.meter.total(run.network).await;
+        let before = run.runner.meter.total(run.network).await;
         run.advance(window.end).await?;
-        let counters = run.conductor.meter.total(run.network).await.since(&before);
+        let counters = run.runner.meter.total(run.network).await.since(&before);
         run.check_running()?;
         loop {
             run.advance(run.now() + LOOK_INTERVAL).await?;
-            let is_over = run.conductor.is_finished() && are_committed(&run.seen(), window.end);
+            let is_over = run.runner.is_finished() && are_committed(&run.seen(), window.end);
             if is_over || run.now() >= plan.stop.time {
                 break;
             }
         }
         let mut figures = figures::of_chain(&plan, &run.seen(), (&window, &counters), energy);
-        figures.extend(run.conductor.meter.memory_peak().map(|peak| ("memory_peak", peak)));
+        figures.extend(run.runner.meter.memory_peak().map(|peak| ("memory_peak", peak)));
         Ok(Measured { figures, sent: counters.sent, cpu_seconds: counters.cpu_seconds })
     })
     .await

@@ -8,7 +8,7 @@ use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
-use super::blueprint::gossip_of;
+use super::real_scenario::gossip_of;
 use crate::create::CONFIG;
 use crate::error::LocalnetError;
 use crate::manifest::Manifest;

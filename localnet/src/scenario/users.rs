@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use super::Clock;
-use super::blueprint::wallet_name;
+use super::real_scenario::wallet_name;
 use super::sightings::{Payment, Sightings, lock};
 use crate::error::LocalnetError;
 use crate::network::Network;

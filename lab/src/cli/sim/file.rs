@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
-use synod_localnet::scenario::Blueprint;
+use synod_localnet::scenario::RealScenario;
 use synod_machine::text;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
@@ -160,11 +160,11 @@ impl ScenarioFile {
     }
 
     /// The network of real nodes for a seed.
-    pub(super) fn blueprint(&self, seed: u64) -> Result<Blueprint, CommandError> {
+    pub(super) fn real_scenario(&self, seed: u64) -> Result<RealScenario, CommandError> {
         // These errors are the same for both hosts.
         self.plan(seed)?;
         let folder = self.path.parent().unwrap_or(Path::new(""));
-        Ok(Blueprint::new(&self.scenario, seed, |name| input::read_data(&folder.join(name)))?)
+        Ok(RealScenario::new(&self.scenario, seed, |name| input::read_data(&folder.join(name)))?)
     }
 
     /// Checks that `runs` runs like that of `plan` fit into the memory up to their ends, and

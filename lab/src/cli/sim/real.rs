@@ -55,11 +55,11 @@ pub(super) async fn run(
     seed: u64,
     gossip: Option<Gossip>,
 ) -> Result<Exit, CommandError> {
-    let mut blueprint = file.blueprint(seed)?;
+    let mut real_scenario = file.real_scenario(seed)?;
     if let Some(gossip) = gossip {
-        blueprint = blueprint.with_gossip(gossip)?;
+        real_scenario = real_scenario.with_gossip(gossip)?;
     }
-    let copy = blueprint.clone();
+    let copy = real_scenario.clone();
     let simulated = workers::compute(move || measure::simulate(&copy, workers::watch))?;
     let expected = Duration::from_secs_f64(simulated.seconds);
     if expected > PATIENCE {
@@ -80,7 +80,8 @@ pub(super) async fn run(
     let spinner = shell.spinner("starting real peers");
     let on_stage = |stage| spinner.set_message(stage);
     let measured =
-        unless_interrupted(async { Ok(measure::run(&blueprint, &options, on_stage).await?) }).await;
+        unless_interrupted(async { Ok(measure::run(&real_scenario, &options, on_stage).await?) })
+            .await;
     spinner.finish_and_clear();
     // After a failure the folder stays, because the error refers to the logs in it.
     if measured.is_ok() || is_interrupted() {
@@ -91,8 +92,8 @@ pub(super) async fn run(
     let comparison = RunComparison {
         file: file.path.display().to_string(),
         seed,
-        locations: blueprint.locations(),
-        approximations: blueprint.approximations(),
+        locations: real_scenario.locations(),
+        approximations: real_scenario.approximations(),
         lacked_cores: real.figures.get(CORE_WAIT_METRIC.name) > Some(&CORE_WAIT_SHARE_MAX),
         simulated,
         real,

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use synod_localnet::LocalnetError;
 use synod_localnet::network::Network;
-use synod_localnet::scenario::{Blueprint, emulation, first_peers};
+use synod_localnet::scenario::{RealScenario, emulation, first_peers};
 use synod_scenario::config::Founders;
 use synod_scenario::{Scenario, real};
 
@@ -46,13 +46,14 @@ fn every_field_reaches_real_nodes_or_is_refused_or_named_as_approximated() {
 
 /// All that a real run is given, without its random keys and ports. `None` if it is refused.
 fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
-    let blueprint = match Blueprint::new(scenario, scenario.seed, |name| cases.file(name)) {
+    let real_scenario = match RealScenario::new(scenario, scenario.seed, |name| cases.file(name)) {
         Err(LocalnetError::Unreal { .. }) => return None,
         other => other.expect("a valid scenario"),
     };
     let folder = tempfile::tempdir().expect("a temporary folder");
     let dir = folder.path().join("net");
-    let prepared = Network::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &blueprint);
+    let prepared =
+        Network::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &real_scenario);
     let network = prepared.unwrap_or_else(|it| panic!("{it}: {}", scenario.to_toml())).network;
     let manifest = network.manifest();
     let genesis = scenario.chain.genesis(scenario.peers, &Founders::simulated(&scenario.chain, 0));
@@ -65,7 +66,7 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
         emulation.routes.jitter.truncate(10);
         write!(text, "{:?}", (emulation, routes)).expect("a string can grow");
     }
-    let plan = blueprint.plan();
+    let plan = real_scenario.plan();
     let played = (first_peers(plan), &plan.load, &plan.churn, plan.stop, plan.blocks_above());
     Some(format!("{text}{played:?}{:?}", scenario.checks))
 }

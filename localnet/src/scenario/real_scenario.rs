@@ -22,7 +22,7 @@ const HASH_RATE: u64 = 20_000;
 
 /// A scenario that real nodes can run, for one seed.
 #[derive(Clone, Debug)]
-pub struct Blueprint {
+pub struct RealScenario {
     /// The scenario as a network stores it.
     scenario: Scenario,
     /// The path and text of each file that it names.
@@ -31,7 +31,7 @@ pub struct Blueprint {
     gossip: Gossip,
 }
 
-impl Blueprint {
+impl RealScenario {
     /// Checks a scenario. `read` returns the text of a file that it names.
     ///
     /// # Errors
@@ -228,12 +228,12 @@ mod tests {
         let base = tempfile::tempdir().expect("a directory");
         let scenario = Scenario::parse(SCENARIO).expect("a valid scenario");
         let read = |_: &str| Ok(",here,there\nhere,1,81\nthere,90,1\n".to_owned());
-        let blueprint = Blueprint::new(&scenario, 3, read).expect("real nodes can run it");
+        let real_scenario = RealScenario::new(&scenario, 3, read).expect("real nodes can run it");
         let prepared = Network::prepare_scenario(
             &base.path().join("net"),
             "-".as_ref(),
             &Default::default(),
-            &blueprint,
+            &real_scenario,
         );
         let network = prepared.expect("the directory is new").network;
         let genesis = load_genesis(&network.genesis_path()).expect("a genesis");

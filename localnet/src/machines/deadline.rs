@@ -11,13 +11,13 @@ use crate::network::POLL;
 /// How long a command waits for its machines.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Patience<'a> {
+pub struct Deadline<'a> {
     since: Instant,
     limit: Duration,
     stop: &'a AtomicBool,
 }
 
-impl<'a> Patience<'a> {
+impl<'a> Deadline<'a> {
     /// Waits for `limit` from now, or until `stop` is true.
     pub fn new(limit: Duration, stop: &'a AtomicBool) -> Self {
         Self { since: Instant::now(), limit, stop }

@@ -17,7 +17,8 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(800);
 
-pub(super) struct Patience {
+/// The pauses between the attempts of one payment.
+pub(super) struct Backoff {
     began: Instant,
     /// The coins of the last attempt, and since when the wallet has had them.
     coins: Vec<OutPoint>,
@@ -25,7 +26,7 @@ pub(super) struct Patience {
     pause: Duration,
 }
 
-impl Patience {
+impl Backoff {
     pub(super) const fn new(now: Instant) -> Self {
         Self { began: now, coins: Vec::new(), changed: now, pause: PAUSE_MIN }
     }
@@ -50,11 +51,11 @@ mod tests {
     /// The second of the last attempt, if the wallet gets new change in each of the first seconds.
     fn gives_up_at(moving_secs: u32) -> Option<u32> {
         let start = Instant::now();
-        let mut patience = Patience::new(start);
+        let mut backoff = Backoff::new(start);
         (0..1_000).find(|second| {
             let change = OutPoint { tx: TxId::default(), index: moving_secs.min(*second) };
             let now = start + Duration::from_secs((*second).into());
-            patience.next_pause(vec![change], now).is_none()
+            backoff.next_pause(vec![change], now).is_none()
         })
     }
 

@@ -41,7 +41,7 @@ impl Clock {
 }
 
 /// A schedule that is being executed.
-pub(crate) struct Conductor {
+pub(crate) struct ScheduleRunner {
     pub(crate) clock: Clock,
     /// It is read before peers are stopped, so that nothing that they have done is missed.
     pub(crate) meter: Meter,
@@ -53,7 +53,7 @@ pub(crate) struct Conductor {
     roles: Roles,
 }
 
-impl Conductor {
+impl ScheduleRunner {
     /// `started` are the peers that run.
     pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[usize]) -> Self {
         let started = started.iter().copied().collect();

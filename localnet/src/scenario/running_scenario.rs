@@ -14,7 +14,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::sightings::{self, Sightings, lock};
 use super::users::Users;
-use super::{Clock, Conductor, SCENARIO, Schedule};
+use super::{Clock, SCENARIO, Schedule, ScheduleRunner};
 use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::files;
@@ -23,17 +23,17 @@ use crate::network::Network;
 use crate::process::{self, PeerProcess};
 
 /// The id of the process that plays a network's scenario, in the network's directory.
-const CONDUCTOR_PID: &str = "scenario.pid";
+const PLAYER_PID: &str = "scenario.pid";
 /// What that process reports.
-const CONDUCTOR_LOG: &str = "scenario.log";
+const PLAYER_LOG: &str = "scenario.log";
 /// The interval at which it looks whether the network is still there.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The actions and the payments of a plan, under way.
-pub(crate) struct Performance<'a> {
+pub(crate) struct RunningScenario<'a> {
     pub(crate) network: &'a mut Network,
     pub(crate) plan: &'a ScenarioPlan,
-    pub(crate) conductor: Conductor,
+    pub(crate) runner: ScheduleRunner,
     seen: Arc<Mutex<Sightings>>,
     /// They are aborted when this is dropped.
     tasks: JoinSet<()>,
@@ -59,7 +59,7 @@ pub fn first_peers(plan: &ScenarioPlan) -> Vec<usize> {
     order
 }
 
-impl<'a> Performance<'a> {
+impl<'a> RunningScenario<'a> {
     /// Begins on a network whose [`first_peers`] are connected. The simulator's are so after
     /// [`START_SPREAD`], which is therefore the time of that moment.
     pub(crate) fn begin(
@@ -77,13 +77,13 @@ impl<'a> Performance<'a> {
         let users = Arc::new(Users::new(network, plan, Arc::clone(&seen), clock)?);
         let load = tasks.spawn(users.pay());
         let schedule = Schedule::new(plan.actions.clone(), &plan.churn);
-        let conductor =
-            Conductor::new(schedule, clock, Meter::new(Traffic::All), &first_peers(plan));
-        Ok(Self { network, plan, conductor, seen, tasks, load })
+        let runner =
+            ScheduleRunner::new(schedule, clock, Meter::new(Traffic::All), &first_peers(plan));
+        Ok(Self { network, plan, runner, seen, tasks, load })
     }
 
     pub(crate) fn now(&self) -> Time {
-        self.conductor.clock.now()
+        self.runner.clock.now()
     }
 
     pub(crate) fn seen(&self) -> MutexGuard<'_, Sightings> {
@@ -92,7 +92,7 @@ impl<'a> Performance<'a> {
 
     /// Goes on until a time.
     pub(crate) async fn advance(&mut self, until: Time) -> Result<(), LocalnetError> {
-        self.conductor.advance(self.network, Some(self.plan), until).await
+        self.runner.advance(self.network, Some(self.plan), until).await
     }
 
     pub(crate) fn end_load(&self) {
@@ -102,7 +102,7 @@ impl<'a> Performance<'a> {
     /// Fails if a full peer has ended without an action.
     pub(crate) fn check_running(&mut self) -> Result<(), LocalnetError> {
         let is_silent = |index: &usize| self.seen().tips.get(*index) == Some(&None);
-        let silent: Vec<usize> = self.conductor.started.iter().copied().filter(is_silent).collect();
+        let silent: Vec<usize> = self.runner.started.iter().copied().filter(is_silent).collect();
         match silent.into_iter().find(|index| self.network.has_ended(*index)) {
             Some(index) => Err(self.network.stopped_error(index)),
             None => Ok(()),
@@ -117,17 +117,17 @@ pub async fn play(
     mut on_error: impl FnMut(LocalnetError),
 ) -> Result<(), LocalnetError> {
     let (_, plan) = super::stored_plan(network.dir())?;
-    let mut performance = Performance::begin(network, &plan)?;
+    let mut running = RunningScenario::begin(network, &plan)?;
     loop {
-        performance.advance(performance.now() + LOOK_INTERVAL).await.unwrap_or_else(&mut on_error);
-        if performance.load.is_finished() {
-            performance.tasks.abort_all();
+        running.advance(running.now() + LOOK_INTERVAL).await.unwrap_or_else(&mut on_error);
+        if running.load.is_finished() {
+            running.tasks.abort_all();
         }
         // A paused child would be hung up if this process ended before it.
-        let network = &mut *performance.network;
+        let network = &mut *running.network;
         let has_ended = network.indices().into_iter().all(|index| network.has_ended(index));
-        let is_gone = network.conductor().is_none_or(|it| it.pid != std::process::id());
-        if is_gone || has_ended && performance.conductor.is_finished() {
+        let is_gone = network.scenario_player().is_none_or(|it| it.pid != std::process::id());
+        if is_gone || has_ended && running.runner.is_finished() {
             return Ok(());
         }
     }
@@ -135,18 +135,18 @@ pub async fn play(
 
 impl Network {
     /// Starts a process that runs [`play`]. It ends with the network.
-    pub fn start_conductor(&self, attached: bool) -> Result<(), LocalnetError> {
+    pub fn start_scenario_player(&self, attached: bool) -> Result<(), LocalnetError> {
         let supervisor = attached.then(std::process::id);
-        let [scenario, log] = [SCENARIO, CONDUCTOR_LOG].map(|name| self.dir().join(name));
+        let [scenario, log] = [SCENARIO, PLAYER_LOG].map(|name| self.dir().join(name));
         let child =
             process::spawn(self.program(), &["scenario", "play"], &scenario, &log, supervisor);
         let pid = child.map_err(|error| LocalnetError::io(self.program(), error))?.id();
-        files::write(&self.dir().join(CONDUCTOR_PID), format!("{pid}\n").as_bytes())
+        files::write(&self.dir().join(PLAYER_PID), format!("{pid}\n").as_bytes())
     }
 
     /// That process, if it runs.
-    pub(crate) fn conductor(&self) -> Option<PeerProcess> {
-        let pid = fs::read_to_string(self.dir().join(CONDUCTOR_PID)).ok()?.trim().parse().ok()?;
+    pub(crate) fn scenario_player(&self) -> Option<PeerProcess> {
+        let pid = fs::read_to_string(self.dir().join(PLAYER_PID)).ok()?.trim().parse().ok()?;
         let config = self.dir().join(SCENARIO);
         process::activity(pid, &config).map(|_| PeerProcess { pid, config })
     }
