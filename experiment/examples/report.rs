@@ -65,6 +65,7 @@ fn summary(place: Platform, suffix: &str) -> Summary {
                     runs: 5 - failed,
                     failed,
                     figures,
+                    unmeasured: BTreeMap::new(),
                     curve: Vec::new(),
                     carried: Vec::new(),
                     explanations: Vec::new(),
@@ -107,12 +108,7 @@ fn estimate(mean: f64, spread: f64) -> Estimate {
 }
 
 fn metrics(name: &impl Fn(&str) -> String) -> Vec<Metric> {
-    let metric = |text, unit: &str, about, better| Metric {
-        name: name(text),
-        unit: unit.into(),
-        about: name(about),
-        better,
-    };
+    let metric = |text, unit, about, better| Metric::new(&name(text), unit, &name(about), better);
     vec![
         metric(
             "delay_p50_ms",

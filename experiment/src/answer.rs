@@ -5,10 +5,12 @@ mod conditions;
 mod contest;
 mod opening;
 mod thresholds;
+mod unmeasured;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use synod_scenario::metrics::ChainMetric;
 use synod_scenario::real::approximations;
 
 use self::assumptions::Topic;
@@ -20,7 +22,7 @@ use crate::attack::{AttackKind, confirmations_needed};
 use crate::folder::{MODELS, Results};
 use crate::grid::{GridCell, Workload};
 use crate::precision::RUNS_MAX;
-use crate::record::{CORE_WAIT_METRIC, CORE_WAIT_SHARE_MAX};
+use crate::record::CORE_WAIT_SHARE_MAX;
 use crate::summarise::Runs;
 use crate::summary::{Better, Estimate, Metric, Platform, Summary};
 use crate::words::{self, capitalised, title};
@@ -147,7 +149,10 @@ pub(crate) fn answer(
     }
     let growths =
         headline.iter().filter_map(|metric| growth(summary, metric, &reference, compared));
-    let notes = cautions.iter().cloned().chain(growths).collect();
+    let is_asked_for =
+        |it: &&Metric| names.contains(&it.name) || experiment.show.contains(&it.name);
+    let unmeasured = unmeasured::notes(summary, manifest.metrics.iter().filter(is_asked_for));
+    let notes = cautions.iter().cloned().chain(growths).chain(unmeasured).collect();
     let of_contest = contest.as_ref().zip(compared).and_then(|(contest, axis)| {
         let lookup = Lookup::new(summary);
         ContestOpening { summary, contest, lookup, axis, reference: &reference }
@@ -269,22 +274,12 @@ fn cautions(
     cells: &[GridCell],
     headline: &[&Metric],
 ) -> Vec<String> {
-    let place_of = |is_affected: &dyn Fn(usize) -> bool| {
-        let marked =
-            summary.cells.iter().enumerate().map(|(at, cell)| (&cell.values[..], is_affected(at)));
-        let mut groups = words::group(&summary.axes, &marked.collect::<Vec<_>>()).into_iter();
-        let place = groups.find(|group| group.value)?.place;
-        Some(if place.is_empty() {
-            place
-        } else {
-            format!(" {}", place.replace("otherwise", "in most cells"))
-        })
+    let place_of = |is_affected: &dyn Fn(usize) -> bool| place_of(summary, is_affected);
+    let exceeds = |at: usize, metric: ChainMetric, limit: f64| {
+        summary.cells[at].figure(metric).is_some_and(|it| it.mean > limit)
     };
-    let exceeds = |at: usize, name: &str| {
-        summary.cells[at].figures.get(name).is_some_and(|it| it.mean > LOSS_MAX)
-    };
-    let overloaded =
-        place_of(&|at| exceeds(at, "unconfirmed_share") || exceeds(at, "refused_share"));
+    let losses = [ChainMetric::UnconfirmedShare, ChainMetric::RefusedShare];
+    let overloaded = place_of(&|at| losses.iter().any(|loss| exceeds(at, *loss, LOSS_MAX)));
     let cut_short = place_of(
         &|at| matches!(&cells[at].workload, Workload::Search(it) if it.is_flood_cut_short()),
     );
@@ -293,14 +288,11 @@ fn cautions(
     let is_single = summary.cells.iter().all(|cell| cell.runs < 2) && !headline.is_empty();
     let is_short =
         |at: usize| summary.cells[at].runs + summary.cells[at].failed < experiment.first_stage();
-    let is_mined = summary.cells.iter().any(|cell| cell.figures.contains_key("hashes_per_payment"))
-        && summary.metric("cpu_seconds_per_payment").is_some()
-        && headline.iter().any(|metric| metric.name == "joules_per_payment");
+    let is_mined = summary.has(ChainMetric::HashesPerPayment)
+        && summary.has(ChainMetric::CpuSecondsPerPayment)
+        && headline.iter().any(|metric| metric.id == Some(ChainMetric::JoulesPerPayment.into()));
     let [(_, _, hash_rate, _), ..] = experiment.energy.assumptions();
-    let starved = place_of(&|at| {
-        let waits = summary.cells[at].figures.get(CORE_WAIT_METRIC.name);
-        waits.is_some_and(|it| it.mean > CORE_WAIT_SHARE_MAX)
-    });
+    let starved = place_of(&|at| exceeds(at, ChainMetric::CoreWaitShare, CORE_WAIT_SHARE_MAX));
     let scenarios = cells.iter().filter_map(GridCell::scenario);
     let approximations: BTreeSet<&str> =
         scenarios.filter(|_| summary.place == Platform::Real).flat_map(approximations).collect();
@@ -338,6 +330,19 @@ fn cautions(
     let approximations =
         approximations.iter().map(|it| format!("Real nodes only approximate {it}."));
     notes.into_iter().flatten().chain(approximations).collect()
+}
+
+/// The affected cells in words, after a space. Empty if all are affected, and `None` if none is.
+/// `is_affected` gets the index of a cell.
+fn place_of(summary: &Summary, is_affected: &dyn Fn(usize) -> bool) -> Option<String> {
+    let marked =
+        summary.cells.iter().enumerate().map(|(at, cell)| (&cell.values[..], is_affected(at)));
+    let mut groups = words::group(&summary.axes, &marked.collect::<Vec<_>>()).into_iter();
+    let place = groups.find(|group| group.value)?.place;
+    if place.is_empty() {
+        return Some(place);
+    }
+    Some(format!(" {}", place.replace("otherwise", "in most cells")))
 }
 
 /// A cell that loses a larger share of its payments has not carried its load.

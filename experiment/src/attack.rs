@@ -7,12 +7,11 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine;
 use synod_scenario::attack::{COMPARED_BLOCK_TIME, Case, Finding, Measure, Model, Study, theory};
 use synod_scenario::config::Lottery;
+use synod_scenario::metrics::{AttackMetric, Figures};
 use synod_scenario::private_mining::Wait;
 use synod_scenario::{ScenarioError, Watch};
 
 use crate::grid::field_error;
-use crate::record::Figures;
-use crate::summary::{Better, MetricSpec};
 use crate::words::percent;
 
 /// The section `[attack]`. The fields mean what the options of `synod attack` mean; a kind ignores
@@ -109,108 +108,6 @@ impl Default for AttackConfig {
     }
 }
 
-/// The metrics of attacks.
-pub(crate) const METRICS: [MetricSpec; 16] = [
-    MetricSpec {
-        name: "attack_success",
-        unit: "",
-        better: Better::Less,
-        about: "the share of the attempts that took back a payment after its delivery",
-    },
-    MetricSpec {
-        name: "success_theory",
-        unit: "",
-        better: Better::Neither,
-        about: "its probability in theory, with this delay and this limit to the attacker's \
-                patience",
-    },
-    MetricSpec {
-        name: "success_rosenfeld",
-        unit: "",
-        better: Better::Neither,
-        about: "its probability by Rosenfeld 2014: an attacker that never gives up, and no delay",
-    },
-    MetricSpec {
-        name: "success_nakamoto",
-        unit: "",
-        better: Better::Neither,
-        about: "its probability by Nakamoto 2008, who lets honest blocks come at fixed times",
-    },
-    MetricSpec {
-        name: "success_pre_mining",
-        unit: "",
-        better: Better::Neither,
-        about: "its probability for an attacker that mines ahead, wins ties and never gives up",
-    },
-    MetricSpec {
-        name: "attacker_needs",
-        unit: "",
-        better: Better::More,
-        about: "the share of the hash rate, stake or validators from which on success is certain",
-    },
-    MetricSpec {
-        name: "merchant_wait",
-        unit: "s",
-        better: Better::Less,
-        about: "the time from the payment to the delivery, at a block time of 10 s; for work and \
-                stake, its expected value",
-    },
-    MetricSpec {
-        name: "forfeited_blocks",
-        unit: "",
-        better: Better::More,
-        about: "the attacker's blocks that earn no reward, in an attempt",
-    },
-    MetricSpec {
-        name: "culprits",
-        unit: "",
-        better: Better::More,
-        about: "validators whose guilt two certificates prove, in an attempt",
-    },
-    MetricSpec {
-        name: "attacker_blocks",
-        unit: "",
-        better: Better::Neither,
-        about: "blocks that the attacker finds in an attempt",
-    },
-    MetricSpec {
-        name: "revenue_share",
-        unit: "",
-        better: Better::Less,
-        about: "the attacker's share of the blocks of the chain",
-    },
-    MetricSpec {
-        name: "revenue_theory",
-        unit: "",
-        better: Better::Neither,
-        about: "that share by theory, or its bound for a grinding attacker",
-    },
-    MetricSpec {
-        name: "depth_mean",
-        unit: "blocks",
-        better: Better::Less,
-        about: "the mean number of blocks that are taken back after a partition",
-    },
-    MetricSpec {
-        name: "depth_theory",
-        unit: "blocks",
-        better: Better::Neither,
-        about: "that number in theory",
-    },
-    MetricSpec {
-        name: "attack_tries",
-        unit: "",
-        better: Better::Neither,
-        about: "the number of attempts",
-    },
-    MetricSpec {
-        name: "attack_blocks",
-        unit: "",
-        better: Better::Neither,
-        about: "the blocks of the chain, of which the attacker's revenue is a share",
-    },
-];
-
 impl AttackConfig {
     /// Checks the fields that the attack uses, and fills in the default that depends on its kind.
     pub(crate) fn checked(self) -> Result<Self, ScenarioError> {
@@ -290,49 +187,53 @@ impl AttackConfig {
     pub(crate) fn measure(&self, seed: u64, stop: &AtomicBool) -> Result<Option<Figures>, String> {
         let mut watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
         let findings = self.study(seed).run(1, &mut watch).map_err(|error| error.to_string())?;
-        let figures = self.figures(&findings.cells[0]).into_iter();
-        let figures = figures.filter_map(|(name, figure)| Some((name.to_owned(), figure?)));
-        Ok((!stop.load(Ordering::Relaxed)).then(|| figures.collect()))
+        let mut figures: Figures = AttackMetric::ALL.iter().map(|it| (*it, Err(NONE))).collect();
+        for (metric, value) in self.figures(&findings.cells[0]) {
+            figures.set(metric, value.ok_or(NONE));
+        }
+        Ok((!stop.load(Ordering::Relaxed)).then_some(figures))
     }
 
     /// The metrics, each with its value if the attack has one.
-    fn figures(&self, found: &Finding) -> Vec<(&'static str, Option<f64>)> {
-        let own = |name| (name, found.figure(name));
+    fn figures(&self, found: &Finding) -> Vec<(AttackMetric, Option<f64>)> {
+        use AttackMetric as M;
+        let own = |metric: M| (metric, found.figure(metric.spec().name));
         if self.counts_blocks() {
             return vec![
-                ("revenue_share", Some(found.value)),
-                ("revenue_theory", found.expected),
-                ("attack_blocks", found.figure("main_blocks")),
+                (M::RevenueShare, Some(found.value)),
+                (M::RevenueTheory, found.expected),
+                (M::AttackBlocks, found.figure("main_blocks")),
             ];
         }
-        let tries = ("attack_tries", Some(self.tries as f64));
+        let tries = (M::AttackTries, Some(self.tries as f64));
         if self.kind == AttackKind::Partition {
-            return vec![tries, own("depth_mean"), own("depth_theory")];
+            return vec![tries, own(M::DepthMean), own(M::DepthTheory)];
         }
         let mut figures = vec![
             tries,
-            ("attack_success", Some(found.value)),
-            ("success_theory", found.expected),
-            ("success_rosenfeld", found.figure("rosenfeld")),
-            ("success_nakamoto", found.figure("nakamoto")),
+            (M::AttackSuccess, Some(found.value)),
+            (M::SuccessTheory, found.expected),
+            (M::SuccessRosenfeld, found.figure("rosenfeld")),
+            (M::SuccessNakamoto, found.figure("nakamoto")),
         ];
-        let names =
-            ["attacker_blocks", "attacker_needs", "culprits", "forfeited_blocks", "merchant_wait"];
-        figures.extend(names.map(own));
+        let metrics =
+            [M::AttackerBlocks, M::AttackerNeeds, M::Culprits, M::ForfeitedBlocks, M::MerchantWait];
+        figures.extend(metrics.map(own));
         if matches!(self.kind, AttackKind::Majority | AttackKind::PreMining | AttackKind::Stake) {
             // The attacker's blocks are missing from the merchant's chain.
             let block_times = self.confirmations as f64 / (1.0 - self.share);
             let ahead = theory::pre_mining(self.share, self.confirmations, 1.0, None);
             figures.extend([
-                ("attacker_needs", Some(0.5)),
-                ("merchant_wait", Some(block_times * COMPARED_BLOCK_TIME.as_secs_f64())),
-                ("success_pre_mining", Some(ahead)),
+                (M::AttackerNeeds, Some(0.5)),
+                (M::MerchantWait, Some(block_times * COMPARED_BLOCK_TIME.as_secs_f64())),
+                (M::SuccessPreMining, Some(ahead)),
             ]);
         }
         figures
     }
 }
 
+const NONE: &str = "this attack has no such figure";
 /// More attempts belong in further runs, which can be made in parallel.
 const TRIES_MAX: u64 = 1_000_000;
 

@@ -99,12 +99,7 @@ mod tests {
     fn results() -> Results {
         let text = "name = \"two\"\nsearch = { mode = \"chord\", queries = 5 }\n\
                     [[axes]]\nname = \"peers\"\nfields = [\"peers\"]\nvalues = [64, 128]\n";
-        let metric = |name: &str| Metric {
-            name: name.into(),
-            unit: "s".into(),
-            about: "made up for this test".into(),
-            better: Better::Less,
-        };
+        let metric = |name| Metric::new(name, "s", "made up for this test", Better::Less);
         let record = |peers: &str, seed: u64, figures: &[(&str, f64)]| RunRecord {
             cell: vec![peers.to_owned()],
             seed,

@@ -9,21 +9,55 @@
 //!
 //! [carried]: synod_scenario::measure::carried_per_second
 
-use crate::config::Knee;
-use crate::summary::{Better, MetricSpec};
+use synod_scenario::measure::{RunLog, Throughput};
+use synod_scenario::metrics::{ChainMetric, Figures};
 
-/// The metric that the search measures.
-pub const KNEE_METRIC: MetricSpec = MetricSpec {
-    name: "knee",
-    unit: "1/s",
-    better: Better::More,
-    about: "the highest rate of payments that the network sustains; all other metrics are \
-            measured at a share of it",
-};
+use crate::config::Knee;
+use crate::record::RunRecord;
+
+/// The result of a search for the knee.
+#[derive(Clone, Debug)]
+pub struct KneeSearch {
+    /// The rate at which the cell is to be measured: the configured share of the knee.
+    pub measured_rate: f64,
+    knee: f64,
+    curve: Vec<(f64, f64)>,
+    carried: Vec<(f64, f64)>,
+}
+
+impl KneeSearch {
+    /// Searches for the knee, starting at the rate `first`. `run` measures a rate, and returns
+    /// `None` if it is stopped; then the search returns `None` too.
+    pub fn run(
+        config: &Knee,
+        first: f64,
+        mut run: impl FnMut(f64) -> Result<Option<(RunLog, Figures)>, String>,
+    ) -> Result<Option<Self>, String> {
+        let mut curve = Vec::new();
+        let mut carried = Vec::new();
+        let knee = find_knee(config, first, |rate| {
+            let Some((log, figures)) = run(rate)? else { return Ok(None) };
+            if let Ok(latency) = figures.get(ChainMetric::ClientLatencyP50) {
+                curve.push((rate, latency));
+            }
+            let throughput = log.throughput_by(Throughput::BetweenCommits);
+            carried.push((rate, throughput));
+            Ok(Some(throughput >= config.committed * rate))
+        })?;
+        Ok(knee.map(|knee| Self { measured_rate: config.share * knee, knee, curve, carried }))
+    }
+
+    /// Adds the knee, and the rates that were tried, to the record of the cell's run.
+    pub fn add_to(self, record: &mut RunRecord) {
+        record.figures.insert(ChainMetric::Knee.spec().name.to_owned(), self.knee);
+        record.curve = self.curve;
+        record.carried = self.carried;
+    }
+}
 
 /// Searches for the highest sustained rate, starting at `first`. `is_sustained` tests a rate, and
 /// returns `None` if the run is stopped; then the search returns `None` too.
-pub fn find_knee(
+fn find_knee(
     knee: &Knee,
     first: f64,
     mut is_sustained: impl FnMut(f64) -> Result<Option<bool>, String>,
@@ -33,11 +67,16 @@ pub fn find_knee(
     let mut rate = first;
     for _ in 0..=STEPS_MAX {
         let Some(sustains) = is_sustained(rate)? else { return Ok(None) };
-        *(if sustains { &mut sustained } else { &mut excessive }) = Some(rate);
+        if sustains {
+            sustained = Some(rate);
+            rate *= 2.0;
+        } else {
+            excessive = Some(rate);
+            rate *= 0.5;
+        }
         if sustained.is_some() && excessive.is_some() {
             break;
         }
-        rate *= if sustains { 2.0 } else { 0.5 };
     }
     let (mut low, mut high) = match (sustained, excessive) {
         (Some(low), Some(high)) => (low, high),
@@ -58,7 +97,11 @@ pub fn find_knee(
     while high > low * (1.0 + knee.precision) {
         let middle = (low * high).sqrt();
         let Some(sustains) = is_sustained(middle)? else { return Ok(None) };
-        *(if sustains { &mut low } else { &mut high }) = middle;
+        if sustains {
+            low = middle;
+        } else {
+            high = middle;
+        }
     }
     Ok(Some(low))
 }

@@ -133,7 +133,7 @@ mod tests {
     fn two_stages_give_narrow_intervals_that_keep_their_promise() {
         let text = "name = 'x'\nprecision = '5 %'\nheadline = ['time']\nattack.share = 0.1";
         let experiment = Experiment::parse(text).expect("the experiment is valid");
-        let metrics = [crate::record::metric(&("time", "s", Some(false), ""))];
+        let metrics = [Metric::new("time", "s", "", crate::summary::Better::Less)];
         let mut rng = Rng::new(1, 0, "noise");
         // Nearly normal, with a mean of 6 and a standard deviation of 1.
         let mut draw =

@@ -7,34 +7,21 @@ use std::time::{Duration, Instant};
 use nix::time::{ClockId, clock_gettime};
 use nix::unistd::gethostname;
 use serde::{Deserialize, Serialize};
-use synod_machine::Time;
+use synod_machine::{MessageCount, Time};
 use synod_scenario::config::Arrivals;
 use synod_scenario::measure::waits::{Explanation, explain};
-use synod_scenario::measure::{
-    CERTIFICATE_DELAY, CLIENT_METRICS, COUNTS, GOSSIP_REACH, METRICS, MeasureParams,
-    MeasuredPayment, MetricInfo, RECOVERY, SAFETY_AGAINST_PRE_MINING, THEORY_METRICS,
-    TRAFFIC_METRICS, carried_per_second, measure_with_energy,
-};
+use synod_scenario::measure::{MeasureParams, Measurement};
+use synod_scenario::metrics::{AttackMetric, ChainMetric, Figures, MetricId, SearchMetric};
 use synod_scenario::{ScenarioPlan, Watch};
 
+use crate::Experiment;
 use crate::config::Section;
 use crate::grid::{GridCell, Workload};
-use crate::knee::{KNEE_METRIC, find_knee};
-use crate::summary::{Better, Metric, MetricSpec, Platform, RunFailure};
-use crate::{Experiment, attack, search};
+use crate::knee::KneeSearch;
+use crate::summary::{Metric, Platform, RunFailure};
 
-/// The figure by which a real run knows that the machine lacked processor time.
-pub const CORE_WAIT_METRIC: MetricSpec = MetricSpec {
-    name: "core_wait_share",
-    unit: "",
-    better: Better::Less,
-    about: "the time that a node's threads waited for a core, as a share of the time measured",
-};
-/// Above this [`CORE_WAIT_METRIC`], the times of a real run are not to be trusted.
+/// Above this [`ChainMetric::CoreWaitShare`], the times of a real run are not to be trusted.
 pub const CORE_WAIT_SHARE_MAX: f64 = 0.1;
-
-/// The values of metrics by name.
-pub type Figures = BTreeMap<String, f64>;
 
 /// The measurements of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -43,8 +30,11 @@ pub struct RunRecord {
     pub cell: Vec<String>,
     /// The seed.
     pub seed: u64,
-    /// The metrics by name, without those that are undefined for this run.
-    pub figures: Figures,
+    /// The values of the metrics that were measured, by name.
+    pub figures: BTreeMap<String, f64>,
+    /// Why the others were not measured, by name. Records of early releases give no reasons.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unmeasured: BTreeMap<String, String>,
     /// The messages sent in the measurement window, by kind.
     pub sent: BTreeMap<String, SentMessages>,
     /// The payments of the measurement window: the time at which a peer acknowledged the payment,
@@ -65,6 +55,28 @@ pub struct RunRecord {
     /// saved; those of early releases have none.
     #[serde(skip)]
     pub digest: Option<String>,
+}
+
+impl RunRecord {
+    /// A record with these figures and messages, and nothing else.
+    pub fn new(figures: &Figures, sent: &BTreeMap<String, MessageCount>) -> Self {
+        let mut record = Self::default();
+        for (name, value) in figures.values() {
+            record.figures.insert(name.to_owned(), value);
+        }
+        for (name, reason) in figures.unmeasured() {
+            record.unmeasured.insert(name.to_owned(), reason.to_owned());
+        }
+        for (kind, &MessageCount { messages, bytes }) in sent {
+            record.sent.insert(kind.clone(), SentMessages { messages, bytes });
+        }
+        record
+    }
+
+    /// The value of a metric of the table, if it was measured.
+    pub(crate) fn figure(&self, id: impl Into<MetricId>) -> Option<f64> {
+        self.figures.get(id.into().spec().name).copied()
+    }
 }
 
 /// The messages of one kind.
@@ -92,6 +104,7 @@ pub struct RunCost {
 /// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[expect(clippy::large_enum_variant, reason = "nearly all outcomes are records")]
 pub enum RunOutcome {
     /// The run was completed.
     Done {
@@ -140,19 +153,10 @@ impl Runner for SimulationRunner {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         match experiment.section() {
-            Section::Attack => attack::METRICS.map(Metric::from).into(),
-            Section::Search => search::METRICS.map(Metric::from).into(),
+            Section::Attack => AttackMetric::ALL.iter().copied().map(Metric::of).collect(),
+            Section::Search => SearchMetric::ALL.iter().copied().map(Metric::of).collect(),
             Section::Scenario => {
-                let knee = experiment.knee.is_some().then(|| Metric::from(KNEE_METRIC));
-                let measured = METRICS
-                    .iter()
-                    .chain([&RECOVERY, &SAFETY_AGAINST_PRE_MINING])
-                    .chain(&CLIENT_METRICS)
-                    .chain(&COUNTS)
-                    .chain([&CERTIFICATE_DELAY, &GOSSIP_REACH])
-                    .chain(&THEORY_METRICS)
-                    .chain(&TRAFFIC_METRICS);
-                knee.into_iter().chain(measured.map(metric)).collect()
+                chain_metrics(experiment).filter(|it| it.is_simulated()).map(Metric::of).collect()
             }
         }
     }
@@ -170,7 +174,7 @@ impl Runner for SimulationRunner {
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
         let started_at = Instant::now();
         let cpu_before = thread_cpu();
-        let only_figures = |figures| RunRecord { figures, ..RunRecord::default() };
+        let only_figures = |figures: Figures| RunRecord::new(&figures, &BTreeMap::new());
         let record = match &cell.workload {
             Workload::Attack(attack) => attack.measure(seed, stop)?.map(only_figures),
             Workload::Chain(_) => measure_scenario(experiment, cell, seed, stop)?,
@@ -183,6 +187,12 @@ impl Runner for SimulationRunner {
         };
         Ok(record.map(|record| (RunRecord { cell: cell.values.clone(), seed, ..record }, cost)))
     }
+}
+
+/// The metrics of an experiment with chains, on any backend.
+pub fn chain_metrics(experiment: &Experiment) -> impl Iterator<Item = ChainMetric> {
+    let has_knee = experiment.knee.is_some();
+    ChainMetric::ALL.iter().copied().filter(move |it| has_knee || *it != ChainMetric::Knee)
 }
 
 /// Runs a cell in the simulator. If the experiment has a `knee`, first searches for it with the
@@ -204,84 +214,37 @@ fn measure_scenario(
     };
     let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
     let measure = |plan: ScenarioPlan| {
-        let measured = measure_with_energy(plan, &params, &experiment.energy, &mut &watch);
+        let measured = Measurement::of_window(plan, &params, &experiment.energy, &mut &watch);
         measured.map_err(|broken| broken.to_string())
     };
-    let mut knee_rate = None;
-    let mut curve = Vec::new();
-    let mut carried = Vec::new();
-    if let Some(knee) = &experiment.knee {
-        knee_rate = find_knee(knee, plan.load.rate, |rate| {
+    let mut knee = None;
+    if let Some(config) = &experiment.knee {
+        let search = KneeSearch::run(config, plan.load.rate, |rate| {
             let mut attempt = plan.clone();
             attempt.load.rate = rate;
             attempt.stop.time = params.until;
             // Constant intervals, so that random gaps between payments do not count as a lack of
             // capacity.
             attempt.load.arrivals = Arrivals::Constant;
-            let Some((measured, _)) = measure(attempt)? else { return Ok(None) };
-            curve
-                .extend(measured.figures.get("client_latency_p50").map(|latency| (rate, *latency)));
-            let carried_rate = carried_rate(&measured.payments, &params);
-            carried.push((rate, carried_rate));
-            Ok(Some(carried_rate >= knee.committed * rate))
+            Ok(measure(attempt)?.map(|(measurement, _)| (measurement.log, measurement.figures)))
         })?;
-        let Some(knee_rate) = knee_rate else { return Ok(None) };
-        plan.load.rate = knee.share * knee_rate;
+        let Some(search) = search else { return Ok(None) };
+        plan.load.rate = search.measured_rate;
+        knee = Some(search);
     }
-    let Some((measured, world)) = measure(plan)? else { return Ok(None) };
-    let mut explanations = Vec::new();
+    let Some((measurement, world)) = measure(plan)? else { return Ok(None) };
+    let mut record = RunRecord::new(&measurement.figures, &measurement.log.sent);
+    record.payments = measurement.payments().iter().map(|it| (it.at, it.took)).collect();
+    if let Some(knee) = knee {
+        knee.add_to(&mut record);
+    }
     if experiment.explain && seed == experiment.first_seed {
-        explanations = explain(&world, &params, &mut &watch);
+        record.explanations = explain(&world, &params, &mut &watch);
         if watch(1.0) == Watch::Stop {
             return Ok(None);
         }
     }
-    let sent = measured.sent.into_iter().map(|(kind, count)| {
-        let sent = SentMessages { messages: count.messages, bytes: count.bytes };
-        (kind.to_owned(), sent)
-    });
-    let figures =
-        measured.figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.name, rate)));
-    Ok(Some(RunRecord {
-        figures: figures.map(|(name, figure)| (name.to_owned(), figure)).collect(),
-        sent: sent.collect(),
-        payments: measured.payments.into_iter().map(|payment| (payment.at, payment.took)).collect(),
-        curve,
-        carried,
-        explanations,
-        ..RunRecord::default()
-    }))
-}
-
-/// The payments per second that the network carried, estimated as for real peers.
-fn carried_rate(payments: &[MeasuredPayment], params: &MeasureParams) -> f64 {
-    let from = params.from.since(Time::ZERO).as_secs_f64();
-    let span = params.until.since(params.from).as_secs_f64();
-    let commits = payments.iter().filter_map(|payment| Some(payment.at + payment.took? - from));
-    let mut commits: Vec<f64> = commits.filter(|at| *at <= span).collect();
-    commits.sort_by(f64::total_cmp);
-    let mut count = 0;
-    // The times of one block's payments differ by rounding.
-    let blocks = commits.chunk_by(|first, second| second - first < 1e-5).map(|block| {
-        count += block.len() as u64;
-        (block[0], count)
-    });
-    carried_per_second(&blocks.collect::<Vec<_>>(), payments.len() as f64 / span, span)
-}
-
-/// The description of one of the simulator's metrics.
-pub fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
-    let better = match more_is_better {
-        None => Better::Neither,
-        Some(false) => Better::Less,
-        Some(true) => Better::More,
-    };
-    Metric {
-        name: (*name).to_owned(),
-        unit: (*unit).to_owned(),
-        about: (*about).to_owned(),
-        better,
-    }
+    Ok(Some(record))
 }
 
 /// The message of a panic.

@@ -1,12 +1,12 @@
 //! The runs of an experiment that can be recorded for the live page: the first of each small,
 //! simulated cell with a chain.
 
+use synod_scenario::metrics::ChainMetric;
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::ExperimentError;
 use crate::folder::ExperimentFolder;
 use crate::grid::{GridCell, cell_name};
-use crate::knee::KNEE_METRIC;
 use crate::record::RunOutcome;
 use crate::summary::Platform;
 
@@ -54,7 +54,7 @@ pub fn recordable_runs<'a>(
             continue;
         };
         let Some(RunOutcome::Done { record, .. }) = folder.load(cell, seed)? else { continue };
-        let knee = experiment.knee.as_ref().zip(record.figures.get(KNEE_METRIC.name));
+        let knee = experiment.knee.as_ref().zip(record.figure(ChainMetric::Knee));
         runs.push(RecordableRun {
             label: format!("{}, seed {seed}", cell_name(&axes, &cell.values)),
             file: format!("{RECORDINGS}/{}-{seed}.html", cell.number),

@@ -12,10 +12,10 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use synod_scenario::metrics::{MetricId, Unit};
 use synod_scenario::stats::{self, Counts, Interval};
 
 pub(crate) use self::contrast::{Contrast, Scale};
-pub(crate) use self::shares::is_share;
 use crate::record::RunRecord;
 use crate::summary::Estimate;
 
@@ -35,14 +35,16 @@ struct Observation {
 }
 
 impl Sample {
-    pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a RunRecord>, metric: &str) -> Self {
+    /// The sample of the metric that has this name in the records.
+    pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a RunRecord>, name: &str) -> Self {
+        let id = MetricId::parse(name);
         let observe = |record: &RunRecord| {
-            let value = *record.figures.get(metric)?;
-            Some((record.seed, Observation { value, counts: shares::counts(record, metric) }))
+            let value = *record.figures.get(name)?;
+            let counts = id.and_then(|id| shares::counts(record, id, value));
+            Some((record.seed, Observation { value, counts }))
         };
         let by_seed: BTreeMap<_, _> = records.into_iter().filter_map(observe).collect();
-        // The reward distance is half the sum of the differences of shares.
-        let is_share = (is_share(metric) || metric == "reward_distance")
+        let is_share = id.is_some_and(|id| matches!(id.spec().unit, Unit::Fraction | Unit::Share))
             && by_seed.values().all(|run| (0.0..=1.0).contains(&run.value));
         Self { by_seed, is_share }
     }

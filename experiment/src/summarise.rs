@@ -30,6 +30,7 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
             runs: records.len() as u32,
             failed: failures.iter().filter(|failure| failure.cell == cell.values).count() as u32,
             figures: estimates(records, results),
+            unmeasured: unmeasured(records),
             curve: by_rate(records.iter().flat_map(|record| &record.curve), experiment.doubt),
             carried: by_rate(records.iter().flat_map(|record| &record.carried), experiment.doubt),
             explanations: records.iter().flat_map(|record| record.explanations.clone()).collect(),
@@ -90,6 +91,17 @@ fn estimates(
         (metric.clone(), sample.bounded(of_runs, doubt))
     };
     metrics.into_iter().map(estimate_of).collect()
+}
+
+/// The reasons of the runs for each metric that none of them has.
+fn unmeasured(records: &[&RunRecord]) -> BTreeMap<String, String> {
+    let mut reasons: BTreeMap<&String, BTreeSet<&str>> = BTreeMap::new();
+    for (name, reason) in records.iter().flat_map(|record| &record.unmeasured) {
+        reasons.entry(name).or_default().insert(reason);
+    }
+    reasons.retain(|name, _| records.iter().all(|record| !record.figures.contains_key(*name)));
+    let joined = |reasons: BTreeSet<&str>| Vec::from_iter(reasons).join(", or ");
+    reasons.into_iter().map(|(name, reasons)| (name.clone(), joined(reasons))).collect()
 }
 
 /// A figure at each rate that a search for the knee has tried. The searches of all seeds begin at

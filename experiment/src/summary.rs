@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use synod_scenario::measure::waits::Explanation;
+pub use synod_scenario::metrics::Better;
+use synod_scenario::metrics::MetricId;
 use synod_sim::model::{Rate, Span};
 
 use crate::answer::Answer;
@@ -53,6 +55,11 @@ impl Summary {
     /// The metric with this name, if a run has it.
     pub fn metric(&self, name: &str) -> Option<&Metric> {
         self.metrics.iter().find(|metric| metric.name == name)
+    }
+
+    /// Whether a run has this metric of the table.
+    pub(crate) fn has(&self, id: impl Into<MetricId>) -> bool {
+        self.metric(id.into().spec().name).is_some()
     }
 
     /// The indices of the axes that have several values.
@@ -123,8 +130,10 @@ pub(crate) fn number_with_unit(label: &str) -> Option<(f64, &'static str)> {
     plain.or_else(duration).or_else(bandwidth)
 }
 
-/// A metric.
+/// A metric as results store it. They may be from another release, with metrics that this program
+/// does not know.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredMetric")]
 pub struct Metric {
     /// The name in files, in lower case with underscores.
     pub name: String,
@@ -134,37 +143,42 @@ pub struct Metric {
     pub about: String,
     /// Which values are better.
     pub better: Better,
+    /// The metric of this name in the table, if there is one.
+    #[serde(skip)]
+    pub(crate) id: Option<MetricId>,
 }
 
-/// A [`Metric`] as a constant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MetricSpec {
-    /// The name in files, in lower case with underscores.
-    pub name: &'static str,
-    /// The unit, or an empty string for a plain number.
-    pub unit: &'static str,
-    /// Which values are better.
-    pub better: Better,
-    /// What the metric measures, in a sentence.
-    pub about: &'static str,
-}
+impl Metric {
+    /// A metric that need not be in the table.
+    pub fn new(name: &str, unit: &str, about: &str, better: Better) -> Self {
+        Self {
+            name: name.to_owned(),
+            unit: unit.to_owned(),
+            about: about.to_owned(),
+            better,
+            id: MetricId::parse(name),
+        }
+    }
 
-impl From<MetricSpec> for Metric {
-    fn from(MetricSpec { name, unit, better, about }: MetricSpec) -> Self {
-        Self { name: name.to_owned(), unit: unit.to_owned(), about: about.to_owned(), better }
+    /// A metric of the table.
+    pub fn of(id: impl Into<MetricId>) -> Self {
+        let spec = id.into().spec();
+        Self::new(spec.name, spec.unit.symbol(), spec.about, spec.better)
     }
 }
 
-/// Which values of a metric are better.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Better {
-    /// Smaller values.
-    Less,
-    /// Greater values.
-    More,
-    /// Neither: the metric is neutral.
-    Neither,
+#[derive(Deserialize)]
+struct StoredMetric {
+    name: String,
+    unit: String,
+    about: String,
+    better: Better,
+}
+
+impl From<StoredMetric> for Metric {
+    fn from(stored: StoredMetric) -> Self {
+        Self::new(&stored.name, &stored.unit, &stored.about, stored.better)
+    }
 }
 
 /// The results of a cell.
@@ -179,6 +193,9 @@ pub struct CellSummary {
     /// The estimates by the name of the metric. Metrics that none of the cell's runs has are
     /// missing.
     pub figures: BTreeMap<String, Estimate>,
+    /// Why no run has measured a metric, by its name. Runs of early releases give no reasons.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unmeasured: BTreeMap<String, String>,
     /// The rates that the searches for the knee have tried, in ascending order, and the clients'
     /// median latency at each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -189,6 +206,13 @@ pub struct CellSummary {
     /// What a median and a slow commit of the first run have waited for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
+}
+
+impl CellSummary {
+    /// The estimate of a metric of the table, if a run has it.
+    pub(crate) fn figure(&self, id: impl Into<MetricId>) -> Option<&Estimate> {
+        self.figures.get(id.into().spec().name)
+    }
 }
 
 /// The estimate of a metric in a cell.
@@ -263,4 +287,25 @@ pub struct RunFailure {
     pub seed: u64,
     /// The reason for the failure.
     pub reason: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::words::{is_share, title};
+
+    #[test]
+    fn a_stored_metric_is_looked_up_in_the_table_and_opens_even_if_it_is_not_there() {
+        let open = |name: &str| {
+            let stored =
+                json!({ "name": name, "unit": "", "about": "old words", "better": "less" });
+            let metric: Metric = serde_json::from_value(stored.clone()).expect("it can be read");
+            assert_eq!(json!(metric), stored);
+            (title(&metric), is_share(&metric))
+        };
+        assert_eq!(open("unconfirmed_share"), ("payments never confirmed".to_owned(), true));
+        assert_eq!(open("hash_rate"), ("hash rate".to_owned(), false));
+    }
 }

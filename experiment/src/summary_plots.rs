@@ -1,7 +1,8 @@
 //! The plots of an experiment: the few that carry its result, and one for each metric and numeric
 //! axis.
 
-use crate::knee::KNEE_METRIC;
+use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
+
 use crate::plot::{Plot, Point, Series};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
@@ -119,8 +120,8 @@ fn by_axis(
     let numbers = axis.numbers();
     let (factor, unit) =
         if words::is_share(metric) { (100.0, "%") } else { (1.0, metric.unit.as_str()) };
-    let theory = THEORIES.iter().find(|(name, _)| *name == metric.name).map(|(_, theory)| *theory);
-    let theory = theory.filter(|theory| numbers.is_some() && summary.metric(theory).is_some());
+    let theory = metric.id.and_then(theory_of);
+    let theory = theory.filter(|theory| numbers.is_some() && summary.has(*theory));
     let mut series: Vec<Series> = Vec::new();
     for cell in cells {
         let name = line_name(summary, cell, lines);
@@ -137,7 +138,7 @@ fn by_axis(
         series[index].points.push(point(x, figure, factor));
         series[index]
             .line
-            .extend(theory.and_then(|theory| Some((x, cell.figures.get(theory)?.mean * factor))));
+            .extend(theory.and_then(|theory| Some((x, cell.figure(theory)?.mean * factor))));
     }
     if theory.is_some() {
         series
@@ -163,7 +164,7 @@ fn by_axis(
 
 /// A [`knee_plot`] for each group of rivals, that of the reference first.
 fn knee_plots(summary: &Summary) -> Vec<Plot> {
-    if summary.metric(KNEE_METRIC.name).is_none() {
+    if !summary.has(ChainMetric::Knee) {
         return Vec::new();
     }
     let compared = compared_axis(summary);
@@ -190,13 +191,13 @@ fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<P
         Series { name: line_name(summary, cell, &Vec::from_iter(compared)), points, line }
     };
     let series: Vec<Series> = cells.iter().map(line).collect();
-    let knee = |(index, cell): (usize, &&CellSummary)| {
-        Some((index, cell.figures.get(KNEE_METRIC.name)?.mean))
-    };
+    let knee =
+        |(index, cell): (usize, &&CellSummary)| Some((index, cell.figure(ChainMetric::Knee)?.mean));
+    let latency = ChainMetric::ClientLatencyP50.spec();
     series.iter().any(|series| !series.points.is_empty()).then(|| Plot {
         title: format!("Latency by load{place}; a vertical line is a knee"),
         x: with_unit("carried load", PAYMENTS_PER_SECOND),
-        y: with_unit("median client latency", "s"),
+        y: with_unit(latency.title, latency.unit.symbol()),
         is_log_x: true,
         is_log: is_log(&series),
         series,
@@ -262,15 +263,22 @@ fn ratio(values: impl Iterator<Item = f64>) -> f64 {
     if low > 0.0 { high / low } else { 0.0 }
 }
 
-/// The metrics whose plots have another one as their lines.
-const THEORIES: [(&str, &str); 6] = [
-    ("busiest_per_question", "busiest_per_question_theory"),
-    ("client_latency_mean", "latency_theory"),
-    ("hops", "hops_theory"),
-    ("messages_per_question", "messages_per_question_theory"),
-    ("superpeers", "superpeers_theory"),
-    ("messages_to_decide", "messages_to_decide_theory"),
-];
+/// The metric that a plot of this one has as its lines.
+const fn theory_of(metric: MetricId) -> Option<MetricId> {
+    use MetricId::{Chain, Search};
+    Some(match metric {
+        Chain(ChainMetric::ClientLatencyMean) => Chain(ChainMetric::LatencyTheory),
+        Chain(ChainMetric::MessagesToDecide) => Chain(ChainMetric::MessagesToDecideTheory),
+        Search(SearchMetric::BusiestPerQuestion) => Search(SearchMetric::BusiestPerQuestionTheory),
+        Search(SearchMetric::Hops) => Search(SearchMetric::HopsTheory),
+        Search(SearchMetric::MessagesPerQuestion) => {
+            Search(SearchMetric::MessagesPerQuestionTheory)
+        }
+        Search(SearchMetric::Superpeers) => Search(SearchMetric::SuperpeersTheory),
+        _ => return None,
+    })
+}
+
 /// A plot has this many colours.
 const LINES_MAX: usize = 7;
 /// The values of an axis with this ratio usually grow by factors, as 4, 8 and 16 do.

@@ -1,6 +1,6 @@
 //! Results as tables: CSV and JSON for programs, Markdown for people.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
@@ -47,6 +47,7 @@ pub fn json_lines(results: &Results) -> String {
             "seed": record.seed,
             "digest": record.digest,
             "figures": record.figures,
+            "unmeasured": record.unmeasured,
             "sent": record.sent,
         });
         writeln!(text, "{line}").expect(WRITE_TO_STRING);
@@ -176,9 +177,7 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
         add(&row(labels.chain(figures).collect()));
     }
     add("");
-    for metric in &metrics {
-        add(&format!("- **{}**: {}.", title(metric), escape::markdown(&metric.about)));
-    }
+    metrics.iter().for_each(|metric| add(&definition(summary, metric)));
     let growths: Vec<_> = summary
         .growths
         .iter()
@@ -249,6 +248,17 @@ fn opening(summary: &Summary) -> Vec<String> {
         blocks.push(format!("![{}]({})", escape::markdown(&plot.title), figure_file(0, "svg")));
     }
     blocks
+}
+
+/// An item of a list that says what a metric measures, and why cells lack it.
+fn definition(summary: &Summary, metric: &Metric) -> String {
+    let mut text = format!("- **{}**: {}.", title(metric), escape::markdown(&metric.about));
+    let reasons = summary.cells.iter().filter_map(|cell| cell.unmeasured.get(&metric.name));
+    let reasons = Vec::from_iter(BTreeSet::from_iter(reasons));
+    if !reasons.is_empty() {
+        text += &format!(" Not measured where {}.", escape::markdown(&words::list(&reasons, "or")));
+    }
+    text
 }
 
 /// The name and unit of a metric in Markdown.

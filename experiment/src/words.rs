@@ -1,64 +1,17 @@
 //! Metrics, quantities and parts of a grid in words.
 
+use synod_scenario::metrics::Unit;
+
 use crate::summary::{Axis, Estimate, Metric, number_with_unit};
 
 /// What people call a metric.
 pub fn title(metric: &Metric) -> String {
-    let known = TITLES.iter().find(|(name, _)| *name == metric.name);
-    known.map_or_else(|| metric.name.replace('_', " "), |(_, title)| (*title).to_owned())
+    metric.id.map_or_else(|| metric.name.replace('_', " "), |id| id.spec().title.to_owned())
 }
-
-/// The titles of the metrics whose names do not read well.
-const TITLES: [(&str, &str); 44] = [
-    ("accept_share", "latency spent on acceptance"),
-    ("agree_share", "latency spent on gossip or votes"),
-    ("asked", "searches"),
-    ("attack_success", "attack's success"),
-    ("attacker_needs", "share that an attacker needs"),
-    ("block_delay_p50", "block delay to half of the peers"),
-    ("block_delay_p99", "block delay to 99 % of the peers"),
-    ("bytes_per_question", "bytes per search"),
-    ("client_latency_mean", "mean client latency"),
-    ("client_latency_p50", "median client latency"),
-    ("client_latency_p99", "client latency, 99th percentile"),
-    ("confirm_share", "latency spent on confirmations"),
-    ("cpu_seconds_per_payment", "processor time per payment"),
-    ("joules_per_payment", "energy per payment"),
-    ("knee", "capacity"),
-    ("latency_max", "longest latency"),
-    ("latency_mean", "mean latency"),
-    ("latency_p50", "median latency"),
-    ("latency_p95", "latency, 95th percentile"),
-    ("latency_p99", "latency, 99th percentile"),
-    ("load_max_over_mean", "busiest peer's load over the mean"),
-    ("messages_to_decide", "messages that decide a block"),
-    ("messages_per_question", "messages per search"),
-    ("messages_per_question_theory", "messages per search in theory"),
-    ("busiest_per_question", "busiest peer's messages per search"),
-    ("busiest_per_question_theory", "busiest peer's messages in theory"),
-    ("gossip_reach", "peers that gossip reaches"),
-    ("hops_theory", "hops in theory"),
-    ("superpeers_theory", "superpeers needed"),
-    ("offered_per_second", "payments offered"),
-    ("payments_per_second", "payments carried"),
-    ("revenue_share", "attacker's revenue"),
-    ("safety_time", "time until safe"),
-    ("safety_time_pre_mining", "time until safe from pre-mining"),
-    ("success_pre_mining", "success with pre-mining"),
-    ("merchant_wait", "merchant's wait"),
-    ("success", "success rate"),
-    ("success_nakamoto", "Nakamoto's theory"),
-    ("success_rosenfeld", "Rosenfeld's theory"),
-    ("success_theory", "success in theory"),
-    ("unconfirmed_share", "payments never confirmed"),
-    ("upkeep_bytes_per_peer_second", "upkeep bytes per peer"),
-    ("upkeep_messages_per_peer_second", "upkeep messages per peer"),
-    ("wait_share", "latency spent waiting for a block"),
-];
 
 /// Whether a metric is a share, which is shown in per cent.
 pub(crate) fn is_share(metric: &Metric) -> bool {
-    crate::sample::is_share(&metric.name)
+    metric.id.is_some_and(|id| id.spec().unit == Unit::Share)
 }
 
 /// A mean with half the width of its interval, in a unit that suits it: `29.6 ± 2.1 s`.
@@ -333,12 +286,15 @@ fn product(axes: &[Axis], all: &[&[String]], members: &[&[String]]) -> Option<St
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::metric;
+    use crate::summary::Better;
 
     #[test]
     fn estimates_have_a_unit_that_suits_them() {
         let show = |name, unit, mean: f64, low: f64, high: f64| {
-            estimate(&metric(&(name, unit, None, "")), &Estimate { mean, low, high, runs: 5 })
+            estimate(
+                &Metric::new(name, unit, "", Better::Neither),
+                &Estimate { mean, low, high, runs: 5 },
+            )
         };
         assert_eq!(show("latency", "s", 0.2261, 0.2211, 0.2311), "226 ± 5 ms");
         assert_eq!(show("latency", "s", 29.62, 27.5, 31.74), "29.6 ± 2.1 s");

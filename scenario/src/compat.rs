@@ -4,6 +4,8 @@
 mod fault_action;
 #[expect(deprecated, reason = "the old hosts use each other")]
 pub(crate) mod hosts;
+#[expect(deprecated, reason = "it defines released constants")]
+mod metrics;
 #[expect(deprecated, reason = "these are names in the old hosts")]
 mod overlays;
 #[expect(deprecated, reason = "it defines released types")]
@@ -30,6 +32,7 @@ pub(crate) mod root {
 
 /// Names in [`measure`](mod@crate::measure).
 pub(crate) mod measure {
+    pub use super::metrics::*;
     #[expect(deprecated, reason = "old names stay exported")]
     pub use super::plan::{block_messages, gossip_messages, recovery_start};
 }

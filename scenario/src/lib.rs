@@ -19,6 +19,7 @@ pub mod energy;
 pub mod forge;
 pub mod input;
 pub mod measure;
+pub mod metrics;
 mod mining_process;
 mod observe;
 pub mod oracle;

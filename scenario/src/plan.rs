@@ -98,7 +98,7 @@ impl ScenarioPlan {
         with_own_stream(self.gossip.clone(), self.seed, peer)
     }
 
-    /// The time from which [`RECOVERY`](crate::measure::RECOVERY) counts, if a run has faults.
+    /// The time from which the metric `recovery_time` counts, if a run has faults.
     pub fn recovery_start(&self) -> Option<Time> {
         let ends_faults = |action: &&Action| {
             matches!(action, Action::Heal { .. } | Action::Reconnect { .. } | Action::Repair { .. })

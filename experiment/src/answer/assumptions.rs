@@ -7,6 +7,7 @@ use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{Faults, Makers};
 use synod_scenario::Scenario;
 use synod_scenario::config::{Arrivals, GossipConfig, PeerSelection, Relay};
+use synod_scenario::metrics::ChainMetric;
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 
 use super::conditions;
@@ -86,7 +87,7 @@ pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell])
 
 fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
     let mut topics = Topics::new();
-    if summary.metric("safety_time").is_some() {
+    if summary.has(ChainMetric::SafetyTime) {
         let share = percent(experiment.attacker.share);
         let risk = percent(experiment.attacker.risk);
         let text = format!(
@@ -96,7 +97,7 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
         topics.push((Topic::Attacker, text));
     }
     // Records without processor time are from a version without this model.
-    if summary.metric("cpu_seconds_per_payment").is_some() {
+    if summary.has(ChainMetric::CpuSecondsPerPayment) {
         let describe = |(_, _, text, source): (&str, f64, String, Option<&str>)| {
             source.map(|source| format!("{text} ({source})")).unwrap_or(text)
         };

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::table::{cell_row, sortable, with_interval};
 use super::text::format_estimate;
 use super::{Page, section};
-use crate::summary::{Better, CellSummary, Estimate, Metric};
+use crate::summary::{Better, CellSummary, Metric};
 use crate::words::title;
 
 impl Page<'_> {
@@ -61,7 +61,7 @@ impl Page<'_> {
             @for (execution, cell) in cells.iter().enumerate() { (runs(execution, *cell)) }
             @for (index, metric) in self.grid.metrics.iter().enumerate() {
                 @for (execution, cell) in cells.iter().enumerate() {
-                    (mean(index, execution, cell.and_then(|cell| cell.figures.get(&metric.name))))
+                    (mean(metric, index, execution, *cell))
                 }
             }
         }
@@ -92,9 +92,18 @@ fn runs(execution: usize, cell: Option<&CellSummary>) -> Markup {
     }
 }
 
-fn mean(metric_index: usize, execution: usize, estimate: Option<&Estimate>) -> Markup {
-    let Some(estimate) = estimate else {
-        return html! { td class="none" data-metric=(metric_index) data-run=(execution) { "–" } };
+fn mean(
+    metric: &Metric,
+    metric_index: usize,
+    execution: usize,
+    cell: Option<&CellSummary>,
+) -> Markup {
+    let Some(estimate) = cell.and_then(|cell| cell.figures.get(&metric.name)) else {
+        let reason = cell.and_then(|cell| cell.unmeasured.get(&metric.name));
+        let hint = reason.map(|reason| format!("not measured: {reason}"));
+        return html! {
+            td class="none" data-metric=(metric_index) data-run=(execution) title=[hint] { "–" }
+        };
     };
     let noun = if estimate.runs == 1 { "run" } else { "runs" };
     let hint = format!("{}, {} {noun}", estimate.mean, estimate.runs);

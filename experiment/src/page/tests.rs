@@ -36,12 +36,8 @@ fn with_suffix(suffix: &str) -> Summary {
         values: ["100", "1000"].map(String::from).to_vec(),
         unit: String::new(),
     };
-    let metric = |text: &str, unit: &str, better| Metric {
-        name: name(text),
-        unit: name(unit),
-        about: name("what it is"),
-        better,
-    };
+    let metric =
+        |text, unit, better| Metric::new(&name(text), &name(unit), &name("what it is"), better);
     let estimate = |mean: f64| Estimate { mean, low: mean - 0.5, high: mean + 0.5, runs: 4 };
     let mut cells = Vec::new();
     for (peers_index, peers) in ["100", "1000"].into_iter().enumerate() {
@@ -56,6 +52,7 @@ fn with_suffix(suffix: &str) -> Summary {
                 runs: 4,
                 failed: gossip_index as u32,
                 figures,
+                unmeasured: BTreeMap::new(),
                 curve: Vec::new(),
                 carried: Vec::new(),
                 explanations: Vec::new(),

@@ -1,35 +1,33 @@
-//! Which metrics are shares, and on which counts they rest.
+//! The counts on which shares of successes rest.
 
+use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 use synod_scenario::stats::Counts;
 
 use crate::record::RunRecord;
 
-/// Whether the metric with this name is a share, which lies between 0 and 1.
-pub(crate) fn is_share(metric: &str) -> bool {
-    metric.ends_with("_share")
-        || metric.ends_with("_rate")
-        || metric.contains("success")
-        || metric == "gossip_reach"
-        || metric == "revenue_theory"
-}
-
 /// The successes and trials of a run, if the metric is a share of successes and the record tells
-/// its trials.
-pub(super) fn counts(record: &RunRecord, metric: &str) -> Option<Counts> {
-    let figure = |name: &str| record.figures.get(name).copied();
-    let share = figure(metric).filter(|share| (0.0..=1.0).contains(share))?;
+/// its trials. `share` is the metric's value in the run.
+pub(super) fn counts(record: &RunRecord, metric: MetricId, share: f64) -> Option<Counts> {
+    use MetricId::{Attack, Chain, Search};
+    if !(0.0..=1.0).contains(&share) {
+        return None;
+    }
     // Simulated runs list their payments, and real ones count them.
-    let payments = || figure("payments_accepted").unwrap_or(record.payments.len() as f64);
+    let listed = record.payments.len() as f64;
+    let payments = record.figure(ChainMetric::PaymentsAccepted).unwrap_or(listed);
     let trials = match metric {
-        "attack_success" => figure("attack_tries")?,
+        Attack(AttackMetric::AttackSuccess) => record.figure(AttackMetric::AttackTries)?,
+        Attack(AttackMetric::RevenueShare) => record.figure(AttackMetric::AttackBlocks)?,
         // Each block of the chain has a height of its own.
-        "fork_rate" => figure("blocks_found")? * (1.0 - figure("stale_rate").unwrap_or(0.0)),
+        Chain(ChainMetric::ForkRate) => {
+            let stale_rate = record.figure(ChainMetric::StaleRate).unwrap_or(0.0);
+            record.figure(ChainMetric::BlocksFound)? * (1.0 - stale_rate)
+        }
         // The share is that of the whole run, which has at least the payments of the window.
-        "refused_share" if share < 1.0 => payments() / (1.0 - share),
-        "revenue_share" => figure("attack_blocks")?,
-        "stale_rate" => figure("blocks_found")?,
-        "success" => figure("asked")?,
-        "unconfirmed_share" => payments(),
+        Chain(ChainMetric::RefusedShare) if share < 1.0 => payments / (1.0 - share),
+        Chain(ChainMetric::StaleRate) => record.figure(ChainMetric::BlocksFound)?,
+        Chain(ChainMetric::UnconfirmedShare) => payments,
+        Search(SearchMetric::Success) => record.figure(SearchMetric::Asked)?,
         _ => return None,
     };
     let trials = trials.round().min(TRIALS_MAX);

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_scenario::metrics::{ChainMetric, MetricId};
 use synod_scenario::{ScenarioPlan, stats};
 
 use super::Runs;
@@ -42,13 +43,7 @@ pub(super) fn growths(
         {
             let x = |cell: &GridCell| x_of[&cell.values[index]];
             let Some(exponent) = exponent(&metric.name, line, runs, x, doubt) else { continue };
-            let expected = |cell: &&GridCell| match metric.name.as_str() {
-                "messages_per_block" => log_point(x(cell), expected_gossip_messages(cell)?),
-                "votes_per_block" => {
-                    log_point(x(cell), plan(cell)?.chain.rule().votes_per_block()?)
-                }
-                _ => None,
-            };
+            let expected = |cell: &&GridCell| log_point(x(cell), predicted(metric.id?, cell)?);
             let theory = line.iter().map(expected).collect::<Option<Vec<_>>>();
             growths.push(Growth {
                 metric: metric.name.clone(),
@@ -119,10 +114,17 @@ fn log_point(x: f64, y: f64) -> Option<(f64, f64)> {
 /// The minimum number of different values on an axis for which a power law is fitted.
 const GROWTH_POINTS_MIN: usize = 3;
 
-/// The gossip of a block. The metric also counts messages for payments, but they grow in the same
-/// way.
-fn expected_gossip_messages(cell: &GridCell) -> Option<f64> {
-    plan(cell).filter(|plan| !plan.chain.about().is_final())?.block_messages()
+/// The value of a metric in a cell, if theory predicts one.
+fn predicted(metric: MetricId, cell: &GridCell) -> Option<f64> {
+    match metric {
+        // The gossip of a block. The metric also counts messages for payments, but they grow in the
+        // same way.
+        MetricId::Chain(ChainMetric::MessagesPerBlock) => {
+            plan(cell).filter(|plan| !plan.chain.about().is_final())?.block_messages()
+        }
+        MetricId::Chain(ChainMetric::VotesPerBlock) => plan(cell)?.chain.rule().votes_per_block(),
+        _ => None,
+    }
 }
 
 fn plan(cell: &GridCell) -> Option<ScenarioPlan> {

@@ -34,12 +34,7 @@ impl Runner for Formula {
     }
 
     fn metrics(&self, _: &Experiment) -> Vec<Metric> {
-        vec![Metric {
-            name: "time".into(),
-            unit: "s".into(),
-            about: "made up".into(),
-            better: Better::Less,
-        }]
+        vec![Metric::new("time", "s", "made up", Better::Less)]
     }
 
     fn jobs_max(&self) -> usize {

@@ -99,6 +99,32 @@ fn the_same_experiment_writes_the_same_bytes_and_summarises_every_cell() {
     assert!(comparison.changes.is_empty() && comparison.compared > 50, "{comparison:?}");
 }
 
+#[test]
+fn every_output_says_why_a_metric_was_not_measured() {
+    let runs = tempfile::tempdir().expect("a temporary directory can be created");
+    let text = SMALL.replace("values = [4, 8]", "values = [4]");
+    let text = format!("show = ['latency_p50', 'votes_per_block', 'recovery_time']\n{text}");
+    let (folder, _, summary) = run(runs.path(), &text, &SimulationRunner);
+    let reason = "no proposals or votes were sent";
+    assert_eq!(summary.cells[0].unmeasured["votes_per_block"], reason);
+    assert!(!summary.cells[0].figures.contains_key("votes_per_block"));
+    assert!(!summary.cells[1].unmeasured.contains_key("votes_per_block"));
+    for note in [
+        "Not measured with pow, because no proposals or votes were sent: votes per block.",
+        "Not measured, because the run has no fault to recover from: recovery time.",
+    ] {
+        assert!(summary.answer.details().contains(&note.to_owned()), "{:?}", summary.answer.notes);
+    }
+    for (name, part) in [
+        ("records.jsonl", format!(r#""votes_per_block":"{reason}""#)),
+        ("summary.md", format!("Not measured where {reason}.")),
+        ("report.html", format!(r#"title="not measured: {reason}""#)),
+    ] {
+        let text = fs::read_to_string(folder.path().join(name)).expect(name);
+        assert!(text.contains(&part), "{name} lacks `{part}`");
+    }
+}
+
 /// A runner that makes up its measurements: a time that is proportional to the number of peers,
 /// with noise.
 pub(super) struct FakeRunner {
@@ -122,12 +148,7 @@ impl Runner for FakeRunner {
     }
 
     fn metrics(&self, _: &Experiment) -> Vec<Metric> {
-        vec![Metric {
-            name: "time".into(),
-            unit: "s".into(),
-            about: "made up".into(),
-            better: Better::Less,
-        }]
+        vec![Metric::new("time", "s", "made up", Better::Less)]
     }
 
     fn jobs_max(&self) -> usize {

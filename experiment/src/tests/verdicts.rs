@@ -5,8 +5,8 @@ use std::sync::atomic::AtomicBool;
 use super::runs::run;
 use crate::folder::Results;
 use crate::grid::{self, GridCell};
-use crate::record::{RunCost, RunRecord, Runner, metric};
-use crate::summary::{Estimate, Growth, Metric, Platform};
+use crate::record::{RunCost, RunRecord, Runner};
+use crate::summary::{Better, Estimate, Growth, Metric, Platform};
 use crate::{Experiment, summarise, table};
 
 /// The results of an experiment whose figures follow from the cell's number and the seed.
@@ -27,7 +27,10 @@ impl Runner for MadeUp<'_> {
     }
 
     fn metrics(&self, _: &Experiment) -> Vec<Metric> {
-        vec![metric(&("time", "s", Some(false), "")), metric(&("success", "", Some(true), ""))]
+        vec![
+            Metric::new("time", "s", "", Better::Less),
+            Metric::new("success", "", "", Better::More),
+        ]
     }
 
     fn jobs_max(&self) -> usize {

@@ -7,6 +7,8 @@ use serde::Serialize;
 use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
 use synod_scenario::ScenarioPlan;
+use synod_scenario::measure::ProcessUsage;
+use synod_scenario::metrics::Figures;
 
 /// What peers have done.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +22,8 @@ pub(super) struct Counters {
     pub(super) cpu_seconds: f64,
     /// How long threads have waited for a core, where the system reports it.
     pub(super) core_wait_seconds: Option<f64>,
+    /// In the total of all peers, the mean of their memory peaks, where the system reports them.
+    pub(super) memory_peak_bytes: Option<f64>,
 }
 
 impl Counters {
@@ -54,6 +58,18 @@ impl Counters {
         self.core_wait_seconds = self.core_wait_seconds.map(|seconds| (seconds - waited).max(0.0));
         self
     }
+
+    /// The usage of processes that have run for so many seconds together.
+    pub(super) fn usage(&self, peer_seconds: f64) -> ProcessUsage {
+        let mut usage = ProcessUsage::default();
+        usage.peer_seconds = peer_seconds;
+        usage.cpu_seconds = self.cpu_seconds;
+        usage.core_wait_seconds = self.core_wait_seconds;
+        usage.memory_peak_bytes = self.memory_peak_bytes;
+        usage.wire_bytes = self.wire_bytes;
+        usage.signatures = self.signatures;
+        usage
+    }
 }
 
 /// The length of a run, and what it has made.
@@ -87,8 +103,9 @@ pub struct MeasuredSpan {
     pub wire_bytes: Option<u64>,
     /// The number of messages per block and payment.
     pub costs: MessageCosts,
-    /// The figures that experiments have, by their names.
-    pub figures: BTreeMap<&'static str, f64>,
+    /// The figures that experiments have.
+    #[serde(flatten)]
+    pub figures: Figures,
     /// Why a check of the scenario has failed, if one has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
@@ -153,7 +170,7 @@ impl MeasuredSpan {
             costs: MessageCosts::of(&messages, extent, block_time, plan.load.rate),
             messages,
             wire_bytes: None,
-            figures: BTreeMap::new(),
+            figures: Figures::default(),
             failed: None,
         }
     }

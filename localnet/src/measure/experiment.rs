@@ -1,6 +1,5 @@
 //! Runs an experiment's cells with real processes.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,13 +8,11 @@ use std::time::{Duration, Instant};
 
 use synod_experiment::Experiment;
 use synod_experiment::grid::{GridCell, Workload};
-use synod_experiment::knee::{KNEE_METRIC, find_knee};
-use synod_experiment::record::{
-    RunCost, RunRecord, Runner, SentMessages, SimulationRunner, computer_name,
-};
+use synod_experiment::knee::KneeSearch;
+use synod_experiment::record::{RunCost, RunRecord, Runner, computer_name};
 use synod_experiment::summary::{Metric, Platform};
-use synod_machine::MessageCount;
 
+use super::figures::Measured;
 use super::{MACHINES, Options, metrics, search, window};
 use crate::create::LOG;
 use crate::error::LocalnetError;
@@ -42,18 +39,9 @@ impl Runner for RealPeers {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         if experiment.search.is_empty() {
-            let knee = experiment.knee.map(|_| Metric::from(KNEE_METRIC));
-            return knee.into_iter().chain(metrics::of_chains()).collect();
+            return metrics::of_chains(experiment);
         }
-        // The figures of the simulator, without the distribution of load and the messages for
-        // publishing, which nodes do not report.
-        let is_reported =
-            |name: &str| !name.starts_with("load_") && name != "publish_messages_per_copy";
-        let common = SimulationRunner
-            .metrics(experiment)
-            .into_iter()
-            .filter(|metric| is_reported(&metric.name));
-        common.chain(metrics::of_processes()).collect()
+        metrics::of_searches().map(Metric::of).collect()
     }
 
     /// One, because two networks on one machine would disturb each other's measurements.
@@ -69,43 +57,22 @@ impl Runner for RealPeers {
         stop: &AtomicBool,
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
         let started_at = Instant::now();
-        let mut knee_rate = None;
-        let mut curve = Vec::new();
-        let mut carried = Vec::new();
-        if let Some((knee, scenario)) = experiment.knee.as_ref().zip(cell.scenario()) {
+        let measure = |rate| self.measure(experiment, cell, seed, rate, stop);
+        let mut knee = None;
+        if let Some((config, scenario)) = experiment.knee.as_ref().zip(cell.scenario()) {
             let first_rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
-            knee_rate = find_knee(knee, first_rate, |rate| {
-                let Some(Measured { figures, .. }) =
-                    self.measure(experiment, cell, seed, Some(rate), stop)?
-                else {
-                    return Ok(None);
-                };
-                curve.extend(figures.get("client_latency_p50").map(|latency| (rate, *latency)));
-                let carried_rate = figures.get("payments_per_second").copied().unwrap_or(0.0);
-                carried.push((rate, carried_rate));
-                Ok(Some(carried_rate >= knee.committed * rate))
-            })?;
+            let run = |rate| Ok(measure(Some(rate))?.map(|it| (it.log, it.figures)));
+            let Some(search) = KneeSearch::run(config, first_rate, run)? else { return Ok(None) };
+            knee = Some(search);
         }
-        let rate = experiment.knee.zip(knee_rate).map(|(knee, rate)| knee.share * rate);
-        let Some(Measured { figures, sent, cpu_seconds }) =
-            self.measure(experiment, cell, seed, rate, stop)?
-        else {
-            return Ok(None);
-        };
-        let figures = figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.name, rate)));
-        let figures = figures.map(|(name, figure)| (name.to_owned(), figure)).collect();
-        let sent = sent.into_iter().map(|(kind, MessageCount { messages, bytes })| {
-            (kind, SentMessages { messages, bytes })
-        });
-        let record = RunRecord {
-            cell: cell.values.clone(),
-            seed,
-            figures,
-            sent: sent.collect(),
-            curve,
-            carried,
-            ..RunRecord::default()
-        };
+        let rate = knee.as_ref().map(|knee| knee.measured_rate);
+        let Some(Measured { log, figures }) = measure(rate)? else { return Ok(None) };
+        let mut record = RunRecord::new(&figures, &log.sent);
+        record.cell.clone_from(&cell.values);
+        record.seed = seed;
+        if let Some(knee) = knee {
+            knee.add_to(&mut record);
+        }
         let cost = RunCost {
             machine: match &self.placement {
                 Placement::Hosts(hosts) => {
@@ -114,7 +81,7 @@ impl Runner for RealPeers {
                 Placement::Here | Placement::Slurm(_) => computer_name(),
             },
             wall_seconds: started_at.elapsed().as_secs_f64(),
-            cpu_seconds,
+            cpu_seconds: log.cpu_seconds.unwrap_or_default(),
         };
         Ok(Some((record, cost)))
     }
@@ -204,13 +171,4 @@ async fn stopped(stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-}
-
-/// The measurements of a run.
-pub(super) struct Measured {
-    pub(super) figures: BTreeMap<&'static str, f64>,
-    /// The messages that all peers sent within the window, by kind.
-    pub(super) sent: BTreeMap<String, MessageCount>,
-    /// The processor time of all peers within the window, in seconds.
-    pub(super) cpu_seconds: f64,
 }

@@ -66,13 +66,13 @@ impl Meter {
     /// Reads all peers, and returns the sum of what they have done since the network started.
     pub(super) async fn total(&mut self, network: &Network) -> Counters {
         self.read(network, &network.indices()).await;
-        let mut total = Counters::default();
+        let mut total = Counters { memory_peak_bytes: self.memory_peak(), ..Counters::default() };
         self.by_process.values().for_each(|counters| total.add(counters));
         total
     }
 
     /// The mean of the peers' memory peaks, in bytes, where the system reports them.
-    pub(super) fn memory_peak(&self) -> Option<f64> {
+    fn memory_peak(&self) -> Option<f64> {
         let count = self.memory_peaks.len() as f64;
         (count > 0.0).then(|| self.memory_peaks.values().sum::<u64>() as f64 / count)
     }

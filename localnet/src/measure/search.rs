@@ -14,14 +14,14 @@ use synod_experiment::search::SearchConfig;
 use synod_machine::{MessageCount, PeerId, Time};
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, NewItem};
+use synod_scenario::metrics::{ChainMetric, Figures, SearchMetric};
 use synod_scenario::overlay::compare::{
-    ComparisonConfig, ComparisonSettings, Mode, Workload, workload,
+    ComparisonConfig, ComparisonSettings, Latency, Mode, Workload, workload,
 };
 
 use super::costs::Counters;
-use super::experiment::Measured;
-use super::figures::{self, percentile, sorted};
-use super::{Meter, Options, START_LIMIT};
+use super::figures::{self, Measured};
+use super::{Meter, Options, START_LIMIT, metrics};
 use crate::create::overlays_config;
 use crate::error::LocalnetError;
 use crate::network::Network;
@@ -131,9 +131,8 @@ async fn run_queries(
         .zip(&answers)
         .filter_map(|((_, rank), answer)| successful_query(*rank, answer, workload, &ids))
         .collect();
-    let mut figures = query_figures(&successful, workload.asks.len());
     // Hash tables use the same messages for maintenance; subtract the background traffic.
-    let Traffic { messages, bytes } = match mode {
+    let of_queries = match mode {
         FindMode::Flood | FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => {
             let of_queries = (counters.sent.iter())
                 .filter(|(kind, _)| search_message_kinds(mode).contains(&kind.as_str()));
@@ -149,26 +148,19 @@ async fn run_queries(
     };
     let is_up = |index: &usize| churn::is_up(&churn, PeerId(*index as u32), queries_from);
     let peers = network.indices().into_iter().filter(is_up).count() as f64;
-    let queries = workload.asks.len().max(1) as f64;
-    figures.extend([
-        ("messages_per_question", messages / queries),
-        ("bytes_per_question", bytes / queries),
-        ("upkeep_messages_per_peer_second", idle.messages / peers),
-        ("upkeep_bytes_per_peer_second", idle.bytes / peers),
-    ]);
-    figures.extend(figures::of_processes(&counters, seconds * peers));
-    let leaves = leaves_of_superpeers(&clients).await;
-    if let Some(most) = leaves.iter().max() {
-        let mean = leaves.iter().sum::<usize>() as f64 / leaves.len() as f64;
-        figures.extend([
-            ("superpeers", leaves.len() as f64),
-            ("leaves_mean", mean),
-            ("leaves_max", *most as f64),
-        ]);
-    }
-    figures.extend(runner.meter.memory_peak().map(|peak| ("memory_peak", peak)));
-    Ok(Measured { figures, sent: counters.sent, cpu_seconds: counters.cpu_seconds })
+    let mut figures: Figures = metrics::of_searches().map(|it| (it, Err(ONLY_SIMULATED))).collect();
+    set_query_figures(&mut figures, workload.asks.len(), &successful, &of_queries);
+    set_superpeer_figures(&mut figures, &leaves_of_superpeers(&clients).await);
+    figures.set(SearchMetric::UpkeepMessagesPerPeerSecond, Ok(idle.messages / peers));
+    figures.set(SearchMetric::UpkeepBytesPerPeerSecond, Ok(idle.bytes / peers));
+    let usage = counters.usage(seconds * peers);
+    figures.set(ChainMetric::CpuCoresPerPeer, usage.cores_per_peer());
+    figures.set(ChainMetric::CoreWaitShare, usage.core_wait_share());
+    figures.set(ChainMetric::MemoryPeak, usage.memory_peak());
+    Ok(Measured { figures, log: figures::log_of(&counters) })
 }
+
+const ONLY_SIMULATED: &str = "only the simulator has such figures";
 
 /// An amount of traffic, or its rate.
 struct Traffic {
@@ -309,24 +301,35 @@ fn successful_query(
     hit.map(|_| SuccessfulQuery { hops: answer.cost.hops, latency: *latency })
 }
 
-fn query_figures(
+fn set_query_figures(
+    figures: &mut Figures,
+    asked: usize,
     successful: &[SuccessfulQuery],
-    query_count: usize,
-) -> BTreeMap<&'static str, f64> {
-    let mut figures = BTreeMap::from([("asked", query_count as f64)]);
-    if query_count > 0 {
-        figures.insert("success", successful.len() as f64 / query_count as f64);
-    }
-    if successful.is_empty() {
-        return figures;
-    }
+    traffic: &Traffic,
+) {
+    let per_query = |sum: f64| (asked > 0).then(|| sum / asked as f64).ok_or("no search was made");
+    figures.set(SearchMetric::Asked, Ok(asked as f64));
+    figures.set(SearchMetric::Success, per_query(successful.len() as f64));
+    figures.set(SearchMetric::MessagesPerQuestion, per_query(traffic.messages));
+    figures.set(SearchMetric::BytesPerQuestion, per_query(traffic.bytes));
+    let mut millis: Vec<f64> = successful.iter().map(|it| it.latency.as_secs_f64() * 1e3).collect();
+    millis.sort_unstable_by(f64::total_cmp);
+    let latency = Latency::of(&millis).ok_or("no search succeeded");
     let hops: f64 = successful.iter().map(|query| f64::from(query.hops)).sum();
-    figures.insert("hops", hops / successful.len() as f64);
-    let latencies = sorted(successful.iter().map(|query| query.latency.as_secs_f64()));
-    for (name, share) in [("latency_p50", 0.50), ("latency_p95", 0.95), ("latency_p99", 0.99)] {
-        figures.extend(percentile(&latencies, share).map(|time| (name, time)));
-    }
-    figures
+    figures.set(SearchMetric::Hops, latency.map(|_| hops / successful.len() as f64));
+    figures.set(SearchMetric::LatencyP50, latency.map(|it| it.p50_ms / 1e3));
+    figures.set(SearchMetric::LatencyP95, latency.map(|it| it.p95_ms / 1e3));
+    figures.set(SearchMetric::LatencyP99, latency.map(|it| it.p99_ms / 1e3));
+}
+
+/// `leaves` has the number of leaves of each superpeer.
+fn set_superpeer_figures(figures: &mut Figures, leaves: &[usize]) {
+    let most = leaves.iter().max().ok_or("the overlay has no superpeers");
+    let count = most.map(|_| leaves.len() as f64);
+    let sum = leaves.iter().sum::<usize>() as f64;
+    figures.set(SearchMetric::Superpeers, count);
+    figures.set(SearchMetric::LeavesMean, count.map(|count| sum / count));
+    figures.set(SearchMetric::LeavesMax, most.map(|most| *most as f64));
 }
 
 /// What all peers have done, after the traffic of earlier queries has ended: a flood continues

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use synod_scenario::Watch;
 use synod_scenario::checked_run::{RunOptions, examine_observed};
-use synod_scenario::measure::measure_so_far;
+use synod_scenario::measure::Measurement;
 
 use super::costs::{Extent, MeasuredSpan};
 use crate::scenario::RealScenario;
@@ -27,8 +27,8 @@ pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) 
         blocks: trial.observed().found().len() as u64 - 1,
         payments: trial.acknowledged().len() as u64,
     };
-    let measured = measure_so_far(&run.world);
-    let sent = measured.sent.iter().map(|(kind, count)| (*kind, count));
+    let measured = Measurement::so_far(&run.world);
+    let sent = measured.log.sent.iter().map(|(kind, count)| (kind.as_str(), count));
     let span = MeasuredSpan::new(plan, "simulated", extent, sent);
     MeasuredSpan { figures: measured.figures, failed: run.broken.map(|it| it.reason), ..span }
 }

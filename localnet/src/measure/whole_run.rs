@@ -66,7 +66,8 @@ pub async fn run(
         let sent = counters.sent.iter().map(|(kind, count)| (kind.as_str(), count));
         Ok(MeasuredSpan {
             wire_bytes: Some(counters.wire_bytes),
-            figures: figures::of_chain(plan, &seen, (&window, &counters), &EnergyModel::default()),
+            figures: figures::of_chain(plan, &seen, window, &counters, &EnergyModel::default())
+                .figures,
             failed: violation.filter(|_| !checks.is_empty()).or(shortfall.filter(|_| has_height)),
             ..MeasuredSpan::new(plan, gossip, extent, sent)
         })

@@ -6,8 +6,7 @@ use synod_experiment::grid::Window;
 use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
-use super::experiment::Measured;
-use super::figures::{self, commits};
+use super::figures::{self, Measured, commits};
 use super::{Options, on_network};
 use crate::error::LocalnetError;
 use crate::scenario::{RealScenario, RunningScenario, Sightings};
@@ -43,9 +42,8 @@ pub(super) async fn measure(
                 break;
             }
         }
-        let mut figures = figures::of_chain(&plan, &run.seen(), (&window, &counters), energy);
-        figures.extend(run.runner.meter.memory_peak().map(|peak| ("memory_peak", peak)));
-        Ok(Measured { figures, sent: counters.sent, cpu_seconds: counters.cpu_seconds })
+        let seen = run.seen();
+        Ok(figures::of_chain(&plan, &seen, window, &counters, energy))
     })
     .await
 }

@@ -10,68 +10,25 @@ use std::time::Duration;
 use synod_ledger::TxId;
 use synod_machine::Time;
 
-use super::{Figures, MeasureParams, MetricInfo, histogram};
+use super::{LatencyHistogram, MeasureParams, ratio};
 use crate::{Acknowledged, Found, Trial};
 
-/// The figures of clients.
-pub const CLIENT_METRICS: [MetricInfo; 7] = [
-    (
-        "client_latency_mean",
-        "s",
-        Some(false),
-        "mean time from the submission of a payment until the client's own peer has it confirmed",
-    ),
-    (
-        "client_latency_p50",
-        "s",
-        Some(false),
-        "median time from the submission of a payment until the client's own peer has it confirmed",
-    ),
-    (
-        "client_latency_p99",
-        "s",
-        Some(false),
-        "time from the submission within which 99 % of the payments are confirmed at their \
-         client's peer",
-    ),
-    (
-        "accept_share",
-        "",
-        None,
-        "the share of the client's mean latency until its peer has accepted the payment",
-    ),
-    (
-        "wait_share",
-        "",
-        None,
-        "the share of the client's mean latency from then until a block is mined or proposed",
-    ),
-    (
-        "agree_share",
-        "",
-        None,
-        "the share of the client's mean latency from then until its peer has that block, by \
-         gossip or votes",
-    ),
-    (
-        "confirm_share",
-        "",
-        None,
-        "the share of the client's mean latency from then until the last confirmation, or finality",
-    ),
-];
-
-/// The figure of engines that certify their blocks after they have decided them.
-pub const CERTIFICATE_DELAY: MetricInfo = (
-    "certificate_delay",
-    "s",
-    Some(false),
-    "mean time from a validator's commit until it has the block's certificate",
-);
+/// The phases of a payment's latency, in their order.
+#[derive(Clone, Copy)]
+pub(super) enum Phase {
+    /// Until the client's peer has accepted it.
+    Accept,
+    /// Until a block with it is mined or proposed.
+    Wait,
+    /// Until the client's peer has that block.
+    Agree,
+    /// Until it is confirmed there.
+    Confirm,
+}
 
 /// The phases of the window's confirmed payments.
 pub(super) struct Phases {
-    /// The times until a payment is accepted, in a block, at the client's peer, and confirmed.
+    /// The length of each [`Phase`].
     of_payments: BTreeMap<TxId, [Duration; 4]>,
     certificate_delays: Vec<Duration>,
 }
@@ -121,15 +78,17 @@ impl Phases {
         self.of_payments.get(id).map(|phases| phases.iter().sum())
     }
 
-    pub(super) fn set_figures(&self, figures: &mut Figures) {
-        let certificate_delays = histogram(self.certificate_delays.iter().copied());
-        figures.set(CERTIFICATE_DELAY.0, certificate_delays.map(|delays| delays.mean() / 1e6));
-        let sums = [0, 1, 2, 3].map(|phase| {
-            self.of_payments.values().map(|phases| phases[phase].as_secs_f64()).sum::<f64>()
+    /// A phase's share of all latencies together.
+    pub(super) fn share(&self, phase: Phase) -> Option<f64> {
+        let sums = [0, 1, 2, 3].map(|index| {
+            self.of_payments.values().map(|phases| phases[index].as_secs_f64()).sum::<f64>()
         });
-        let names = ["accept_share", "wait_share", "agree_share", "confirm_share"];
-        for (name, sum) in names.into_iter().zip(sums) {
-            figures.set(name, super::ratio(sum, sums.iter().sum()));
-        }
+        ratio(sums[phase as usize], sums.iter().sum())
+    }
+
+    /// The mean time from a validator's commit until it has the certificate, in seconds.
+    pub(super) fn certificate_delay(&self) -> Option<f64> {
+        let delays: LatencyHistogram = self.certificate_delays.iter().copied().collect();
+        Some(delays.mean_micros()? / 1e6)
     }
 }

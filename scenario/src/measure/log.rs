@@ -1,15 +1,14 @@
-//! The record of a run that both backends fill, and the formulas of the figures that both have.
+//! The record of a run, which the simulator, real networks and the load generator fill.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use synod_consensus::engine::Makers;
+use synod_ledger::{Height, SignatureCount};
 use synod_machine::{MessageCount, Time};
 
-use super::{Figures, RECOVERY, Throughput, histogram, ratio, secs, traffic_figures};
-use crate::ScenarioPlan;
-use crate::energy::{EnergyModel, Usage};
+use super::{LatencyHistogram, Throughput, ratio, secs};
+use crate::metrics::Figure;
 
 /// The transactions, blocks and counters of a simulated or real run.
 #[derive(Clone, Debug, Default)]
@@ -27,9 +26,9 @@ pub struct RunLog {
     pub reorganisation_depth: u64,
     /// What all peers sent within the window, by kind of message.
     pub sent: BTreeMap<String, MessageCount>,
-    /// The processor time of all peers within the window.
-    pub cpu_seconds: f64,
-    /// The estimator of throughput.
+    /// The processor time of all peers within the window, if it was counted.
+    pub cpu_seconds: Option<f64>,
+    /// The estimator of the metric `payments_per_second`.
     pub throughput: Throughput,
 }
 
@@ -37,11 +36,14 @@ pub struct RunLog {
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct LoggedTx {
+    /// When its client sent it, or was due to.
+    pub submitted: Option<Time>,
     /// When a peer acknowledged it. A peer that crashes may pass one on without that.
     pub accepted: Option<Time>,
-    /// When half of the peers had it final, or with all its confirmations.
+    /// When half of the peers had it final, or with all its confirmations. The load generator
+    /// follows one chain instead, and logs when it has seen the transaction there.
     pub committed: Option<Time>,
-    /// The time from its submission until the client's own peer had it committed.
+    /// The time from its submission until its client had it committed.
     pub client_latency: Option<Duration>,
 }
 
@@ -51,10 +53,30 @@ pub struct LoggedTx {
 pub struct LoggedBlock {
     /// When the first peer had it.
     pub found: Time,
+    /// Its height.
+    pub height: Height,
     /// Whether it is on the main chain at the end.
     pub is_on_chain: bool,
     /// The number of its transactions.
     pub transactions: usize,
+}
+
+/// What the processes of real nodes have used within a window.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct ProcessUsage {
+    /// The length of the window times the number of peers.
+    pub peer_seconds: f64,
+    /// The processor time of all processes.
+    pub cpu_seconds: f64,
+    /// How long their threads have waited for a core, where the system reports it.
+    pub core_wait_seconds: Option<f64>,
+    /// The mean of the peers' memory peaks, where the system reports them.
+    pub memory_peak_bytes: Option<f64>,
+    /// The bytes that all sockets sent.
+    pub wire_bytes: u64,
+    /// The signatures that all processes made and verified.
+    pub signatures: SignatureCount,
 }
 
 impl LoggedTx {
@@ -68,99 +90,58 @@ impl LoggedTx {
 }
 
 impl RunLog {
-    /// The figures by the names of their metrics, without those that are undefined for this run.
-    pub fn figures(
-        &self,
-        plan: &ScenarioPlan,
-        energy: &EnergyModel,
-    ) -> BTreeMap<&'static str, f64> {
-        let mut figures = Figures::default();
-        if let Some(transactions) = &self.transactions {
-            self.set_transaction_figures(&mut figures, transactions);
-            figures.set(RECOVERY.0, recovery(plan, transactions));
-        }
-        self.set_costs(&mut figures, plan, energy);
-        self.set_block_figures(&mut figures, plan);
-        figures.0
-    }
-
     /// The transactions that were accepted within the window.
     pub fn accepted(&self) -> impl Iterator<Item = &LoggedTx> {
         self.transactions.iter().flatten().filter(|tx| tx.is_accepted_in(&self.window))
     }
 
-    /// How many of these were committed by the end. Costs arise when a transaction is made, so they
-    /// are divided by this number. The commits within the window would vary with the luck of the
-    /// last block.
+    /// How many of these were committed by the end.
     pub fn committed_count(&self) -> usize {
         self.accepted().filter(|tx| tx.committed.is_some()).count()
     }
 
-    /// The proposals and votes within the window.
-    pub(super) fn votes(&self, plan: &ScenarioPlan) -> f64 {
-        let counts = plan.chain.about().votes.iter().filter_map(|kind| self.sent.get(*kind));
-        counts.map(|count| count.messages).sum::<u64>() as f64
+    /// Their times from submission to acknowledgement.
+    pub fn acceptance_latencies(&self) -> LatencyHistogram {
+        self.accepted().filter_map(|tx| Some(tx.accepted?.since(tx.submitted?))).collect()
     }
 
-    fn set_transaction_figures(&self, figures: &mut Figures, all: &[LoggedTx]) {
-        let accepted = self.accepted().count() as f64;
-        figures.set("payments_per_second", Some(self.throughput.of(all, &self.window)));
-        figures.set("offered_per_second", Some(accepted / self.seconds()));
-        figures.set("unconfirmed_share", ratio(accepted - self.committed_count() as f64, accepted));
-        let answered = self.refused + all.iter().filter(|tx| tx.accepted.is_some()).count() as u64;
-        figures.set("refused_share", ratio(self.refused as f64, answered as f64));
-        let seconds = |micros: u64| Some(micros as f64 / 1e6);
-        if let Some(latencies) = histogram(self.accepted().filter_map(LoggedTx::latency)) {
-            figures.set("latency_mean", Some(latencies.mean() / 1e6));
-            figures.set("latency_p50", seconds(latencies.value_at_quantile(0.5)));
-            figures.set("latency_p95", seconds(latencies.value_at_quantile(0.95)));
-            figures.set("latency_p99", seconds(latencies.value_at_quantile(0.99)));
-            figures.set("latency_max", seconds(latencies.max()));
+    /// Their times from submission until their clients had them committed.
+    pub fn client_latencies(&self) -> LatencyHistogram {
+        self.accepted().filter_map(|tx| tx.client_latency).collect()
+    }
+
+    /// The committed transactions per second, by an estimator.
+    pub fn throughput_by(&self, estimator: Throughput) -> f64 {
+        estimator.of(self.transactions.as_deref().unwrap_or_default(), &self.window)
+    }
+
+    /// The share of the window's blocks that are not on the main chain.
+    pub(crate) fn stale_rate(&self) -> Figure {
+        let found = self.found().count() as f64;
+        ratio(found - self.on_chain().count() as f64, found).ok_or(NONE_FOUND)
+    }
+
+    /// The share of the heights at which the window has several blocks.
+    pub(crate) fn fork_rate(&self) -> Figure {
+        let mut heights: BTreeMap<Height, u64> = BTreeMap::new();
+        for block in self.found() {
+            *heights.entry(block.height).or_default() += 1;
         }
-        if let Some(latencies) = histogram(self.accepted().filter_map(|tx| tx.client_latency)) {
-            figures.set("client_latency_mean", Some(latencies.mean() / 1e6));
-            figures.set("client_latency_p50", seconds(latencies.value_at_quantile(0.5)));
-            figures.set("client_latency_p99", seconds(latencies.value_at_quantile(0.99)));
-        }
+        let forked = heights.values().filter(|count| **count > 1).count();
+        ratio(forked as f64, heights.len() as f64).ok_or(NONE_FOUND)
     }
 
-    fn set_costs(&self, figures: &mut Figures, plan: &ScenarioPlan, energy: &EnergyModel) {
-        let engine = plan.chain.about();
-        let committed = self.committed_count() as f64;
-        let total = self.total_sent();
-        let bytes = total.bytes as f64;
-        let peers = f64::from(plan.graph.peer_count());
-        figures.set("messages_per_payment", ratio(total.messages as f64, committed));
-        figures.set("bytes_per_payment", ratio(bytes, committed));
-        figures.set("bytes_per_peer_second", Some(bytes / self.seconds() / peers));
-        let by_kind = self.sent.iter().map(|(kind, count)| (kind.as_str(), *count));
-        figures.0.extend(traffic_figures(engine, by_kind, committed));
-        let is_mined = engine.makers() == Makers::Miners;
-        let mining_seconds = if is_mined { plan.hash_rate * self.seconds() } else { 0.0 };
-        let usage = Usage { mining_seconds, cpu_seconds: self.cpu_seconds, bytes };
-        figures.set("cpu_seconds_per_payment", ratio(self.cpu_seconds, committed));
-        figures.set("joules_per_payment", ratio(energy.joules(usage), committed));
+    /// The blocks that were found within the window.
+    pub(super) fn found(&self) -> impl Iterator<Item = &LoggedBlock> {
+        self.blocks.iter().filter(|block| self.window.contains(&block.found))
     }
 
-    fn set_block_figures(&self, figures: &mut Figures, plan: &ScenarioPlan) {
-        let in_window = || self.blocks.iter().filter(|block| self.window.contains(&block.found));
-        let on_chain = || in_window().filter(|block| block.is_on_chain);
-        let found = in_window().count() as f64;
-        let blocks = on_chain().count() as f64;
-        let transactions = on_chain().map(|block| block.transactions).sum::<usize>();
-        let total = self.total_sent();
-        let votes = self.votes(plan);
-        figures.set("messages_per_block", ratio(total.messages as f64, blocks));
-        figures.set("bytes_per_block", ratio(total.bytes as f64, blocks));
-        figures.set("votes_per_block", ratio(votes, blocks).filter(|_| votes > 0.0));
-        figures.set("blocks_found", Some(found));
-        figures.set("blocks_per_second", Some(blocks / self.seconds()));
-        figures.set("payments_per_block", ratio(transactions as f64, blocks));
-        figures.set("stale_rate", ratio(found - blocks, found));
-        figures.set("reorganisation_depth", Some(self.reorganisation_depth as f64));
+    /// Those of them that are on the main chain.
+    pub(super) fn on_chain(&self) -> impl Iterator<Item = &LoggedBlock> {
+        self.found().filter(|block| block.is_on_chain)
     }
 
-    fn total_sent(&self) -> MessageCount {
+    pub(super) fn total_sent(&self) -> MessageCount {
         let mut total = MessageCount::default();
         for count in self.sent.values() {
             total.add(count.messages, count.bytes);
@@ -168,68 +149,30 @@ impl RunLog {
         total
     }
 
-    fn seconds(&self) -> f64 {
+    /// The length of the window.
+    pub(super) fn seconds(&self) -> f64 {
         secs(self.window.end.since(self.window.start))
     }
 }
 
-/// See [`RECOVERY`].
-fn recovery(plan: &ScenarioPlan, transactions: &[LoggedTx]) -> Option<f64> {
-    let start = plan.recovery_start()?;
-    let later = transactions.iter().filter(|tx| tx.accepted.is_some_and(|at| at >= start));
-    Some(secs(later.filter_map(|tx| tx.committed).min()?.since(start)))
-}
+const NONE_FOUND: &str = "no block was found within the window";
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::plan;
+impl ProcessUsage {
+    /// The figure of the metric `cpu_cores_per_peer`.
+    pub fn cores_per_peer(&self) -> Figure {
+        ratio(self.cpu_seconds, self.peer_seconds).ok_or(NO_PEER)
+    }
 
-    #[test]
-    fn only_the_window_counts_and_the_estimators_differ_in_the_earlier_transactions() {
-        let tx = |accepted, committed: Option<u64>| LoggedTx {
-            accepted: Some(Time::from_secs(accepted)),
-            committed: committed.map(Time::from_secs),
-            client_latency: None,
-        };
-        let block = |found, is_on_chain| LoggedBlock {
-            found: Time::from_secs(found),
-            is_on_chain,
-            transactions: 2,
-        };
-        let mut log = RunLog {
-            window: Time::from_secs(10)..Time::from_secs(20),
-            transactions: Some(vec![
-                tx(9, Some(12)),
-                tx(11, Some(12)),
-                tx(19, Some(22)),
-                tx(19, None),
-            ]),
-            refused: 1,
-            blocks: vec![block(12, true), block(12, false), block(22, true)],
-            sent: [("tip".to_owned(), MessageCount { messages: 6, bytes: 600 })].into(),
-            ..RunLog::default()
-        };
-        let figure = |log: &RunLog, name: &str| {
-            log.figures(&plan(1, 4, 1), &EnergyModel::default()).get(name).copied()
-        };
-        let expected = [
-            ("payments_per_second", Some(0.2)),
-            ("offered_per_second", Some(0.3)),
-            ("unconfirmed_share", Some(1.0 / 3.0)),
-            ("refused_share", Some(0.2)),
-            ("messages_per_payment", Some(3.0)),
-            ("bytes_per_peer_second", Some(15.0)),
-            ("stale_rate", Some(0.5)),
-            ("client_latency_mean", None),
-            ("votes_per_block", None),
-        ];
-        for (name, value) in expected {
-            assert_eq!(figure(&log, name), value, "{name}");
-        }
-        log.throughput = Throughput::BetweenCommits;
-        assert_eq!(figure(&log, "payments_per_second"), Some(0.1));
-        log.transactions = None;
-        assert_eq!(figure(&log, "payments_per_second"), None);
+    /// The figure of the metric `core_wait_share`.
+    pub fn core_wait_share(&self) -> Figure {
+        ratio(self.core_wait_seconds.ok_or(NOT_REPORTED)?, self.peer_seconds).ok_or(NO_PEER)
+    }
+
+    /// The figure of the metric `memory_peak`.
+    pub fn memory_peak(&self) -> Figure {
+        self.memory_peak_bytes.ok_or(NOT_REPORTED)
     }
 }
+
+const NO_PEER: &str = "no peer ran within the window";
+const NOT_REPORTED: &str = "the operating system does not report it";

@@ -5,73 +5,49 @@ use synod_machine::Rng;
 use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::LinkEnd;
 
-use super::{Figures, MetricInfo, SentByKind, ratio};
+use super::formulas::Run;
+use super::ratio;
+use super::traffic::Purpose;
 use crate::ScenarioPlan;
+use crate::metrics::Figure;
 
-/// The figures that stand beside theory, and those of theory.
-pub const THEORY_METRICS: [MetricInfo; 3] = [
-    (
-        "messages_to_decide",
-        "",
-        Some(false),
-        "messages per block that decide on it: proposals and votes, and the block's gossip unless \
-         it is final",
-    ),
-    (
-        "messages_to_decide_theory",
-        "",
-        None,
-        "those messages by the engine's formula, without faults; for a gossip mesh, an upper bound",
-    ),
-    (
-        "latency_theory",
-        "s",
-        None,
-        "the client's latency by the engine's formula: mean link delays if blocks are final, \
-         otherwise block times",
-    ),
-];
-
-/// The numbers of votes and blocks in the measured window.
-pub(super) struct Window {
-    pub(super) votes: f64,
-    pub(super) blocks: f64,
-}
-
-/// Sets the figures of a window.
-pub(super) fn set_figures(
-    figures: &mut Figures,
-    plan: &ScenarioPlan,
-    sent: &SentByKind,
-    Window { votes, blocks }: Window,
-) {
-    let about = plan.chain.about();
-    let votes_theory = plan.chain.rule().votes_per_block();
-    if about.is_final() {
-        figures.set("messages_to_decide", ratio(votes, blocks));
-        figures.set("messages_to_decide_theory", votes_theory);
-        figures.set(
-            "latency_theory",
-            about.message_delays.map(|count| f64::from(count) * mean_delay(plan)),
-        );
-    } else {
-        let pushes = sent.get(BLOCK_PUSH).map(|count| count.messages as f64);
-        figures.set("messages_to_decide", pushes.and_then(|pushes| ratio(votes + pushes, blocks)));
-        figures.set(
-            "messages_to_decide_theory",
-            plan.block_messages().map(|it| it + votes_theory.unwrap_or(0.0)),
-        );
-        let latency = match plan.blocks_above() {
-            Some(blocks_above) => plan
-                .chain
-                .block_time()
-                .checked_mul(u32::try_from(blocks_above + 1).unwrap_or(u32::MAX)),
-            None => plan.chain.rule().time_to_finality(),
-        };
-        figures.set("latency_theory", latency.map(|latency| latency.as_secs_f64()));
+/// The messages per block that [`messages_to_decide`] predicts, as a run has sent them.
+pub(super) fn measured_messages_to_decide(run: &Run<'_>) -> Figure {
+    let votes = run.sent(Purpose::Consensus).messages;
+    if run.plan.chain.about().is_final() {
+        return run.per_block(votes);
     }
+    let pushes = run.log.sent.get(BLOCK_PUSH).ok_or("no block was gossiped whole")?;
+    run.per_block(votes + pushes.messages)
 }
 
+/// The proposals and votes of a block, and its gossip unless it is final.
+pub(super) fn messages_to_decide(plan: &ScenarioPlan) -> Figure {
+    let votes = plan.chain.rule().votes_per_block();
+    if plan.chain.about().is_final() {
+        return votes.ok_or(NO_FORMULA);
+    }
+    let gossip = plan.block_messages().ok_or("the gossip has no formula")?;
+    Ok(gossip + votes.unwrap_or(0.0))
+}
+
+/// The latency of a client, in seconds.
+pub(super) fn latency(plan: &ScenarioPlan) -> Figure {
+    let about = plan.chain.about();
+    if about.is_final() {
+        return Ok(f64::from(about.message_delays.ok_or(NO_FORMULA)?) * mean_delay(plan));
+    }
+    let latency = match plan.blocks_above() {
+        Some(blocks_above) => {
+            let blocks = u32::try_from(blocks_above + 1).unwrap_or(u32::MAX);
+            plan.chain.block_time().checked_mul(blocks)
+        }
+        None => plan.chain.rule().time_to_finality(),
+    };
+    Ok(latency.ok_or(NO_FORMULA)?.as_secs_f64())
+}
+
+const NO_FORMULA: &str = "the engine has no formula for it";
 const BLOCK_PUSH: &str = "push_block";
 
 impl ScenarioPlan {

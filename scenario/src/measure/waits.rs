@@ -11,7 +11,8 @@ use synod_machine::{PeerId, Time};
 use synod_sim::trace::{TraceEvent, TraceEventKind, TraceFilter};
 use synod_sim::{RunStatus, World};
 
-use super::{MeasureParams, payment_heights};
+use super::MeasureParams;
+use super::simulated::payment_heights;
 use crate::chain_experiment::Trial;
 use crate::observe::Found;
 use crate::run::{EVENTS_PER_REPORT, Watch, advance};

@@ -312,7 +312,7 @@ const fn difference(total: MessageCount, part: MessageCount) -> MessageCount {
 
 impl Latency {
     /// The percentiles of `millis`, which must be in ascending order. `None` if there are no times.
-    pub(super) fn of(millis: &[f64]) -> Option<Self> {
+    pub fn of(millis: &[f64]) -> Option<Self> {
         let rank = |fraction: f64| (fraction * millis.len() as f64).ceil() as usize;
         let percentile = |fraction| millis.get(rank(fraction).saturating_sub(1)).copied();
         Some(Self {

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::escape;
-use synod_experiment::record::{CORE_WAIT_METRIC, CORE_WAIT_SHARE_MAX};
+use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_localnet::machines::Placement;
 use synod_localnet::measure::{self, MeasuredSpan, Options};
 use synod_localnet::settings::Gossip;
+use synod_scenario::metrics::ChainMetric;
 
 use super::file::ScenarioFile;
 use crate::cli::context::program;
@@ -22,15 +23,30 @@ use crate::units::format_duration;
 /// A simulated run that is longer than this gets a warning before the real one.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// The figures in the table: the label, the name, and the factor for the label's unit.
-const FIGURES: [(&str, &str, f64); 7] = [
-    ("median latency, ms", "latency_p50", 1e3),
-    ("median latency of clients, ms", "client_latency_p50", 1e3),
-    ("99th percentile of clients, ms", "client_latency_p99", 1e3),
-    ("recovery, s", "recovery_time", 1.0),
-    ("unconfirmed, %", "unconfirmed_share", 100.0),
-    ("stale blocks, %", "stale_rate", 100.0),
-    ("all messages per payment", "messages_per_payment", 1.0),
+/// A metric in the table.
+struct Row {
+    label: &'static str,
+    metric: ChainMetric,
+    /// The factor from the metric's unit to that of the label.
+    factor: f64,
+}
+
+const ROWS: [Row; 7] = [
+    Row { label: "median latency, ms", metric: ChainMetric::LatencyP50, factor: 1e3 },
+    Row {
+        label: "median latency of clients, ms",
+        metric: ChainMetric::ClientLatencyP50,
+        factor: 1e3,
+    },
+    Row {
+        label: "99th percentile of clients, ms",
+        metric: ChainMetric::ClientLatencyP99,
+        factor: 1e3,
+    },
+    Row { label: "recovery, s", metric: ChainMetric::RecoveryTime, factor: 1.0 },
+    Row { label: "unconfirmed, %", metric: ChainMetric::UnconfirmedShare, factor: 100.0 },
+    Row { label: "stale blocks, %", metric: ChainMetric::StaleRate, factor: 100.0 },
+    Row { label: "all messages per payment", metric: ChainMetric::MessagesPerPayment, factor: 1.0 },
 ];
 
 /// The measurements of the simulated and the real run.
@@ -94,7 +110,7 @@ pub(super) async fn run(
         seed,
         locations: real_scenario.locations(),
         approximations: real_scenario.approximations(),
-        lacked_cores: real.figures.get(CORE_WAIT_METRIC.name) > Some(&CORE_WAIT_SHARE_MAX),
+        lacked_cores: excessive_core_wait(&real).is_some(),
         simulated,
         real,
     };
@@ -115,11 +131,11 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
             table.add_row([name.to_owned(), show(simulated), show(real), show(ratio)]);
         }
     };
-    for (label, name, factor) in FIGURES {
-        row(label, &|span| Some(span.figures.get(name)? * factor));
+    for Row { label, metric, factor } in ROWS {
+        row(label, &|span| Some(span.figures.get(metric).ok()? * factor));
     }
-    row("pushes per block", &|span| Some(span.costs.pushes_per_block));
-    row("pushes per payment", &|span| Some(span.costs.pushes_per_payment));
+    row("pushes per block", &|span| (span.blocks > 0).then_some(span.costs.pushes_per_block));
+    row("pushes per payment", &|span| (span.payments > 0).then_some(span.costs.pushes_per_payment));
     row("lists per second", &|span| span.costs.lists_per_second);
     row("gossip messages per block", &|span| Some(span.costs.per_block));
     row("gossip messages per payment", &|span| span.costs.per_payment);
@@ -136,15 +152,19 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
         totals(real),
         render(&table)
     );
+    let unmeasured = unmeasured(simulated, real);
+    if !unmeasured.is_empty() {
+        text += &format!("\n\nNot measured\n  {}", unmeasured.join("\n  "));
+    }
     if !comparison.locations.is_empty() {
         text +=
             &format!("\n\nThe peers are in {}.", escape::line(&comparison.locations.join(", ")));
     }
-    if comparison.lacked_cores {
+    if let Some(share) = excessive_core_wait(real) {
         text += &format!(
             "\n\nDo not trust the real times: the machine lacked processor time, and nodes waited \
              for a core for {:.0} % of the run. Use fewer peers or an idle machine.",
-            100.0 * real.figures[CORE_WAIT_METRIC.name]
+            100.0 * share
         );
     }
     if !comparison.approximations.is_empty() {
@@ -154,4 +174,25 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
         );
     }
     text
+}
+
+/// A line for each metric of the table that a run lacks, with the reason.
+fn unmeasured(simulated: &MeasuredSpan, real: &MeasuredSpan) -> Vec<String> {
+    let mut lines = Vec::new();
+    for Row { metric, .. } in ROWS {
+        let title = metric.spec().title;
+        match [simulated, real].map(|span| span.figures.get(metric).err()) {
+            [Some(one), Some(other)] if one == other => lines.push(format!("{title}: {one}")),
+            [simulated, real] => {
+                lines.extend(simulated.map(|reason| format!("{title} (simulated): {reason}")));
+                lines.extend(real.map(|reason| format!("{title} (real): {reason}")));
+            }
+        }
+    }
+    lines
+}
+
+/// The share of the time that nodes waited for a core, if that spoils their times.
+fn excessive_core_wait(real: &MeasuredSpan) -> Option<f64> {
+    real.figures.get(ChainMetric::CoreWaitShare).ok().filter(|share| *share > CORE_WAIT_SHARE_MAX)
 }

@@ -1,0 +1,362 @@
+//! The formula of each metric of chains.
+//!
+//! A formula gives the value, or says why the run has none. One that needs only the [`RunLog`] and
+//! the plan holds for both backends.
+
+use synod_consensus::engine::Makers;
+use synod_machine::MessageCount;
+
+use super::client::Phase;
+use super::simulated::SimulatedRun;
+use super::traffic::{Purpose, sent_for};
+use super::{LatencyHistogram, LoggedTx, ProcessUsage, RunLog, ratio, secs, theory};
+use crate::ScenarioPlan;
+use crate::energy::{EnergyModel, Usage};
+use crate::metrics::{ChainMetric, Figure, Figures};
+
+/// How a metric is calculated, and with that, which backends have it.
+enum Formula {
+    /// From the log.
+    Both(fn(&Run<'_>) -> Figure),
+    /// By an experiment, from several runs.
+    OfSeveralRuns,
+    /// With the usage of real processes.
+    Real(fn(&Run<'_>, &ProcessUsage) -> Figure),
+    /// With the simulator's view of all peers, or its models.
+    Simulated(fn(&Run<'_>, &SimulatedRun<'_>) -> Figure),
+}
+
+fn formula(metric: ChainMetric) -> Formula {
+    use ChainMetric as M;
+    use Formula::{Both, OfSeveralRuns, Real, Simulated};
+    match metric {
+        // Throughput.
+        M::Knee => OfSeveralRuns,
+        M::PaymentsPerSecond => Both(|run| run.throughput()),
+        M::OfferedPerSecond => Both(|run| Ok(run.accepted()? / run.log.seconds())),
+        M::PaymentsAccepted => Real(|run, _| run.accepted()),
+        M::UnconfirmedShare => Both(|run| run.unconfirmed_share()),
+        M::RefusedShare => Both(|run| run.refused_share()),
+
+        // Latency.
+        M::LatencyMean => Both(|run| run.latency(run.latencies.mean_micros())),
+        M::LatencyP50 => Both(|run| run.median_latency()),
+        M::LatencyP95 => Both(|run| run.latency(run.latencies.quantile_micros(0.95))),
+        M::LatencyP99 => Both(|run| run.latency(run.latencies.quantile_micros(0.99))),
+        M::LatencyMax => Both(|run| run.latency(run.latencies.max_micros())),
+        M::ClientLatencyMean => Both(|run| run.latency(run.of_clients.mean_micros())),
+        M::ClientLatencyP50 => Both(|run| run.latency(run.of_clients.quantile_micros(0.5))),
+        M::ClientLatencyP99 => Both(|run| run.latency(run.of_clients.quantile_micros(0.99))),
+        M::LatencyTheory => Simulated(|run, _| theory::latency(run.plan)),
+        M::AcceptShare => Simulated(|run, sim| sim.phase_share(run, Phase::Accept)),
+        M::WaitShare => Simulated(|run, sim| sim.phase_share(run, Phase::Wait)),
+        M::AgreeShare => Simulated(|run, sim| sim.phase_share(run, Phase::Agree)),
+        M::ConfirmShare => Simulated(|run, sim| sim.phase_share(run, Phase::Confirm)),
+        M::CertificateDelay => Simulated(|run, sim| sim.certificate_delay(run)),
+        M::RecoveryTime => Both(|run| run.recovery_time()),
+
+        // Traffic.
+        M::MessagesPerPayment => Both(|run| run.per_commit(run.log.total_sent().messages)),
+        M::BytesPerPayment => Both(|run| run.per_commit(run.log.total_sent().bytes)),
+        M::WireBytesPerPayment => Real(|run, usage| run.per_commit(usage.wire_bytes)),
+        M::ConsensusMessages => Both(|run| run.per_commit(run.sent(Purpose::Consensus).messages)),
+        M::ConsensusBytes => Both(|run| run.per_commit(run.sent(Purpose::Consensus).bytes)),
+        M::PaymentMessages => Both(|run| run.per_commit(run.sent(Purpose::Payments).messages)),
+        M::PaymentBytes => Both(|run| run.per_commit(run.sent(Purpose::Payments).bytes)),
+        M::BlockMessages => Both(|run| run.per_commit(run.sent(Purpose::Blocks).messages)),
+        M::BlockBytes => Both(|run| run.per_commit(run.sent(Purpose::Blocks).bytes)),
+        M::UpkeepMessages => Both(|run| run.per_commit(run.sent(Purpose::Upkeep).messages)),
+        M::UpkeepBytes => Both(|run| run.per_commit(run.sent(Purpose::Upkeep).bytes)),
+        M::MessagesPerBlock => Both(|run| run.per_block(run.log.total_sent().messages)),
+        M::BytesPerBlock => Both(|run| run.per_block(run.log.total_sent().bytes)),
+        M::VotesPerBlock => Both(|run| run.votes_per_block()),
+        M::BytesPerPeerSecond => Both(|run| Ok(run.bytes_per_peer_second())),
+        M::MessagesToDecide => Simulated(|run, _| theory::measured_messages_to_decide(run)),
+        M::MessagesToDecideTheory => Simulated(|run, _| theory::messages_to_decide(run.plan)),
+
+        // Work and energy.
+        M::CpuSecondsPerPayment => Both(|run| Ok(run.cpu_seconds()? / run.committed()?)),
+        M::JoulesPerPayment => Both(|run| Ok(run.joules() / run.committed()?)),
+        M::HashesPerPayment => Simulated(|run, _| Ok(run.hashes()? / run.committed()?)),
+        M::SignaturesMadePerPayment => Real(|run, usage| run.per_commit(usage.signatures.made)),
+        M::SignaturesCheckedPerPayment => {
+            Real(|run, usage| run.per_commit(usage.signatures.checked))
+        }
+        M::CpuCoresPerPeer => Real(|_, usage| usage.cores_per_peer()),
+        M::CoreWaitShare => Real(|_, usage| usage.core_wait_share()),
+        M::MemoryPeak => Real(|_, usage| usage.memory_peak()),
+
+        // The chain.
+        M::BlocksFound => Both(|run| Ok(run.log.found().count() as f64)),
+        M::BlocksPerSecond => Both(|run| Ok(run.log.on_chain().count() as f64 / run.log.seconds())),
+        M::PaymentsPerBlock => Both(|run| run.payments_per_block()),
+        M::StaleRate => Both(|run| run.log.stale_rate()),
+        M::ForkRate => Both(|run| run.log.fork_rate()),
+        M::ReorganisationDepth => Both(|run| Ok(run.log.reorganisation_depth as f64)),
+        M::BlockDelayP50 => Simulated(|run, sim| sim.block_delay(run, 50)),
+        M::BlockDelayP99 => Simulated(|run, sim| sim.block_delay(run, 99)),
+        M::GossipReach => Simulated(|_, sim| sim.gossip_reach()),
+        M::SafetyTime => Simulated(|run, sim| sim.safety_time(run)),
+        M::SafetyTimePreMining => Simulated(|run, sim| sim.safety_time_against_pre_mining(run)),
+        M::RewardDistance => Simulated(|_, sim| sim.reward_distance()),
+    }
+}
+
+impl ChainMetric {
+    /// Whether the simulator has this metric.
+    pub fn is_simulated(self) -> bool {
+        !matches!(formula(self), Formula::Real(_))
+    }
+
+    /// Whether real nodes have this metric.
+    pub fn is_real(self) -> bool {
+        !matches!(formula(self), Formula::Simulated(_))
+    }
+}
+
+impl Figures {
+    /// The figures of a run of real nodes.
+    pub fn of_real_run(
+        log: &RunLog,
+        usage: &ProcessUsage,
+        plan: &ScenarioPlan,
+        energy: &EnergyModel,
+    ) -> Self {
+        let run = Run::new(log, plan, energy);
+        let figure = |&metric: &ChainMetric| match formula(metric) {
+            Formula::Both(formula) => Some((metric, formula(&run))),
+            Formula::Real(formula) => Some((metric, formula(&run, usage))),
+            Formula::OfSeveralRuns | Formula::Simulated(_) => None,
+        };
+        ChainMetric::ALL.iter().filter_map(figure).collect()
+    }
+
+    pub(super) fn of_simulated_run(run: &Run<'_>, simulated: &SimulatedRun<'_>) -> Self {
+        let figure = |&metric: &ChainMetric| match formula(metric) {
+            Formula::Both(formula) => Some((metric, formula(run))),
+            Formula::Simulated(formula) => Some((metric, formula(run, simulated))),
+            Formula::OfSeveralRuns | Formula::Real(_) => None,
+        };
+        ChainMetric::ALL.iter().filter_map(figure).collect()
+    }
+}
+
+/// What the formulas know of a run on either backend.
+pub(super) struct Run<'a> {
+    pub(super) log: &'a RunLog,
+    pub(super) plan: &'a ScenarioPlan,
+    energy: &'a EnergyModel,
+    /// The times from acknowledgement to commit.
+    latencies: LatencyHistogram,
+    /// The latencies as clients have them.
+    of_clients: LatencyHistogram,
+}
+
+impl<'a> Run<'a> {
+    pub(super) fn new(log: &'a RunLog, plan: &'a ScenarioPlan, energy: &'a EnergyModel) -> Self {
+        let latencies = log.accepted().filter_map(LoggedTx::latency).collect();
+        Self { log, plan, energy, latencies, of_clients: log.client_latencies() }
+    }
+
+    fn transactions(&self) -> Result<&[LoggedTx], &'static str> {
+        self.log.transactions.as_deref().ok_or("the run has no load")
+    }
+
+    fn throughput(&self) -> Figure {
+        self.transactions()?;
+        Ok(self.log.throughput_by(self.log.throughput))
+    }
+
+    /// The number of the window's transactions.
+    fn accepted(&self) -> Figure {
+        self.transactions()?;
+        Ok(self.log.accepted().count() as f64)
+    }
+
+    /// How many of them were committed by the end, if any were.
+    pub(super) fn committed(&self) -> Figure {
+        match self.log.committed_count() {
+            0 if self.accepted()? == 0.0 => Err(NONE_ACCEPTED),
+            0 => Err("none of the window's transactions was committed"),
+            count => Ok(count as f64),
+        }
+    }
+
+    /// Costs arise when a transaction is made, so they are divided by the window's transactions.
+    /// The commits within the window would vary with the luck of the last block.
+    fn per_commit(&self, cost: u64) -> Figure {
+        Ok(cost as f64 / self.committed()?)
+    }
+
+    fn unconfirmed_share(&self) -> Figure {
+        let accepted = self.accepted()?;
+        ratio(accepted - self.log.committed_count() as f64, accepted).ok_or(NONE_ACCEPTED)
+    }
+
+    fn refused_share(&self) -> Figure {
+        let accepted = self.transactions()?.iter().filter(|tx| tx.accepted.is_some()).count();
+        let answered = self.log.refused + accepted as u64;
+        ratio(self.log.refused as f64, answered as f64).ok_or("no peer answered a transaction")
+    }
+
+    /// A statistic of latencies, in seconds.
+    fn latency(&self, micros: Option<f64>) -> Figure {
+        Ok(micros.ok_or_else(|| self.why_no_latency())? / 1e6)
+    }
+
+    pub(super) fn median_latency(&self) -> Figure {
+        self.latency(self.latencies.quantile_micros(0.5))
+    }
+
+    pub(super) fn why_no_latency(&self) -> &'static str {
+        self.committed().err().unwrap_or("no commit was observed at a client's own peer")
+    }
+
+    fn recovery_time(&self) -> Figure {
+        let start = self.plan.recovery_start().ok_or("the run has no fault to recover from")?;
+        let is_later = |tx: &&LoggedTx| tx.accepted.is_some_and(|at| at >= start);
+        let commits = self.transactions()?.iter().filter(is_later).filter_map(|tx| tx.committed);
+        let first = commits.min().ok_or("no transaction from after the faults was committed")?;
+        Ok(secs(first.since(start)))
+    }
+
+    pub(super) fn sent(&self, purpose: Purpose) -> MessageCount {
+        let by_kind = self.log.sent.iter().map(|(kind, count)| (kind.as_str(), *count));
+        sent_for(purpose, self.plan.chain.about(), by_kind)
+    }
+
+    /// The number of the window's blocks on the main chain, if there are any.
+    pub(super) fn blocks(&self) -> Figure {
+        match self.log.on_chain().count() {
+            0 => Err("the chain has no block from the window"),
+            count => Ok(count as f64),
+        }
+    }
+
+    pub(super) fn per_block(&self, count: u64) -> Figure {
+        Ok(count as f64 / self.blocks()?)
+    }
+
+    fn votes_per_block(&self) -> Figure {
+        match self.sent(Purpose::Consensus).messages {
+            0 => Err("no proposals or votes were sent"),
+            votes => self.per_block(votes),
+        }
+    }
+
+    fn payments_per_block(&self) -> Figure {
+        self.per_block(self.log.on_chain().map(|block| block.transactions as u64).sum())
+    }
+
+    fn bytes_per_peer_second(&self) -> f64 {
+        let peers = f64::from(self.plan.graph.peer_count());
+        self.log.total_sent().bytes as f64 / self.log.seconds() / peers
+    }
+
+    fn cpu_seconds(&self) -> Figure {
+        self.log.cpu_seconds.ok_or("the run did not count processor time")
+    }
+
+    fn joules(&self) -> f64 {
+        let is_mined = self.plan.chain.about().makers() == Makers::Miners;
+        self.energy.joules(Usage {
+            mining_seconds: if is_mined { self.plan.hash_rate * self.log.seconds() } else { 0.0 },
+            cpu_seconds: self.log.cpu_seconds.unwrap_or_default(),
+            bytes: self.log.total_sent().bytes as f64,
+        })
+    }
+
+    fn hashes(&self) -> Figure {
+        let seconds = self.log.seconds();
+        match self.plan.chain.about().makers() {
+            Makers::Miners => Ok(self.energy.hash_rate * (self.plan.hash_rate * seconds)),
+            // A staker computes one hash a second.
+            Makers::Stakers => Ok(self.plan.chain.state().stakes().len() as f64 * seconds),
+            _ => Err("validators make blocks without hashing"),
+        }
+    }
+}
+
+const NONE_ACCEPTED: &str = "no transaction was accepted within the window";
+
+#[cfg(test)]
+mod tests {
+    use synod_ledger::Height;
+    use synod_machine::Time;
+
+    use super::*;
+    use crate::measure::{LoggedBlock, Throughput};
+    use crate::testing::plan;
+
+    /// A window from 10 to 20 s.
+    fn log() -> RunLog {
+        let tx = |accepted, committed: Option<u64>| LoggedTx {
+            accepted: Some(Time::from_secs(accepted)),
+            committed: committed.map(Time::from_secs),
+            ..LoggedTx::default()
+        };
+        let block = |found, height, is_on_chain| LoggedBlock {
+            found: Time::from_secs(found),
+            height: Height(height),
+            is_on_chain,
+            transactions: 2,
+        };
+        let transactions = [tx(9, Some(12)), tx(11, Some(12)), tx(19, Some(22)), tx(19, None)];
+        RunLog {
+            window: Time::from_secs(10)..Time::from_secs(20),
+            transactions: Some(transactions.into()),
+            refused: 1,
+            blocks: vec![block(12, 1, true), block(12, 1, false), block(22, 2, true)],
+            sent: [("tip".to_owned(), MessageCount { messages: 6, bytes: 600 })].into(),
+            ..RunLog::default()
+        }
+    }
+
+    fn figure(log: &RunLog, metric: ChainMetric) -> Figure {
+        let usage = ProcessUsage::default();
+        Figures::of_real_run(log, &usage, &plan(1, 4, 1), &EnergyModel::default()).get(metric)
+    }
+
+    #[test]
+    fn only_the_window_counts_and_the_estimators_differ_in_the_earlier_transactions() {
+        let expected = [
+            (ChainMetric::PaymentsPerSecond, 0.2),
+            (ChainMetric::OfferedPerSecond, 0.3),
+            (ChainMetric::UnconfirmedShare, 1.0 / 3.0),
+            (ChainMetric::RefusedShare, 0.2),
+            (ChainMetric::MessagesPerPayment, 3.0),
+            (ChainMetric::UpkeepBytes, 300.0),
+            (ChainMetric::BytesPerPeerSecond, 15.0),
+            (ChainMetric::StaleRate, 0.5),
+            (ChainMetric::ForkRate, 1.0),
+        ];
+        for (metric, value) in expected {
+            assert_eq!(figure(&log(), metric), Ok(value), "{metric:?}");
+        }
+        let log = RunLog { throughput: Throughput::BetweenCommits, ..log() };
+        assert_eq!(figure(&log, ChainMetric::PaymentsPerSecond), Ok(0.1));
+    }
+
+    #[test]
+    fn a_metric_that_was_not_measured_says_why() {
+        let expected = [
+            (ChainMetric::ClientLatencyMean, "no commit was observed at a client's own peer"),
+            (ChainMetric::CpuSecondsPerPayment, "the run did not count processor time"),
+            (ChainMetric::MemoryPeak, "the operating system does not report it"),
+            (ChainMetric::RecoveryTime, "the run has no fault to recover from"),
+            (ChainMetric::VotesPerBlock, "no proposals or votes were sent"),
+        ];
+        for (metric, reason) in expected {
+            assert_eq!(figure(&log(), metric), Err(reason));
+        }
+        let latency =
+            |transactions| figure(&RunLog { transactions, ..log() }, ChainMetric::LatencyMax);
+        let waiting = LoggedTx { accepted: Some(Time::from_secs(15)), ..LoggedTx::default() };
+        assert_eq!(latency(None), Err("the run has no load"));
+        assert_eq!(latency(Some(vec![])), Err("no transaction was accepted within the window"));
+        assert_eq!(
+            latency(Some(vec![waiting])),
+            Err("none of the window's transactions was committed")
+        );
+    }
+}

@@ -1,0 +1,193 @@
+//! Fills a [`RunLog`] from the simulator, and has the formulas that need its view of all peers.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use synod_consensus::engine::{Faults, Makers};
+use synod_ledger::TxId;
+use synod_machine::Time;
+use synod_sim::World;
+
+use super::client::{Phase, Phases};
+use super::formulas::Run;
+use super::{LoggedBlock, LoggedTx, MeasureParams, RunLog, SentByKind, Throughput, ratio, secs};
+use crate::attack::theory::{confirmations, confirmations_against_pre_mining};
+use crate::metrics::Figure;
+use crate::outcome::{main_chain_blocks, stakes};
+use crate::private_mining::Wait;
+use crate::{Found, REACHES, Trial};
+
+/// A simulated run, seen through a window.
+pub(super) struct SimulatedRun<'a> {
+    world: &'a World<Trial>,
+    params: &'a MeasureParams,
+    /// The main chain, from the genesis on.
+    main: Vec<&'a Found>,
+    /// The height of each payment on the main chain.
+    heights: BTreeMap<TxId, usize>,
+    phases: Phases,
+}
+
+impl<'a> SimulatedRun<'a> {
+    pub(super) fn new(world: &'a World<Trial>, params: &'a MeasureParams) -> Self {
+        let main = world.experiment().observed().main_chain();
+        let heights = payment_heights(world);
+        let phases = Phases::of(world.experiment(), params, &main, &heights);
+        Self { world, params, main, heights, phases }
+    }
+
+    /// The log of the run. `sent` and `cpu_time` are those of the window.
+    pub(super) fn log(&self, sent: &SentByKind, cpu_time: Duration) -> RunLog {
+        let trial = self.world.experiment();
+        let depths = trial.observed().reorganisations.keys();
+        RunLog {
+            window: self.params.from..self.params.until,
+            transactions: Some(self.transactions()),
+            refused: trial.refused.values().sum(),
+            blocks: self.blocks(),
+            reorganisation_depth: depths.max().copied().unwrap_or(0),
+            sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
+            cpu_seconds: (!cpu_time.is_zero()).then(|| secs(cpu_time)),
+            throughput: Throughput::InWindow,
+        }
+    }
+
+    /// All transactions that were acknowledged or committed.
+    fn transactions(&self) -> Vec<LoggedTx> {
+        let trial = self.world.experiment();
+        let acknowledged = trial.acknowledged();
+        let unacknowledged = self.heights.keys().filter(|id| !acknowledged.contains_key(id));
+        let logged = |id: &TxId| LoggedTx {
+            submitted: trial.submitted_at.get(id).copied(),
+            accepted: acknowledged.get(id).map(|payment| payment.at),
+            committed: self.committed_at(id),
+            client_latency: self.phases.latency(id),
+        };
+        let all = acknowledged.keys().chain(unacknowledged).map(logged);
+        all.filter(|tx| tx.accepted.or(tx.committed).is_some()).collect()
+    }
+
+    /// See [`LoggedTx::committed`].
+    fn committed_at(&self, id: &TxId) -> Option<Time> {
+        let trial = self.world.experiment();
+        let height = *self.heights.get(id)?;
+        match trial.scenario_plan().blocks_above() {
+            Some(blocks_above) => reached_at(self.main.get(height + blocks_above)?, 50),
+            None => trial.observed().finality.at_half(self.main.get(height)?),
+        }
+    }
+
+    fn blocks(&self) -> Vec<LoggedBlock> {
+        let logged = |block: &Found| LoggedBlock {
+            found: block.at,
+            height: block.height,
+            is_on_chain: self.main.get(block.height.0 as usize).is_some_and(|it| it.id == block.id),
+            transactions: block.payments,
+        };
+        self.world.experiment().observed().found()[1..].iter().map(logged).collect()
+    }
+
+    pub(super) fn phase_share(&self, run: &Run<'_>, phase: Phase) -> Figure {
+        self.phases.share(phase).ok_or_else(|| run.why_no_latency())
+    }
+
+    pub(super) fn certificate_delay(&self, run: &Run<'_>) -> Figure {
+        let reason = run.committed().err();
+        let reason = reason.unwrap_or("no commit was observed ahead of its certificate");
+        self.phases.certificate_delay().ok_or(reason)
+    }
+
+    /// The mean time from finding a block until so many per cent of the peers had it, over the
+    /// blocks that reached as many.
+    pub(super) fn block_delay(&self, run: &Run<'_>, percent: u64) -> Figure {
+        run.blocks()?;
+        let delay = |block: &Found| Some(secs(reached_at(block, percent)?.since(block.at)));
+        let delays: Vec<f64> = self.window_blocks().filter_map(delay).collect();
+        ratio(delays.iter().sum(), delays.len() as f64).ok_or("no block reached that many peers")
+    }
+
+    pub(super) fn gossip_reach(&self) -> Figure {
+        let reach = self.world.experiment().reach.as_ref();
+        let reach = reach.ok_or("the run did not follow the gossip of blocks")?;
+        reach.share(self.world, self.window_blocks()).ok_or("no block was gossiped whole")
+    }
+
+    /// The blocks of the main chain that were found within the window.
+    fn window_blocks(&self) -> impl Iterator<Item = &Found> {
+        self.main[1..].iter().copied().filter(|block| self.params.contains(block.at))
+    }
+
+    pub(super) fn safety_time(&self, run: &Run<'_>) -> Figure {
+        let MeasureParams { attacker_share, risk, .. } = *self.params;
+        self.time_until_safe(run, confirmations(Wait::Raced, attacker_share, risk))
+    }
+
+    pub(super) fn safety_time_against_pre_mining(&self, run: &Run<'_>) -> Figure {
+        let MeasureParams { attacker_share, risk, .. } = *self.params;
+        self.time_until_safe(run, confirmations_against_pre_mining(attacker_share, risk))
+    }
+
+    /// If blocks become final, a payment is safe when it is committed, provided that the engine
+    /// tolerates the attacker's share of Byzantine validators. Otherwise, it is safe after the
+    /// confirmations that a formula requires. For proof of stake, the formulas assume that the
+    /// attacker produces blocks like all other stakers.
+    fn time_until_safe(&self, run: &Run<'_>, confirmations: Option<u64>) -> Figure {
+        if !run.plan.chain.has_finality() {
+            let count = confirmations.ok_or("no number of confirmations stops the attacker")?;
+            return Ok(count as f64 * (run.log.seconds() / run.blocks()?));
+        }
+        let about = run.plan.chain.about();
+        let share = self.params.attacker_share;
+        if about.faults == Faults::Crashes {
+            return Err("the engine tolerates no Byzantine validator");
+        }
+        if share >= 1.0 / 3.0 || (100.0 * share) as usize > about.faulty_max(100) {
+            return Err("the attacker has more validators than the engine tolerates");
+        }
+        run.median_latency()
+    }
+
+    /// Half the sum, over all peers, of the absolute difference between a peer's share of the
+    /// blocks and its share of the hash power or stake.
+    pub(super) fn reward_distance(&self) -> Figure {
+        let plan = self.world.experiment().scenario_plan();
+        let blocks = &self.main[1..];
+        if blocks.is_empty() {
+            return Err("the chain has no block");
+        }
+        let differences: Vec<f64> = match plan.chain.about().makers() {
+            Makers::Miners => {
+                let mut mined: BTreeMap<u32, u64> = BTreeMap::new();
+                for block in blocks {
+                    *mined.entry(block.by.0).or_default() += 1;
+                }
+                let all: f64 = plan.power.iter().map(|power| *power as f64).sum();
+                let difference = |(power, peer): (&u64, u32)| {
+                    let count = mined.get(&peer).copied().unwrap_or(0);
+                    count as f64 / blocks.len() as f64 - *power as f64 / all.max(1.0)
+                };
+                plan.power.iter().zip(0..).map(difference).collect()
+            }
+            Makers::Stakers => {
+                stakes(self.world).iter().map(|it| it.block_share - it.stake_share).collect()
+            }
+            _ => return Err("validators have no hash power or stake"),
+        };
+        Ok(differences.iter().map(|difference| difference.abs()).sum::<f64>() / 2.0)
+    }
+}
+
+/// The height of each payment on the chain.
+pub(super) fn payment_heights(world: &World<Trial>) -> BTreeMap<TxId, usize> {
+    let mut heights = BTreeMap::new();
+    for (height, block) in main_chain_blocks(world) {
+        heights.extend(block.payments().iter().map(|tx| (tx.id(), height)));
+    }
+    heights
+}
+
+/// When so many per cent of the peers had a block.
+fn reached_at(block: &Found, percent: u64) -> Option<Time> {
+    let index = REACHES.iter().position(|reach| *reach == percent);
+    block.reached_at[index.expect("this share is observed")]
+}

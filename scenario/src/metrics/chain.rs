@@ -1,0 +1,515 @@
+//! The metrics of chains. Their formulas are in `measure/formulas.rs`.
+
+use strum::VariantArray;
+
+use super::{Better, MetricSpec, Unit};
+
+/// A metric of a network that commits transactions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, VariantArray)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "`spec` has the definitions")]
+pub enum ChainMetric {
+    Knee,
+    PaymentsPerSecond,
+    OfferedPerSecond,
+    UnconfirmedShare,
+    RefusedShare,
+    LatencyMean,
+    LatencyP50,
+    LatencyP95,
+    LatencyP99,
+    LatencyMax,
+    MessagesPerPayment,
+    BytesPerPayment,
+    MessagesPerBlock,
+    VotesPerBlock,
+    BytesPerBlock,
+    BytesPerPeerSecond,
+    BlocksPerSecond,
+    PaymentsPerBlock,
+    BlockDelayP50,
+    BlockDelayP99,
+    StaleRate,
+    ForkRate,
+    ReorganisationDepth,
+    HashesPerPayment,
+    JoulesPerPayment,
+    SafetyTime,
+    RewardDistance,
+    RecoveryTime,
+    SafetyTimePreMining,
+    ClientLatencyMean,
+    ClientLatencyP50,
+    ClientLatencyP99,
+    AcceptShare,
+    WaitShare,
+    AgreeShare,
+    ConfirmShare,
+    BlocksFound,
+    CpuSecondsPerPayment,
+    CertificateDelay,
+    GossipReach,
+    MessagesToDecide,
+    MessagesToDecideTheory,
+    LatencyTheory,
+    ConsensusMessages,
+    ConsensusBytes,
+    PaymentMessages,
+    PaymentBytes,
+    BlockMessages,
+    BlockBytes,
+    UpkeepMessages,
+    UpkeepBytes,
+    WireBytesPerPayment,
+    SignaturesMadePerPayment,
+    SignaturesCheckedPerPayment,
+    CpuCoresPerPeer,
+    MemoryPeak,
+    PaymentsAccepted,
+    CoreWaitShare,
+}
+
+impl ChainMetric {
+    /// All of them, in the order of their columns.
+    pub const ALL: &[Self] = Self::VARIANTS;
+
+    /// The metric's entry in the table.
+    #[expect(clippy::too_many_lines, reason = "it is a table")]
+    pub const fn spec(self) -> MetricSpec {
+        match self {
+            Self::Knee => MetricSpec {
+                name: "knee",
+                title: "capacity",
+                unit: Unit::PerSecond,
+                better: Better::More,
+                about: "the highest rate of payments that the network sustains; all other metrics \
+                        are measured at a share of it",
+            },
+            Self::PaymentsPerSecond => MetricSpec {
+                name: "payments_per_second",
+                title: "payments carried",
+                unit: Unit::PerSecond,
+                better: Better::More,
+                about: "payments carried: those that were committed within the window, per second",
+            },
+            Self::OfferedPerSecond => MetricSpec {
+                name: "offered_per_second",
+                title: "payments offered",
+                unit: Unit::PerSecond,
+                better: Better::Neither,
+                about: "payments acknowledged within the window, per second",
+            },
+            Self::UnconfirmedShare => MetricSpec {
+                name: "unconfirmed_share",
+                title: "payments never confirmed",
+                unit: Unit::Share,
+                better: Better::Less,
+                about: "the share of the window's payments that were not committed by the end",
+            },
+            Self::RefusedShare => MetricSpec {
+                name: "refused_share",
+                title: "refused share",
+                unit: Unit::Share,
+                better: Better::Less,
+                about: "the share of the whole run's payments that a peer refused",
+            },
+            Self::LatencyMean => MetricSpec {
+                name: "latency_mean",
+                title: "mean latency",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "mean time from the acknowledgement of a payment until half of the peers \
+                        have committed it",
+            },
+            Self::LatencyP50 => MetricSpec {
+                name: "latency_p50",
+                title: "median latency",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "median time from the acknowledgement of a payment until half of the peers \
+                        have committed it",
+            },
+            Self::LatencyP95 => MetricSpec {
+                name: "latency_p95",
+                title: "latency, 95th percentile",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time from the acknowledgement within which half of the peers have \
+                        committed 95 % of the payments",
+            },
+            Self::LatencyP99 => MetricSpec {
+                name: "latency_p99",
+                title: "latency, 99th percentile",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time from the acknowledgement within which half of the peers have \
+                        committed 99 % of the payments",
+            },
+            Self::LatencyMax => MetricSpec {
+                name: "latency_max",
+                title: "longest latency",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "the longest time from the acknowledgement of a payment until half of the \
+                        peers have committed it",
+            },
+            Self::MessagesPerPayment => MetricSpec {
+                name: "messages_per_payment",
+                title: "messages per payment",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages sent by all peers per committed payment",
+            },
+            Self::BytesPerPayment => MetricSpec {
+                name: "bytes_per_payment",
+                title: "bytes per payment",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes sent by all peers per committed payment",
+            },
+            Self::MessagesPerBlock => MetricSpec {
+                name: "messages_per_block",
+                title: "messages per block",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages sent by all peers per block of the chain",
+            },
+            Self::VotesPerBlock => MetricSpec {
+                name: "votes_per_block",
+                title: "votes per block",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "proposals and votes sent by all validators per block of the chain",
+            },
+            Self::BytesPerBlock => MetricSpec {
+                name: "bytes_per_block",
+                title: "bytes per block",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes sent by all peers per block of the chain",
+            },
+            Self::BytesPerPeerSecond => MetricSpec {
+                name: "bytes_per_peer_second",
+                title: "bytes per peer second",
+                unit: Unit::BytesPerSecond,
+                better: Better::Less,
+                about: "bytes sent by a peer per second",
+            },
+            Self::BlocksPerSecond => MetricSpec {
+                name: "blocks_per_second",
+                title: "blocks per second",
+                unit: Unit::PerSecond,
+                better: Better::Neither,
+                about: "blocks of the chain that were found within the window, per second",
+            },
+            Self::PaymentsPerBlock => MetricSpec {
+                name: "payments_per_block",
+                title: "payments per block",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "payments per block of the chain",
+            },
+            Self::BlockDelayP50 => MetricSpec {
+                name: "block_delay_p50",
+                title: "block delay to half of the peers",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time until half of the peers have a block, averaged over the blocks",
+            },
+            Self::BlockDelayP99 => MetricSpec {
+                name: "block_delay_p99",
+                title: "block delay to 99 % of the peers",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time until 99% of the peers have a block, averaged over the blocks",
+            },
+            Self::StaleRate => MetricSpec {
+                name: "stale_rate",
+                title: "stale rate",
+                unit: Unit::Share,
+                better: Better::Less,
+                about: "the share of the blocks found that are not on the chain",
+            },
+            Self::ForkRate => MetricSpec {
+                name: "fork_rate",
+                title: "fork rate",
+                unit: Unit::Share,
+                better: Better::Less,
+                about: "the share of the heights at which more than one block was found",
+            },
+            Self::ReorganisationDepth => MetricSpec {
+                name: "reorganisation_depth",
+                title: "reorganisation depth",
+                unit: Unit::Blocks,
+                better: Better::Less,
+                about: "the depth of the deepest reorganisation of any peer, in the whole run",
+            },
+            Self::HashesPerPayment => MetricSpec {
+                name: "hashes_per_payment",
+                title: "hashes per payment",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "hashes per committed payment, at the hash rate of the energy model",
+            },
+            Self::JoulesPerPayment => MetricSpec {
+                name: "joules_per_payment",
+                title: "energy per payment",
+                unit: Unit::Joules,
+                better: Better::Less,
+                about: "energy of mining, processor time and traffic per committed payment, by the \
+                        energy model",
+            },
+            Self::SafetyTime => MetricSpec {
+                name: "safety_time",
+                title: "time until safe",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time until the assumed attacker's chance of reverting a payment is as low \
+                        as accepted (Rosenfeld 2014)",
+            },
+            Self::RewardDistance => MetricSpec {
+                name: "reward_distance",
+                title: "reward distance",
+                unit: Unit::Fraction,
+                better: Better::Less,
+                about: "half the sum of the differences between the peers' shares of blocks and of \
+                        power, in the whole run",
+            },
+            Self::RecoveryTime => MetricSpec {
+                name: "recovery_time",
+                title: "recovery time",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time from the end of the last partition (without one: from the first \
+                        fault) to the commit of a later payment",
+            },
+            Self::SafetyTimePreMining => MetricSpec {
+                name: "safety_time_pre_mining",
+                title: "time until safe from pre-mining",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time until a payment is as safe from an attacker that mines ahead and wins \
+                        ties",
+            },
+            Self::ClientLatencyMean => MetricSpec {
+                name: "client_latency_mean",
+                title: "mean client latency",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "mean time from the submission of a payment until the client's own peer has \
+                        it confirmed",
+            },
+            Self::ClientLatencyP50 => MetricSpec {
+                name: "client_latency_p50",
+                title: "median client latency",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "median time from the submission of a payment until the client's own peer \
+                        has it confirmed",
+            },
+            Self::ClientLatencyP99 => MetricSpec {
+                name: "client_latency_p99",
+                title: "client latency, 99th percentile",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time from the submission within which 99 % of the payments are confirmed \
+                        at their client's peer",
+            },
+            Self::AcceptShare => MetricSpec {
+                name: "accept_share",
+                title: "latency spent on acceptance",
+                unit: Unit::Share,
+                better: Better::Neither,
+                about: "the share of the client's mean latency until its peer has accepted the \
+                        payment",
+            },
+            Self::WaitShare => MetricSpec {
+                name: "wait_share",
+                title: "latency spent waiting for a block",
+                unit: Unit::Share,
+                better: Better::Neither,
+                about: "the share of the client's mean latency from then until a block is mined or \
+                        proposed",
+            },
+            Self::AgreeShare => MetricSpec {
+                name: "agree_share",
+                title: "latency spent on gossip or votes",
+                unit: Unit::Share,
+                better: Better::Neither,
+                about: "the share of the client's mean latency from then until its peer has that \
+                        block, by gossip or votes",
+            },
+            Self::ConfirmShare => MetricSpec {
+                name: "confirm_share",
+                title: "latency spent on confirmations",
+                unit: Unit::Share,
+                better: Better::Neither,
+                about: "the share of the client's mean latency from then until the last \
+                        confirmation, or finality",
+            },
+            Self::BlocksFound => MetricSpec {
+                name: "blocks_found",
+                title: "blocks found",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "blocks found within the window, on the chain or not",
+            },
+            Self::CpuSecondsPerPayment => MetricSpec {
+                name: "cpu_seconds_per_payment",
+                title: "processor time per payment",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "processor time of all peers per committed payment; simulated miners take \
+                        none, and real ones hash at a toy rate",
+            },
+            Self::CertificateDelay => MetricSpec {
+                name: "certificate_delay",
+                title: "certificate delay",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "mean time from a validator's commit until it has the block's certificate",
+            },
+            Self::GossipReach => MetricSpec {
+                name: "gossip_reach",
+                title: "peers that gossip reaches",
+                unit: Unit::Share,
+                better: Better::More,
+                about: "the share of the online honest peers to which gossip sends a block; the \
+                        others download it",
+            },
+            Self::MessagesToDecide => MetricSpec {
+                name: "messages_to_decide",
+                title: "messages that decide a block",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages per block that decide on it: proposals and votes, and the block's \
+                        gossip unless it is final",
+            },
+            Self::MessagesToDecideTheory => MetricSpec {
+                name: "messages_to_decide_theory",
+                title: "messages to decide theory",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "those messages by the engine's formula, without faults; for a gossip mesh, \
+                        an upper bound",
+            },
+            Self::LatencyTheory => MetricSpec {
+                name: "latency_theory",
+                title: "latency theory",
+                unit: Unit::Seconds,
+                better: Better::Neither,
+                about: "the client's latency by the engine's formula: mean link delays if blocks \
+                        are final, otherwise block times",
+            },
+            Self::ConsensusMessages => MetricSpec {
+                name: "consensus_messages",
+                title: "consensus messages",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "proposals and votes per committed payment",
+            },
+            Self::ConsensusBytes => MetricSpec {
+                name: "consensus_bytes",
+                title: "consensus bytes",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes of proposals and votes per committed payment",
+            },
+            Self::PaymentMessages => MetricSpec {
+                name: "payment_messages",
+                title: "payment messages",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages that carry payments, per committed payment",
+            },
+            Self::PaymentBytes => MetricSpec {
+                name: "payment_bytes",
+                title: "payment bytes",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes that carry payments, per committed payment",
+            },
+            Self::BlockMessages => MetricSpec {
+                name: "block_messages",
+                title: "block messages",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages that carry blocks, per committed payment",
+            },
+            Self::BlockBytes => MetricSpec {
+                name: "block_bytes",
+                title: "block bytes",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes that carry blocks, per committed payment",
+            },
+            Self::UpkeepMessages => MetricSpec {
+                name: "upkeep_messages",
+                title: "upkeep messages",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "all other messages per committed payment: heartbeats, changes of the \
+                        leader, votes that are sent again, tips, and the upkeep of gossip",
+            },
+            Self::UpkeepBytes => MetricSpec {
+                name: "upkeep_bytes",
+                title: "upkeep bytes",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes of all other messages per committed payment",
+            },
+            Self::WireBytesPerPayment => MetricSpec {
+                name: "wire_bytes_per_payment",
+                title: "wire bytes per payment",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes sent by all sockets per confirmed payment",
+            },
+            Self::SignaturesMadePerPayment => MetricSpec {
+                name: "signatures_made_per_payment",
+                title: "signatures made per payment",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "signatures made by all peers per confirmed payment, without the payer's \
+                        own",
+            },
+            Self::SignaturesCheckedPerPayment => MetricSpec {
+                name: "signatures_checked_per_payment",
+                title: "signatures checked per payment",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "signatures verified by all peers per confirmed payment, singly or in \
+                        batches",
+            },
+            Self::CpuCoresPerPeer => MetricSpec {
+                name: "cpu_cores_per_peer",
+                title: "cpu cores per peer",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "processor cores used by a peer, on average; miners hash at a toy rate",
+            },
+            Self::MemoryPeak => MetricSpec {
+                name: "memory_peak",
+                title: "memory peak",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "the peak memory of a peer, on average",
+            },
+            Self::PaymentsAccepted => MetricSpec {
+                name: "payments_accepted",
+                title: "payments accepted",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the window's payments that were accepted",
+            },
+            Self::CoreWaitShare => MetricSpec {
+                name: "core_wait_share",
+                title: "core wait share",
+                unit: Unit::Share,
+                better: Better::Less,
+                about: "the time that a node's threads waited for a core, as a share of the time \
+                        measured",
+            },
+        }
+    }
+}

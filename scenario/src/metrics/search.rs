@@ -1,0 +1,201 @@
+//! The metrics of searches. The simulator's formulas are in `measure/search.rs`.
+
+use strum::VariantArray;
+
+use super::{Better, MetricSpec, Unit};
+
+/// A metric of searches in an overlay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, VariantArray)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "`spec` has the definitions")]
+pub enum SearchMetric {
+    Asked,
+    Success,
+    Hops,
+    LatencyP50,
+    LatencyP95,
+    LatencyP99,
+    MessagesPerQuestion,
+    BytesPerQuestion,
+    LoadMean,
+    LoadMaxOverMean,
+    LoadTopShare,
+    UpkeepMessagesPerPeerSecond,
+    UpkeepBytesPerPeerSecond,
+    PublishMessagesPerCopy,
+    BusiestPerQuestion,
+    MessagesPerQuestionTheory,
+    HopsTheory,
+    BusiestPerQuestionTheory,
+    Superpeers,
+    SuperpeersTheory,
+    LeavesMean,
+    LeavesMax,
+}
+
+impl SearchMetric {
+    /// All of them, in the order of their columns.
+    pub const ALL: &[Self] = Self::VARIANTS;
+
+    /// The metric's entry in the table.
+    #[expect(clippy::too_many_lines, reason = "it is a table")]
+    pub const fn spec(self) -> MetricSpec {
+        match self {
+            Self::Asked => MetricSpec {
+                name: "asked",
+                title: "searches",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the number of searches for an item that another online peer has",
+            },
+            Self::Success => MetricSpec {
+                name: "success",
+                title: "success rate",
+                unit: Unit::Share,
+                better: Better::More,
+                about: "the share of searches in which another peer says that it has the item",
+            },
+            Self::Hops => MetricSpec {
+                name: "hops",
+                title: "hops",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "the messages in a row that take a question to the first peer that knows a \
+                        holder",
+            },
+            Self::LatencyP50 => MetricSpec {
+                name: "latency_p50",
+                title: "median latency",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "the median time from a search until a holder has answered",
+            },
+            Self::LatencyP95 => MetricSpec {
+                name: "latency_p95",
+                title: "latency, 95th percentile",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "the time until a holder has answered, 95th percentile",
+            },
+            Self::LatencyP99 => MetricSpec {
+                name: "latency_p99",
+                title: "latency, 99th percentile",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "the time until a holder has answered, 99th percentile",
+            },
+            Self::MessagesPerQuestion => MetricSpec {
+                name: "messages_per_question",
+                title: "messages per search",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages per search, including the answers and the questions to holders",
+            },
+            Self::BytesPerQuestion => MetricSpec {
+                name: "bytes_per_question",
+                title: "bytes per search",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes per search, including the answers",
+            },
+            Self::LoadMean => MetricSpec {
+                name: "load_mean",
+                title: "load mean",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages of all kinds that a peer receives within the hour, mean",
+            },
+            Self::LoadMaxOverMean => MetricSpec {
+                name: "load_max_over_mean",
+                title: "busiest peer's load over the mean",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages that the busiest peer receives, divided by the mean",
+            },
+            Self::LoadTopShare => MetricSpec {
+                name: "load_top_share",
+                title: "load top share",
+                unit: Unit::Share,
+                better: Better::Less,
+                about: "the share of all messages that the busiest 1 % of the peers receive",
+            },
+            Self::UpkeepMessagesPerPeerSecond => MetricSpec {
+                name: "upkeep_messages_per_peer_second",
+                title: "upkeep messages per peer",
+                unit: Unit::PerSecond,
+                better: Better::Less,
+                about: "maintenance messages that a peer sends in a second",
+            },
+            Self::UpkeepBytesPerPeerSecond => MetricSpec {
+                name: "upkeep_bytes_per_peer_second",
+                title: "upkeep bytes per peer",
+                unit: Unit::BytesPerSecond,
+                better: Better::Less,
+                about: "bytes of maintenance messages that a peer sends in a second",
+            },
+            Self::PublishMessagesPerCopy => MetricSpec {
+                name: "publish_messages_per_copy",
+                title: "publish messages per copy",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages to publish one provider record of an item",
+            },
+            Self::BusiestPerQuestion => MetricSpec {
+                name: "busiest_per_question",
+                title: "busiest peer's messages per search",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages of searches that the busiest peer receives, per search",
+            },
+            Self::MessagesPerQuestionTheory => MetricSpec {
+                name: "messages_per_question_theory",
+                title: "messages per search in theory",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "messages per search by the overlay's formula, without faults",
+            },
+            Self::HopsTheory => MetricSpec {
+                name: "hops_theory",
+                title: "hops in theory",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "hops by the overlay's formula, without faults",
+            },
+            Self::BusiestPerQuestionTheory => MetricSpec {
+                name: "busiest_per_question_theory",
+                title: "busiest peer's messages in theory",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the busiest peer's messages per search by the overlay's formula",
+            },
+            Self::Superpeers => MetricSpec {
+                name: "superpeers",
+                title: "superpeers",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the number of superpeers at the end",
+            },
+            Self::SuperpeersTheory => MetricSpec {
+                name: "superpeers_theory",
+                title: "superpeers needed",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the number of full superpeers that the online peers need",
+            },
+            Self::LeavesMean => MetricSpec {
+                name: "leaves_mean",
+                title: "leaves mean",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the leaves of a superpeer, mean",
+            },
+            Self::LeavesMax => MetricSpec {
+                name: "leaves_max",
+                title: "leaves max",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the leaves of the fullest superpeer",
+            },
+        }
+    }
+}
