@@ -1,15 +1,16 @@
 //! The results of a run, as figures.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_ledger::{Block, BlockId, Tx, TxId};
+use synod_ledger::{Block, BlockId};
 use synod_machine::PeerId;
 use synod_peer::Record;
 use synod_sim::{RunStatus, World};
 
 use crate::chain_experiment::FullPeers;
+use crate::measure::{RunLog, Throughput, log_so_far};
 use crate::payer::signer;
 use crate::{Found, REACHES, Trial};
 
@@ -132,13 +133,14 @@ pub struct Spread {
 pub struct Payments {
     /// The number acknowledged by a peer.
     pub acknowledged: u64,
-    /// The number of acknowledged payments that are on the chain.
+    /// The number of acknowledged payments that are committed: final at half of the peers, or, if
+    /// the engine makes no block final, as deep there as the scenario's `confirmations`.
     pub confirmed: u64,
     /// The number refused, by reason.
     pub refused: BTreeMap<String, u64>,
     /// The number of reports of double spends; every peer that detects one reports it.
     pub conflicts_seen: u64,
-    /// The number of payments on the chain, acknowledged or not, per second of virtual time.
+    /// The number of committed payments, acknowledged or not, per second of virtual time.
     pub confirmed_per_second: f64,
 }
 
@@ -170,6 +172,7 @@ impl Outcome {
         for ((_, reason), count) in trial.rejects() {
             *rejects.entry(reason.name().to_string()).or_default() += count;
         }
+        let log = log_so_far(world);
         Self {
             scenario: trial.scenario_plan().name.clone(),
             seed: trial.scenario_plan().seed,
@@ -178,10 +181,10 @@ impl Outcome {
             trace_hash: format!("{:016x}", net.digest()),
             virtual_seconds: seconds(Duration::from_nanos(net.now().0)),
             cost: cost(world, wall),
-            chain: chain(trial),
+            chain: chain(trial, &log),
             stakes: stakes(world),
             spread: spread(trial),
-            payments: payments(world),
+            payments: payments(trial, &log),
             messages: messages(world),
             rejects,
             messages_lost: net.stats().lost,
@@ -206,16 +209,11 @@ fn cost(world: &World<Trial>, wall: Duration) -> Cost {
     }
 }
 
-fn chain(trial: &Trial) -> ChainFigures {
+fn chain(trial: &Trial, log: &RunLog) -> ChainFigures {
     let observed = trial.observed();
     let main = observed.main_chain();
     let found = observed.found().len() as u64 - 1;
     let height = main.len() as u64 - 1;
-    let mut per_height: BTreeMap<u64, u64> = BTreeMap::new();
-    for block in &observed.found()[1..] {
-        *per_height.entry(block.height.0).or_default() += 1;
-    }
-    let forked = per_height.values().filter(|count| **count > 1).count();
     let span = main.last().map_or(0.0, |tip| seconds(tip.at.since(synod_machine::Time::ZERO)));
     let bytes: usize = main[1..].iter().map(|block| block.bytes).sum();
     ChainFigures {
@@ -224,8 +222,8 @@ fn chain(trial: &Trial) -> ChainFigures {
         is_agreed: observed.is_agreed(),
         found,
         stale: found - height,
-        stale_rate: ratio((found - height) as f64, found as f64),
-        fork_rate: ratio(forked as f64, per_height.len() as f64),
+        stale_rate: log.stale_rate().unwrap_or(f64::NAN),
+        fork_rate: log.fork_rate().unwrap_or(f64::NAN),
         interval_mean_seconds: ratio(span, height as f64),
         reorganisations: observed.reorganisations.clone(),
         block_bytes_mean: ratio(bytes as f64, height as f64),
@@ -286,25 +284,14 @@ fn spread(trial: &Trial) -> Spread {
     }
 }
 
-fn payments(world: &World<Trial>) -> Payments {
-    let trial = world.experiment();
-    let confirmed = confirmed(world);
-    let acknowledged = trial.acknowledged();
-    let seconds = seconds(Duration::from_nanos(world.net().now().0));
+fn payments(trial: &Trial, log: &RunLog) -> Payments {
     Payments {
-        acknowledged: acknowledged.len() as u64,
-        confirmed: acknowledged.keys().filter(|id| confirmed.contains(id)).count() as u64,
+        acknowledged: log.accepted().count() as u64,
+        confirmed: log.committed_count() as u64,
         refused: trial.refused.iter().map(|(reason, count)| (reason.to_string(), *count)).collect(),
         conflicts_seen: trial.observed().conflicts,
-        confirmed_per_second: ratio(confirmed.len() as f64, seconds),
+        confirmed_per_second: log.throughput_by(Throughput::InWindow),
     }
-}
-
-/// The payments on the chain of the most common tip, read from a peer that has it.
-pub(crate) fn confirmed(world: &World<Trial>) -> BTreeSet<TxId> {
-    main_chain_blocks(world)
-        .flat_map(|(_, block)| block.payments().iter().map(Tx::id).collect::<Vec<_>>())
-        .collect()
 }
 
 /// A peer that has the most common tip. A report of a tip waits for the processor and the disk, so

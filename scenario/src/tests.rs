@@ -14,12 +14,23 @@ fn outcome(plan: ScenarioPlan) -> Outcome {
 
 #[test]
 fn peers_agree_on_a_chain_that_contains_most_payments() {
-    let outcome = outcome(plan(1, 30, 20));
+    let outcome = outcome(plan(1, 30, 50));
     assert!(outcome.chain.is_agreed, "{outcome:#?}");
-    assert_eq!(outcome.chain.height, 20);
+    assert_eq!(outcome.chain.height, 50);
     assert!(outcome.payments.acknowledged > 50, "{outcome:#?}");
-    assert!(outcome.payments.confirmed * 10 > outcome.payments.acknowledged * 8, "{outcome:#?}");
+    // The last five blocks lack confirmations.
+    assert!(outcome.payments.confirmed * 10 > outcome.payments.acknowledged * 7, "{outcome:#?}");
     assert_eq!(outcome.rejects.values().sum::<u64>(), 0, "{outcome:#?}");
+}
+
+#[test]
+fn payments_in_blocks_that_lack_confirmations_are_not_confirmed() {
+    let payments =
+        |confirmations| outcome(ScenarioPlan { confirmations, ..plan(1, 4, 5) }).payments;
+    assert!(payments(3).confirmed > 0);
+    let shallow = payments(10);
+    assert!(shallow.acknowledged > 0);
+    assert_eq!((shallow.confirmed, shallow.confirmed_per_second), (0, 0.0));
 }
 
 #[test]

@@ -132,7 +132,7 @@ impl RunResult {
         let steps = run.world.net().stats().steps;
         let mut report = RunReport::of(file, run.outcome, run.broken, run.is_interrupted);
         if report.failed.is_none() {
-            report.searches = run.world.experiment().search_results(run.world.net());
+            report.measure(&run.world);
         }
         Self { report, steps, last_events, written }
     }

@@ -6,8 +6,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::escape;
+use synod_scenario::measure::Measurement;
+use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::SearchResults;
-use synod_scenario::{Broken, Outcome, Spread};
+use synod_scenario::{Broken, Outcome, Spread, Trial};
+use synod_sim::World;
 
 use super::file::ScenarioFile;
 use super::searches;
@@ -36,6 +39,9 @@ pub(super) struct RunReport {
     /// What the searches found and cost, for each overlay.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) searches: Vec<SearchResults>,
+    /// The metrics of experiments over the whole run, unless it has failed or has no chain.
+    #[serde(flatten)]
+    pub(super) figures: Option<Figures>,
     #[serde(skip)]
     pub(super) has_chain: bool,
 }
@@ -82,8 +88,15 @@ impl RunReport {
             outcome: None,
             stalled: None,
             searches: Vec::new(),
+            figures: None,
             has_chain: file.scenario.chain.enabled,
         }
+    }
+
+    /// Adds the figures of a run that has not failed.
+    pub(super) fn measure(&mut self, world: &World<Trial>) {
+        self.searches = world.experiment().search_results(world.net());
+        self.figures = self.has_chain.then(|| Measurement::so_far(world).figures);
     }
 
     pub(super) fn json(&self) -> String {

@@ -215,7 +215,7 @@ fn run_one(
     // A broken invariant may have left a peer in the middle of a step.
     if report.failed.is_none() {
         report.stalled = run.world.experiment().stall(run.world.net());
-        report.searches = run.world.experiment().search_results(run.world.net());
+        report.measure(&run.world);
     }
     let written = write_files(file, args, &report, &run.world);
     FinishedRun { report, written }
