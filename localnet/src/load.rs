@@ -47,7 +47,7 @@ use crate::witness::{self, Candidate};
 pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
 pub(crate) use machines::{LoadPart, serve};
-pub use report::{Latencies, Latency, LoadLimit, LoadReport, MachineLoad};
+pub use report::{Latencies, LoadLimit, LoadReport, MachineLoad};
 pub use schedule::Schedule;
 
 /// The parameters of a load.

@@ -191,7 +191,11 @@ fn text(context: &Context, report: &LoadReport) -> String {
     {
         table.add_row(row(name, latency));
     }
-    format!("{}\n\n{}", lines.join("\n"), render(&table))
+    let mut text = format!("{}\n\n{}", lines.join("\n"), render(&table));
+    for (name, reason) in &report.unmeasured {
+        text += &format!("\nlatency of {name} not measured: {reason}");
+    }
+    text
 }
 
 fn machine_line(machine: &MachineLoad) -> String {

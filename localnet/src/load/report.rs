@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
+use synod_scenario::measure::LatencyHistogram;
 
 use super::{LoadPlan, LoadProgress};
 use crate::machines::ClockOffset;
@@ -48,6 +48,9 @@ pub struct LoadReport {
     pub acceptance: Latencies,
     /// Latencies from the scheduled time until the payment was observed in a block.
     pub confirmation: Latencies,
+    /// Why `acceptance` or `confirmation` has no latencies, by these names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unmeasured: BTreeMap<&'static str, &'static str>,
     /// Whether the load was stopped early.
     pub interrupted: bool,
     /// The machines that sent the payments, if the network spans machines.
@@ -83,8 +86,8 @@ pub(super) struct Counts {
     pub(super) elapsed: Duration,
     pub(super) confirmed_rate: f64,
     pub(super) limit: Option<LoadLimit>,
-    pub(super) acceptance: Latency,
-    pub(super) confirmation: Latency,
+    pub(super) acceptance: LatencyHistogram,
+    pub(super) confirmation: LatencyHistogram,
     pub(super) interrupted: bool,
 }
 
@@ -117,14 +120,15 @@ impl Counts {
         self.elapsed = self.elapsed.max(other.elapsed);
         self.confirmed_rate += other.confirmed_rate;
         self.limit = self.limit.or(other.limit);
-        self.acceptance.0 += other.acceptance.0;
-        self.confirmation.0 += other.confirmation.0;
+        self.acceptance += other.acceptance;
+        self.confirmation += other.confirmation;
         self.interrupted |= other.interrupted;
     }
 
     pub(super) fn report(self, plan: &LoadPlan) -> LoadReport {
         // If all machines have failed, none has told its time.
         let elapsed = if self.elapsed.is_zero() { plan.duration } else { self.elapsed };
+        let unmeasured = self.unmeasured();
         LoadReport {
             rate: plan.rate,
             duration_ms: u64::try_from(plan.duration.as_millis()).unwrap_or(u64::MAX),
@@ -140,11 +144,26 @@ impl Counts {
             accepted_rate: self.accepted as f64 / elapsed.as_secs_f64(),
             confirmed_rate: self.confirmed_rate,
             limit: self.limit,
-            acceptance: self.acceptance.summary(),
-            confirmation: self.confirmation.summary(),
+            acceptance: Latencies::of(&self.acceptance),
+            confirmation: Latencies::of(&self.confirmation),
+            unmeasured,
             interrupted: self.interrupted,
             machines: Vec::new(),
         }
+    }
+
+    fn unmeasured(&self) -> BTreeMap<&'static str, &'static str> {
+        const LOST: &str = "the machines that had these latencies have failed";
+        let mut reasons = BTreeMap::new();
+        if self.acceptance.count() == 0 {
+            let reason = if self.accepted > 0 { LOST } else { "no transaction was accepted" };
+            reasons.insert("acceptance", reason);
+        }
+        if self.confirmation.count() == 0 {
+            let reason = if self.confirmed > 0 { LOST } else { "no transaction was confirmed" };
+            reasons.insert("confirmation", reason);
+        }
+        reasons
     }
 }
 
@@ -176,73 +195,24 @@ pub struct Latencies {
     pub max_ms: f64,
 }
 
+impl Latencies {
+    fn of(latencies: &LatencyHistogram) -> Self {
+        let millis = |micros: Option<f64>| micros.map_or(f64::NAN, |it| it.round() / 1_000.0);
+        Self {
+            count: latencies.count(),
+            mean_ms: millis(latencies.mean_micros()),
+            p50_ms: millis(latencies.quantile_micros(0.5)),
+            p95_ms: millis(latencies.quantile_micros(0.95)),
+            p99_ms: millis(latencies.quantile_micros(0.99)),
+            max_ms: millis(latencies.max_micros()),
+        }
+    }
+}
+
 impl Default for Latencies {
     /// No measurements.
     fn default() -> Self {
-        let [mean_ms, p50_ms, p95_ms, p99_ms, max_ms] = [f64::NAN; 5];
-        Self { count: 0, mean_ms, p50_ms, p95_ms, p99_ms, max_ms }
-    }
-}
-
-/// Collects latencies with three significant digits.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(from = "Buckets", into = "Buckets")]
-pub struct Latency(Histogram<u64>);
-
-/// How often each latency in microseconds has occurred.
-type Buckets = BTreeMap<u64, u64>;
-
-impl From<Latency> for Buckets {
-    fn from(latency: Latency) -> Self {
-        latency.0.iter_recorded().map(|it| (it.value_iterated_to(), it.count_at_value())).collect()
-    }
-}
-
-impl From<Buckets> for Latency {
-    fn from(buckets: Buckets) -> Self {
-        let mut latency = Self::new();
-        buckets
-            .into_iter()
-            .for_each(|(micros, count)| latency.0.saturating_record_n(micros, count));
-        latency
-    }
-}
-
-/// The maximum recorded latency: an hour. Longer ones are recorded as an hour.
-const MICROS_MAX: u64 = 3_600_000_000;
-
-impl Latency {
-    /// Creates an empty collection.
-    pub fn new() -> Self {
-        Self(Histogram::new_with_bounds(1, MICROS_MAX, 3).expect("the bounds are in order"))
-    }
-
-    /// Adds a latency.
-    pub fn record(&mut self, span: Duration) {
-        let micros = u64::try_from(span.as_micros()).unwrap_or(MICROS_MAX);
-        self.0.saturating_record(micros.max(1));
-    }
-
-    /// Summarises the latencies so far.
-    pub fn summary(&self) -> Latencies {
-        if self.0.is_empty() {
-            return Latencies::default();
-        }
-        let quantile_ms = |share: f64| self.0.value_at_quantile(share) as f64 / 1_000.0;
-        Latencies {
-            count: self.0.len(),
-            mean_ms: (self.0.mean()).round() / 1_000.0,
-            p50_ms: quantile_ms(0.50),
-            p95_ms: quantile_ms(0.95),
-            p99_ms: quantile_ms(0.99),
-            max_ms: self.0.max() as f64 / 1_000.0,
-        }
-    }
-}
-
-impl Default for Latency {
-    fn default() -> Self {
-        Self::new()
+        Self::of(&LatencyHistogram::default())
     }
 }
 
@@ -252,8 +222,8 @@ mod tests {
 
     #[test]
     fn a_summary_of_nothing_has_no_figures() {
-        let summary = serde_json::to_string(&Latency::new().summary())
-            .expect("the summary can be serialised");
+        let summary =
+            serde_json::to_string(&Latencies::default()).expect("the summary can be serialised");
         let expected =
             r#"{"count":0,"mean_ms":null,"p50_ms":null,"p95_ms":null,"p99_ms":null,"max_ms":null}"#;
         assert_eq!(summary, expected);
@@ -261,11 +231,7 @@ mod tests {
 
     #[test]
     fn a_summary_has_the_quantiles_and_the_mean_of_the_recorded_latencies() {
-        let mut latency = Latency::new();
-        for millis in 1..=100 {
-            latency.record(Duration::from_millis(millis));
-        }
-        let summary = latency.summary();
+        let summary = Latencies::of(&(1..=100).map(Duration::from_millis).collect());
         assert_eq!(summary.count, 100);
         let json = serde_json::to_value(summary).expect("latencies can be serialised");
         assert_eq!(json["mean_ms"], summary.mean_ms);
@@ -274,13 +240,5 @@ mod tests {
         assert!((summary.p99_ms - 99.0).abs() < 0.2, "{summary:?}");
         assert!((summary.max_ms - 100.0).abs() < 0.2, "{summary:?}");
         assert!((summary.mean_ms - 50.5).abs() < 0.1, "{summary:?}");
-    }
-
-    #[test]
-    fn a_latency_above_the_maximum_is_recorded_as_the_maximum() {
-        let mut latency = Latency::new();
-        latency.record(Duration::from_secs(100_000));
-        assert_eq!(latency.summary().count, 1);
-        assert!(latency.summary().max_ms >= 3_599_000.0);
     }
 }

@@ -6,11 +6,13 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use synod_ledger::{IdMap, IdSet, TxId};
+use synod_machine::Time;
+use synod_scenario::measure::{LoggedTx, RunLog, Throughput};
 use tokio::time::Instant;
 
 use super::client::{PaymentOutcome, SubmissionResult};
 use super::follow::ChainStep;
-use super::report::{Counts, Latency, LoadLimit};
+use super::report::{Counts, LoadLimit};
 use super::{Acknowledged, LoadPlan, LoadProgress, Target};
 use crate::error::LocalnetError;
 
@@ -20,8 +22,7 @@ pub(super) struct LoadTally {
     start: Instant,
     /// The time from the start to the last acknowledgement.
     accepted_until: Duration,
-    /// The due time of each accepted payment.
-    accepted: IdMap<TxId, Instant>,
+    accepted: IdMap<TxId, Accepted>,
     /// The accepted payments that are not on the active chain.
     unconfirmed: IdSet<TxId>,
     /// All payments in the blocks that were connected since the start, including those of others,
@@ -34,8 +35,12 @@ pub(super) struct LoadTally {
     not_sent: u64,
     /// The number of payments that waited for a coin.
     lacked_coin: u64,
-    /// The latencies of acknowledgements.
-    acceptance: Latency,
+}
+
+/// When a payment was due, and when a peer acknowledged it.
+struct Accepted {
+    due: Instant,
+    at: Instant,
 }
 
 /// How long a load has run.
@@ -63,7 +68,6 @@ impl LoadTally {
             unknown: IdSet::default(),
             not_sent: 0,
             lacked_coin: 0,
-            acceptance: Latency::new(),
         }
     }
 
@@ -91,10 +95,9 @@ impl LoadTally {
                         },
                     )?;
                 }
-                self.acceptance.record(at.saturating_duration_since(outcome.due));
                 self.accepted_until =
                     self.accepted_until.max(at.saturating_duration_since(self.start));
-                self.accepted.insert(id, outcome.due);
+                self.accepted.insert(id, Accepted { due: outcome.due, at });
                 if !self.in_chain.contains_key(&id) {
                     self.unconfirmed.insert(id);
                 }
@@ -152,15 +155,11 @@ impl LoadTally {
         let scheduled_for = interrupted_after
             .map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
         let elapsed = scheduled_for.max(self.accepted_until);
-        let mut confirmation = Latency::new();
-        let mut confirmed_in_time = 0;
-        for (id, due) in &self.accepted {
-            if let Some(at) = self.in_chain.get(id) {
-                confirmed_in_time += u32::from(*at <= self.start + scheduled_for);
-                confirmation.record(at.saturating_duration_since(*due));
-            }
-        }
-        let accepted = self.accepted.len() as u64;
+        let mut log = self.log();
+        // The rate is that within the schedule. All else counts late acknowledgements, too.
+        log.window = Time::ZERO..Time::ZERO + scheduled_for;
+        let confirmed_rate = log.throughput_by(Throughput::InWindow);
+        log.window.end = Time::MAX;
         let scheduled = scheduled.unwrap_or(self.progress().done);
         let limit = if processor > elapsed.mul_f64(PROCESSOR_SHARE_MAX) {
             Some(LoadLimit::Processor)
@@ -169,23 +168,40 @@ impl LoadTally {
         };
         Counts {
             scheduled,
-            accepted,
+            accepted: log.accepted().count() as u64,
             unknown: self.unknown.len() as u64,
             not_sent: self.not_sent,
-            confirmed: accepted - self.unconfirmed.len() as u64,
+            confirmed: log.committed_count() as u64,
             unknown_confirmed: self
                 .unknown
                 .iter()
                 .filter(|id| self.in_chain.contains_key(*id))
                 .count() as u64,
             elapsed,
-            confirmed_rate: f64::from(confirmed_in_time) / scheduled_for.as_secs_f64(),
+            confirmed_rate,
             limit,
-            acceptance: self.acceptance.clone(),
-            confirmation,
+            acceptance: log.acceptance_latencies(),
+            confirmation: log.client_latencies(),
             refused: self.refused.clone(),
             interrupted: interrupted_after.is_some(),
         }
+    }
+
+    /// The accepted payments, with times from the start of the schedule.
+    fn log(&self) -> RunLog {
+        let time = |at: Instant| Time::ZERO + at.saturating_duration_since(self.start);
+        let logged = |(id, accepted): (&TxId, &Accepted)| {
+            let confirmed = self.in_chain.get(id).copied();
+            let mut tx = LoggedTx::default();
+            tx.submitted = Some(time(accepted.due));
+            tx.accepted = Some(time(accepted.at));
+            tx.committed = confirmed.map(time);
+            tx.client_latency = confirmed.map(|at| at.saturating_duration_since(accepted.due));
+            tx
+        };
+        let mut log = RunLog::default();
+        log.transactions = Some(self.accepted.iter().map(logged).collect());
+        log
     }
 }
 
@@ -292,9 +308,9 @@ mod tests {
     fn a_load_without_a_rate_reports_what_was_confirmed_in_time_and_what_it_lacked() {
         let due = Instant::now();
         let mut tally = LoadTally::new(due);
-        for (number, seconds) in [(1, 1), (2, 2), (3, 3)] {
+        for (number, millis) in [(1, 1_000), (2, 1_999), (3, 2_001)] {
             count(&mut tally, due, SubmissionResult::Accepted { id: id(number), peer: 0, at: due });
-            let at = due + Duration::from_secs(seconds);
+            let at = due + Duration::from_millis(millis);
             tally.apply_step(&ChainStep::Connected { ids: vec![id(number)], at });
         }
         let report = report_of(&tally, None, times(None));
@@ -317,7 +333,9 @@ mod tests {
         );
         tally.apply_step(&ChainStep::Disconnected { ids: vec![id(1)] });
         assert!(!tally.is_settled());
-        assert_eq!(report_of(&tally, Some(1), times(None)).confirmed, 0);
+        let report = report_of(&tally, Some(1), times(None));
+        assert_eq!(report.confirmed, 0);
+        assert_eq!(report.unmeasured, [("confirmation", "no transaction was confirmed")].into());
     }
 
     #[test]
