@@ -7,6 +7,7 @@
 mod commands;
 mod files;
 mod markdown;
+mod metrics;
 #[expect(dead_code, reason = "the tests need the program's protocols, but not its `main`")]
 #[path = "../main.rs"]
 pub(super) mod program;
