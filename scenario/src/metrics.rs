@@ -70,7 +70,7 @@ impl Unit {
     }
 }
 
-/// Which values of a metric are better. No fourth answer can be added.
+/// Which values of a metric are better. These three cases are all that there can be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Better {

@@ -1,4 +1,4 @@
-//! Splits the traffic of a run by what it is for, in the same way for all engines and both backends.
+//! Splits the traffic of a run by its purpose, in the same way for all engines and both backends.
 
 use synod_consensus::engine::About;
 use synod_machine::MessageCount;
