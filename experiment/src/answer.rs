@@ -367,8 +367,11 @@ fn growth(
     let described = fits.filter_map(|growth| {
         let mut labels = growth.at.clone();
         labels.insert(axis, reference[axis].clone());
-        let rival =
-            compared.map(|index| std::mem::replace(&mut labels[index], reference[index].clone()));
+        let mut rival = String::new();
+        if let Some(index) = compared {
+            rival = format!(" for {}", words::rivals(&summary.axes[index], &[&labels[index]]));
+            labels[index].clone_from(&reference[index]);
+        }
         let half = (growth.high - growth.low) / 2.0;
         let is_partial = growth.over.len() < summary.axes[axis].values.len();
         let over = if is_partial {
@@ -376,9 +379,6 @@ fn growth(
         } else {
             String::new()
         };
-        let rival =
-            rival.zip(compared).map(|(rival, axis)| words::rivals(&summary.axes[axis], &[rival]));
-        let rival = rival.map(|rival| format!(" for {rival}")).unwrap_or_default();
         // Adding 0 turns a rounded −0 into 0.
         let exponent = (growth.exponent * 100.0).round() / 100.0 + 0.0;
         (labels == reference).then(|| format!("{exponent:.2} ± {half:.2}{rival}{over}"))

@@ -93,7 +93,9 @@ fn repeat_with_trace(
     world.net_mut().count_work();
     let mut run_to = |world: &mut World<Trial>, until| {
         while advance(world, until, EVENTS_PER_REPORT).ok()? == RunStatus::Paused {
-            (watch(1.0) == Watch::GoOn).then_some(())?;
+            if watch(1.0) == Watch::Stop {
+                return None;
+            }
         }
         Some(())
     };
@@ -125,10 +127,12 @@ fn waits(world: &World<Trial>, journey: &Journey<'_>) -> Option<Vec<Wait>> {
     };
     let ends = chain.into_iter().rev().map(|event| (event.at, describe(event)));
     let mut begin = journey.submitted;
-    let wait = |(end, what): (Time, String)| Wait {
-        seconds: end.since(std::mem::replace(&mut begin, end)).as_secs_f64(),
-        what,
-    };
-    let waits = ends.chain([(journey.committed, work_of(journey.peer))]).map(wait);
-    Some(waits.filter(|wait| wait.seconds > 0.0).collect())
+    let mut waits = Vec::new();
+    for (end, what) in ends.chain([(journey.committed, work_of(journey.peer))]) {
+        if end > begin {
+            waits.push(Wait { seconds: end.since(begin).as_secs_f64(), what });
+        }
+        begin = end;
+    }
+    Some(waits)
 }
