@@ -424,9 +424,12 @@ fn only_compat_and_tests_use_deprecated_items() {
 }
 
 #[test]
-fn released_plans_and_actions_are_deprecated() {
+fn released_plans_actions_and_grids_are_deprecated() {
     let sources = our_files("rs");
-    for item in ["enum FaultAction", "struct Plan", "struct RunPlan"] {
+    let grids =
+        ["DoubleSpend", "Grinding", "Partition", "SelfishMining", "StakeAttack", "Strategy"];
+    let plans = ["enum FaultAction", "struct Plan", "struct RunPlan"].map(String::from);
+    for item in plans.into_iter().chain(grids.map(|name| format!("struct {name}Grid"))) {
         let definition = format!("\npub {item} {{");
         let mut of_scenario =
             sources.iter().filter(|(path, _)| path.starts_with(root().join("scenario")));

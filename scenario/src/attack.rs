@@ -1,17 +1,17 @@
 //! Attacks, and what theory expects of them.
 //!
-//! An attack has two forms. Its [`script`] plays it once against a whole network, real or
-//! simulated, and tells what happens. Its [`Model`] plays it thousands of times between a few
-//! replicas, and a [`Study`] holds the results against [`theory`].
-//!
-//! The grids of [`double_spend`], [`strategy`], [`depth`], [`stake`], [`selfish`] and [`grinding`]
-//! are typed wrappers around a study.
+//! An attack is one [`Strategy`](script::Strategy), which has two forms. Its [`script`] plays it
+//! once against a whole network, real or simulated, and tells what happens. Its [`Model`] plays it
+//! thousands of times between a few replicas: a [`Grid`] lists the cases, a [`Study`] runs them,
+//! and its [`Findings`] hold the results against [`theory`].
 
 mod case;
+mod compat;
 mod delay;
 pub mod depth;
 pub mod double_spend;
 mod findings;
+mod grid;
 pub mod grinding;
 mod long_range;
 pub mod merchant;
@@ -29,8 +29,10 @@ mod validators;
 
 use serde::Serialize;
 
-pub use self::case::{Case, Parameter, Value};
+pub use self::case::{Case, Parameter, PlotAxis, Value};
+pub use self::compat::root::*;
 pub use self::findings::{Finding, Findings};
+pub use self::grid::{Axis, Grid};
 pub use self::model::{Measure, Model};
 pub use self::study::{Study, StudyError};
 pub use self::tally::SUCCESSES_MIN;
@@ -53,13 +55,3 @@ pub struct GridProgress {
 /// The significance level: the probability that a confidence interval does not contain the true
 /// value.
 pub const SIGNIFICANCE: f64 = 0.01;
-
-/// The old name of [`SIGNIFICANCE`].
-#[deprecated(note = "renamed to `SIGNIFICANCE`")]
-#[doc(hidden)]
-pub const DOUBT: f64 = SIGNIFICANCE;
-
-/// The old name of [`GridProgress`].
-#[deprecated(note = "renamed to `GridProgress`")]
-#[doc(hidden)]
-pub type Progress = GridProgress;

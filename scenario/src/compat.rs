@@ -51,45 +51,6 @@ impl crate::Trial {
     }
 }
 
-/// Names in [`attack::stake`](crate::attack::stake).
-pub(crate) mod attack_stake {
-    use crate::Watch;
-    use crate::attack::GridProgress;
-    use crate::attack::stake::{
-        StakeAttackCell, StakeAttackGrid, StakeAttackGridError, StakeAttackGridReport,
-    };
-
-    /// The old name of [`StakeAttackGrid`].
-    #[deprecated(note = "renamed to `StakeAttackGrid`")]
-    #[doc(hidden)]
-    pub type Grid = StakeAttackGrid;
-    /// The old name of [`StakeAttackGridError`].
-    #[deprecated(note = "renamed to `StakeAttackGridError`")]
-    #[doc(hidden)]
-    pub type GridError = StakeAttackGridError;
-    /// The old name of [`StakeAttackGridReport`].
-    #[deprecated(note = "renamed to `StakeAttackGridReport`")]
-    #[doc(hidden)]
-    pub type Report = StakeAttackGridReport;
-    /// The old name of [`StakeAttackCell`].
-    #[deprecated(note = "renamed to `StakeAttackCell`")]
-    #[doc(hidden)]
-    pub type Cell = StakeAttackCell;
-
-    impl StakeAttackGrid {
-        /// The old name of [`StakeAttackGrid::run`].
-        #[deprecated(note = "renamed to `run`")]
-        #[doc(hidden)]
-        pub fn fight(
-            &self,
-            threads: usize,
-            watch: impl FnMut(GridProgress) -> Watch,
-        ) -> Result<StakeAttackGridReport, StakeAttackGridError> {
-            self.run(threads, watch)
-        }
-    }
-}
-
 /// Names in [`averaging`](crate::averaging).
 pub(crate) mod averaging {
     use crate::averaging::AveragingRun;

@@ -7,17 +7,19 @@ mod flood;
 mod grinding;
 mod nothing_at_stake;
 mod page;
+mod rewards;
 mod selfish;
 mod simulation;
 
 use std::path::PathBuf;
 
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_experiment::escape;
 use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles};
 use synod_localnet::files;
-use synod_scenario::attack::script::TimelineEntry;
+use synod_scenario::attack::script::{Family, Strategy, TimelineEntry};
 
 use super::context::Context;
 use crate::error::CommandError;
@@ -56,6 +58,19 @@ pub(super) async fn run(context: &Context, command: AttackCommand) -> Result<Exi
         AttackCommand::NothingAtStake(args) => nothing_at_stake::run(context, args).await,
         AttackCommand::SelfishMining(args) => selfish::run(context, *args).await,
     }
+}
+
+/// The parser of `--strategy`.
+fn strategies(family: Family) -> impl TypedValueParser<Value = &'static Strategy> {
+    let values = Strategy::of(family).map(|it| PossibleValue::new(it.name).help(it.about));
+    PossibleValuesParser::new(values).map(move |name| {
+        Strategy::of(family).find(|it| it.name == name).expect("the parser accepts only these")
+    })
+}
+
+/// Refuses a strategy that only `--sim` can play.
+fn require_script(strategy: &Strategy) -> Result<(), CommandError> {
+    strategy.lacks_script().map_or(Ok(()), |reason| Err(CommandError::usage(reason)))
 }
 
 /// Marks the conclusion of an attack that a signal or its time limit cut short.

@@ -5,7 +5,6 @@ mod preconditions;
 
 use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
-use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
@@ -19,7 +18,7 @@ pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
 use crate::error::LocalnetError;
 use crate::lock::NetworkLock;
 use crate::network::{Network, PeerState};
-use crate::settings::peer_name;
+use crate::settings::{Settings, peer_name};
 use crate::wallets::UnlockedWallet;
 
 /// The pause between two polls.
@@ -52,6 +51,8 @@ pub struct AttackedNetwork {
     pub merchant_peer: usize,
     /// The indices of the peers whose miners are paused.
     paused_miners: BTreeSet<usize>,
+    /// The settings before peers were corrupted, while they are.
+    honest_settings: Option<Settings>,
     roles: Roles,
     genesis: VersionedGenesis,
 }
@@ -66,6 +67,7 @@ impl AttackedNetwork {
             merchant_peer: 0,
             full_peers,
             paused_miners: BTreeSet::new(),
+            honest_settings: None,
             roles,
             genesis,
             network,
@@ -123,6 +125,7 @@ impl AttackedNetwork {
             full_peers: self.full_peers.clone(),
             merchant_peer: self.merchant_peer,
             paused_miners: self.paused_miners.clone(),
+            honest_settings: None,
             roles: self.roles.clone(),
             genesis: self.genesis.clone(),
         }
@@ -162,39 +165,27 @@ impl AttackedNetwork {
         })
     }
 
-    /// Restarts peers with a dishonest behaviour, runs `work`, and restarts the peers as honest
-    /// ones, even if `work` failed. `work` gets `stop`, and ends with its results so far when that
-    /// completes.
-    pub(super) async fn with_adversaries<T, S: Future<Output = ()>>(
+    /// Restarts peers with the behaviour of this name. If this process is killed, the next
+    /// `synod up` makes them honest again. The caller holds [`Self::lock_against_up`].
+    pub(super) async fn corrupt(
         &mut self,
         indices: &[usize],
         behaviour: &str,
-        work: impl AsyncFnOnce(&mut Self, Pin<&mut S>) -> Result<T, LocalnetError>,
-        stop: S,
-    ) -> Result<T, LocalnetError> {
-        let _lock = self.lock_against_up()?;
-        let honest_settings = self.network.manifest().settings.clone();
-        let mut dishonest_settings = honest_settings.clone();
-        dishonest_settings
+    ) -> Result<(), LocalnetError> {
+        let mut settings = self.network.manifest().settings.clone();
+        self.honest_settings.get_or_insert_with(|| settings.clone());
+        settings
             .adversaries
-            .extend(indices.iter().map(|&index| (peer_name(index), behaviour.to_owned())));
-        let mut stop = pin!(stop);
-        let attack = async {
-            // If this process is killed, the next `synod up` makes the peers honest again.
-            self.network.reconfigure_for_now(dishonest_settings)?;
-            tokio::select! {
-                restarted = self.network.restart(indices, RESTART_TIMEOUT) => restarted?,
-                () = &mut stop => return Err(LocalnetError::Interrupted),
-            }
-            work(self, stop).await
-        };
-        let result = attack.await;
-        let restored = match self.network.reconfigure(honest_settings) {
-            Ok(()) => self.network.restart(indices, RESTART_TIMEOUT).await,
-            error => error,
-        };
-        let result = result?;
-        restored.map(|()| result)
+            .extend(indices.iter().map(|&it| (peer_name(it), behaviour.to_owned())));
+        self.network.reconfigure_for_now(settings)?;
+        self.network.restart(indices, RESTART_TIMEOUT).await
+    }
+
+    /// Restarts these peers as they were before [`Self::corrupt`], if that was called.
+    pub(super) async fn restore(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let Some(settings) = self.honest_settings.take() else { return Ok(()) };
+        self.network.reconfigure(settings)?;
+        self.network.restart(indices, RESTART_TIMEOUT).await
     }
 
     /// The chain's genesis.
@@ -302,12 +293,6 @@ impl AttackedNetwork {
         let address = self.network.peers()[index].miner;
         let info = self.client(witness).address(address, AddressQuery { coins: Some(1) }).await;
         Ok(info.map_err(|error| LocalnetError::api(self.name(witness), error))?.stake)
-    }
-
-    /// Waits until a node is connected to all peers and has their tip.
-    pub async fn wait_until_synced(&self, name: &str, node: &Client) -> Result<(), LocalnetError> {
-        self.wait_until_connected(name, node).await?;
-        self.wait_for_common_tip(&[node], JOIN_TIMEOUT).await.map(|_| ())
     }
 
     /// Waits until a node is connected to all peers.

@@ -1,8 +1,8 @@
-//! The attacker of a double spend: an additional node with its own hash power, or some of the
-//! network's peers with their stakes.
+//! The attacker of a script: an additional node with its own hash power, or some of the network's
+//! peers with their stakes.
 //!
-//! The attacker's nodes run the honest program. While they are partitioned from all others, their
-//! blocks form a private branch; ending the partition publishes it.
+//! In a double spend, its nodes run the honest program. While they are partitioned from all others,
+//! their blocks form a private branch; ending the partition publishes it.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,6 +12,8 @@ use synod_ledger::{Address, Amount};
 use synod_machine::MessageCount;
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::Status;
+use synod_node::config::{GRINDER, MULTI_MINTER, SELFISH_MINER};
+use synod_peer::Behaviour;
 
 use super::attacked_network::AttackedNetwork;
 use super::attacker_node::AttackerNode;
@@ -25,6 +27,8 @@ pub(super) struct Attacker {
     payees: BTreeSet<Address>,
     /// The process of the additional node, if there is one.
     additional_node: Option<AttackerNode>,
+    /// What that node had used before its last restart, when its counters began again.
+    used_earlier: AttackerResources,
 }
 
 struct ControlledNode {
@@ -80,7 +84,7 @@ impl Attacker {
         program: &Path,
         share: f64,
     ) -> Result<Self, LocalnetError> {
-        let miner = AttackerNode::start(target, program, target.attacker(), share).await?;
+        let miner = AttackerNode::start(target, program, share).await?;
         let controlled = ControlledNode {
             name: super::attacker_node::NAME.to_owned(),
             client: miner.client().clone(),
@@ -90,6 +94,7 @@ impl Attacker {
             nodes: vec![controlled],
             payees: BTreeSet::from([target.attacker()]),
             additional_node: Some(miner),
+            used_earlier: AttackerResources::default(),
         })
     }
 
@@ -101,7 +106,43 @@ impl Attacker {
             peer_index: Some(index),
         };
         let payees = indices.iter().map(|&index| target.network.peers()[index].miner).collect();
-        Self { nodes: indices.iter().map(controlled).collect(), payees, additional_node: None }
+        Self {
+            nodes: indices.iter().map(controlled).collect(),
+            payees,
+            additional_node: None,
+            used_earlier: AttackerResources::default(),
+        }
+    }
+
+    /// Restarts the attacker's nodes with a behaviour.
+    pub(super) async fn turn(
+        &mut self,
+        target: &mut AttackedNetwork,
+        behaviour: Behaviour,
+    ) -> Result<(), LocalnetError> {
+        let adversary = match behaviour {
+            Behaviour::Grind => Some(GRINDER),
+            Behaviour::Honest => None,
+            Behaviour::MultiMint => Some(MULTI_MINTER),
+            Behaviour::Selfish => Some(SELFISH_MINER),
+            other => unreachable!("no script asks for {other:?}, which real nodes lack"),
+        };
+        let used = self.resources(target).await?;
+        if let Some(node) = &mut self.additional_node {
+            node.restart(target, adversary).await?;
+            self.nodes[0].client = node.client().clone();
+            self.used_earlier = used;
+            return Ok(());
+        }
+        match adversary {
+            Some(name) => target.corrupt(&self.peers(), name).await,
+            None => target.restore(&self.peers()).await,
+        }
+    }
+
+    /// The indices of the network's peers that it controls.
+    pub(super) fn peers(&self) -> Vec<usize> {
+        self.nodes.iter().filter_map(|node| node.peer_index).collect()
     }
 
     /// The indices of the nodes. The additional node has the index `own`.
@@ -124,7 +165,7 @@ impl Attacker {
         &self,
         target: &AttackedNetwork,
     ) -> Result<AttackerResources, LocalnetError> {
-        let mut all = AttackerResources::default();
+        let mut all = self.used_earlier;
         for resources in try_join_all(self.nodes.iter().map(|node| node.resources(target))).await? {
             let AttackerResources { hashes, sent, stake } = resources;
             all.hashes += hashes;

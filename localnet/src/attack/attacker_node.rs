@@ -2,13 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use synod_ledger::Address;
-use synod_machine::MessageCount;
-use synod_node::api::client::{Client, ClientError};
-use synod_node::api::types::Status;
+use synod_node::api::client::Client;
 use synod_node::config::{MiningConfig, RunFile};
 
-use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT, set_faults};
+use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
 use crate::create::DATA;
 use crate::error::LocalnetError;
 use crate::machines::local_folder;
@@ -40,9 +37,11 @@ fn folder_of(network: &Network) -> PathBuf {
 /// The attacker's node. Dropping it ends the process and removes its files.
 pub(super) struct AttackerNode {
     client: Client,
-    /// The running process; `None` once it has been stopped. It is dropped before its folder.
+    /// The running process; `None` during a restart. It is dropped before its folder.
     process: Option<StandaloneNode>,
     folder: NodeFolder,
+    program: PathBuf,
+    mining: MiningConfig,
 }
 
 /// A folder for the nodes of an attack. Dropping it removes the files.
@@ -73,83 +72,41 @@ impl AttackerNode {
     pub(super) async fn start(
         target: &AttackedNetwork,
         program: &Path,
-        address: Address,
         share: f64,
     ) -> Result<Self, LocalnetError> {
-        let miner = Self::start_as(None, target, program, address, share).await?;
-        target.wait_for_common_tip(&[&miner.client], JOIN_TIMEOUT).await?;
-        Ok(miner)
-    }
-
-    /// Like [`Self::start`], with an optional dishonest behaviour. Does not wait for a common tip,
-    /// because a dishonest node may have a private one.
-    pub(super) async fn start_as(
-        adversary: Option<&str>,
-        target: &AttackedNetwork,
-        program: &Path,
-        address: Address,
-        share: f64,
-    ) -> Result<Self, LocalnetError> {
-        let honest_hash_rate = target
-            .network
-            .manifest()
-            .settings
-            .hash_rate
-            .saturating_mul(target.miner_count() as u64);
+        let peer_hash_rate = target.network.manifest().settings.hash_rate;
+        let honest_hash_rate = peer_hash_rate.saturating_mul(target.miner_count() as u64);
         let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
-        let mining = Some(MiningConfig { address, hash_rate, threads: 1 });
+        let mining = MiningConfig { address: target.attacker(), hash_rate, threads: 1 };
         let folder = NodeFolder::of(&target.network, "miner");
-        let (process, client) = launch(&folder.0, target, program, mining, adversary).await?;
-        let miner = Self { client, process: Some(process), folder };
-        target.wait_until_connected(NAME, &miner.client).await?;
-        Ok(miner)
+        let (process, client) =
+            launch(&folder.0, target, program, Some(mining.clone()), None).await?;
+        let program = program.to_owned();
+        let node = Self { client, process: Some(process), folder, program, mining };
+        target.wait_until_connected(NAME, &node.client).await?;
+        target.wait_for_common_tip(&[&node.client], JOIN_TIMEOUT).await?;
+        Ok(node)
     }
 
-    /// Restarts the node with its stored chain as an honest node that does not mine. This publishes
-    /// the blocks that it withheld. Waits until the node and all honest full peers have the same
-    /// tip.
-    pub(super) async fn restart_honest(
+    /// Restarts the node with its stored chain, as the adversary of this name. Without one it mines
+    /// no more, and only publishes the blocks that it withheld.
+    pub(super) async fn restart(
         &mut self,
         target: &AttackedNetwork,
-        program: &Path,
+        adversary: Option<&str>,
     ) -> Result<(), LocalnetError> {
-        self.stop();
-        let (process, client) = launch(&self.folder.0, target, program, None, None).await?;
+        drop(self.process.take());
+        let mining = adversary.map(|_| self.mining.clone());
+        let (process, client) =
+            launch(&self.folder.0, target, &self.program, mining, adversary).await?;
         self.process = Some(process);
         self.client = client;
-        target.wait_until_synced(NAME, &self.client).await
-    }
-
-    /// Ends the node's process.
-    pub(super) fn stop(&mut self) {
-        drop(self.process.take());
+        Ok(())
     }
 
     /// The client of the node's API.
     pub(super) const fn client(&self) -> &Client {
         &self.client
-    }
-
-    /// The node's status.
-    pub(super) async fn status(&self) -> Result<Status, LocalnetError> {
-        self.client.status().await.map_err(Self::api_error)
-    }
-
-    /// Adds the node's name to an error of the node's API.
-    pub(super) fn api_error(error: ClientError) -> LocalnetError {
-        LocalnetError::api(NAME, error)
-    }
-
-    /// Pauses or resumes mining.
-    pub(super) async fn pause_mining(&self, paused: bool) -> Result<(), LocalnetError> {
-        let set = set_faults(self.client.clone(), |faults| faults.resting = paused);
-        set.await.map_err(Self::api_error)
-    }
-
-    /// The messages that the node has sent.
-    pub(super) async fn sent(&self) -> Result<MessageCount, LocalnetError> {
-        let page = self.client.metrics().await.map_err(Self::api_error)?;
-        Ok(crate::measure::sent(&page))
     }
 }
 

@@ -10,7 +10,7 @@ use synod_scenario::attack::script::{Attack, Outcome};
 use super::attacked_network::AttackedNetwork;
 use super::attacker::Attacker;
 use super::far_side::FarSide;
-use super::host::Host;
+use super::host::{AttackProgress, Host};
 use super::journal::Journal;
 use super::network_copy::NetworkCopy;
 use super::report::{DoubleSpendReport, DoubleSpendRun};
@@ -28,15 +28,6 @@ pub struct DoubleSpendOptions {
     pub is_in_place: bool,
 }
 
-/// What [`double_spend`] has just done.
-#[derive(Clone, Copy, Debug)]
-pub enum DoubleSpendProgress<'a> {
-    /// A step, in words.
-    Step(&'a str),
-    /// A whole try.
-    Run(&'a DoubleSpendRun),
-}
-
 /// Repeats an attack on the [target](AttackedNetwork::target) of this network, until all tries are
 /// made or `stop` completes. The report leaves out a try that was stopped or took too long.
 ///
@@ -48,7 +39,7 @@ pub async fn double_spend(
     attack: Attack,
     options: DoubleSpendOptions,
     stop: impl Future<Output = ()>,
-    on_progress: &mut dyn FnMut(DoubleSpendProgress<'_>),
+    on_progress: &mut dyn FnMut(AttackProgress<'_>),
 ) -> Result<DoubleSpendReport, LocalnetError> {
     network.check_honest()?;
     if let Some(violation) = network.network.status().await.violation() {
@@ -119,7 +110,7 @@ impl Series {
         &mut self,
         program: &Path,
         stop: impl Future<Output = ()>,
-        on_progress: &mut dyn FnMut(DoubleSpendProgress<'_>),
+        on_progress: &mut dyn FnMut(AttackProgress<'_>),
     ) -> Result<Result<(), LocalnetError>, LocalnetError> {
         let is_on_copy = self.options.is_on_copy(&self.attack);
         let moves_peers = self.attack.forks_final_blocks() && !is_on_copy;
@@ -141,12 +132,12 @@ impl Series {
         &mut self,
         program: &Path,
         far_side: &mut FarSide,
-        on_progress: &mut dyn FnMut(DoubleSpendProgress<'_>),
+        on_progress: &mut dyn FnMut(AttackProgress<'_>),
     ) -> Result<(), LocalnetError> {
         let Self { network, attack, options, attackers, runs, .. } = self;
         let is_on_copy = options.is_on_copy(attack);
         let mut journal = Journal::begin(network.network.dir(), attack, attackers, is_on_copy);
-        let attacker = match attack.needs.makes_blocks {
+        let mut attacker = match attack.needs.makes_blocks {
             true if !attackers.is_empty() => Some(Attacker::with_stakes(network, attackers)),
             true => Some(Attacker::with_work(network, program, attack.params.share).await?),
             false => None,
@@ -154,7 +145,7 @@ impl Series {
         for number in 1..=options.tries {
             let mut copy = None;
             if is_on_copy {
-                on_progress(DoubleSpendProgress::Step("starting a copy of the network"));
+                on_progress(AttackProgress::Step("starting a copy of the network"));
                 copy = Some(NetworkCopy::start(network).await?);
             }
             // The far side of a copy must end before the copy's files are removed.
@@ -163,10 +154,10 @@ impl Series {
                 Some(copy) => (&mut copy.attacked, &mut far_side_of_copy),
                 None => (&mut *network, &mut *far_side),
             };
-            let host = Host::new(network, attack, attacker.as_ref(), far_side, &mut journal);
-            let mut run = host.play(number, on_progress).await?;
+            let host = Host::new(network, attack, attacker.as_mut(), far_side, Some(&mut journal));
+            let mut run = host.double_spend(number, on_progress).await?;
             run.costs.joules = run.costs.hashes as f64 * options.joules_per_hash;
-            on_progress(DoubleSpendProgress::Run(&run));
+            on_progress(AttackProgress::Run(&run));
             let is_halted =
                 run.outcome == Outcome::Undone && attack.forks_final_blocks() && !is_on_copy;
             runs.push(run);

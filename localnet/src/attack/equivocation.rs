@@ -10,7 +10,8 @@ use synod_node::api::types::ViolationInfo;
 use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy};
 
 use super::attacked_network::AttackedNetwork;
-use super::double_spend::{DoubleSpendOptions, DoubleSpendProgress, Series};
+use super::double_spend::{DoubleSpendOptions, Series};
+use super::host::AttackProgress;
 use super::network_copy::NetworkCopy;
 use super::report::{PairStatus, Timeline, TimelineEntry};
 use crate::error::LocalnetError;
@@ -93,8 +94,8 @@ pub async fn equivocate(
         && !is_forked(&series)
         && started_at.elapsed() < duration
     {
-        let mut on_progress = |progress: DoubleSpendProgress<'_>| {
-            if let DoubleSpendProgress::Step(text) = progress {
+        let mut on_progress = |progress: AttackProgress<'_>| {
+            if let AttackProgress::Step(text) = progress {
                 timeline.record(text);
             }
         };

@@ -181,7 +181,7 @@ async fn pay_in_flood(
         FloodKind::Transactions => {
             let mut stopped = stop.clone();
             let node = tokio::select! {
-                node = AttackerNode::start(target, program, target.attacker(), 0.0) => node?,
+                node = AttackerNode::start(target, program, 0.0) => node?,
                 _ = stopped.wait_for(|stop| *stop) => return Err(LocalnetError::Interrupted),
             };
             let (during, counts) = tokio::join!(paying, spend(target, &node, params, stop));

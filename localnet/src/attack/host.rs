@@ -1,27 +1,31 @@
 //! Real nodes as the host of an attack's [script](synod_scenario::attack::script).
 
-use std::collections::BTreeSet;
+mod rewards;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::time::Instant;
 
-use futures::future::try_join_all;
+use futures::future::{FutureExt as _, try_join_all};
 use synod_ledger::{Amount, BlockId, Tx, TxId};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockSummary, CertifiedBlock, ChainQuery, MempoolQuery, TransactionStatus,
 };
 use synod_scenario::attack::script::{
-    Answer, Attack, PaymentStatus, Payments, Play, Request, Sight, Spend, Standing, Step, Votes,
+    Answer, Attack, NodeState, PaymentStatus, Payments, Play, Request, Spend, Standing, Step,
+    Timeout, Votes,
 };
 
+pub(super) use self::rewards::Played;
 use super::attacked_network::{
     AttackedNetwork, ConflictingPayments, JOIN_TIMEOUT, POLL, PRICE, set_faults, wait_until, work,
 };
 use super::attacker::{Attacker, AttackerResources};
 use super::attacker_node;
-use super::double_spend::DoubleSpendProgress;
 use super::far_side::FarSide;
 use super::journal::Journal;
-use super::report::{DoubleSpendEvidence, DoubleSpendRun};
+use super::report::{AttackCosts, DoubleSpendEvidence, DoubleSpendRun};
 use crate::error::LocalnetError;
 
 /// The maximum number of double spends to request from a peer.
@@ -29,90 +33,160 @@ const CONFLICTS_MAX: u32 = 10_000;
 /// The maximum number of blocks to request from a peer, from its tip downwards.
 const BRANCH_DEPTH_MAX: u32 = 200;
 
+/// What an attack has just done.
+#[derive(Clone, Copy, Debug)]
+pub enum AttackProgress<'a> {
+    /// The number of blocks so far, in an attack that ends after some.
+    Blocks(u64),
+    /// A whole try of a double spend.
+    Run(&'a DoubleSpendRun),
+    /// A step, in words.
+    Step(&'a str),
+}
+
 /// Carries out one try.
 pub(super) struct Host<'a> {
     network: &'a mut AttackedNetwork,
     attack: &'a Attack,
-    attacker: Option<&'a Attacker>,
+    attacker: Option<&'a mut Attacker>,
     far_side: &'a mut FarSide,
-    journal: &'a mut Journal,
+    journal: Option<&'a mut Journal>,
     pair: Option<ConflictingPayments>,
+    /// The blocks that the attacker's node has had on any branch; true for its own.
+    found: BTreeMap<BlockId, bool>,
     /// The attacker's resources when its steps began.
     before: AttackerResources,
     /// The hashes that it has computed until they ended. Afterwards it mines honestly.
     hashes: u64,
+    /// Those of the honest peers when an attack on the rewards began.
+    honest_hashes_before: Option<u64>,
+    /// Those that they have computed during the steps.
+    honest_hashes: u64,
 }
 
 impl<'a> Host<'a> {
     pub(super) fn new(
         network: &'a mut AttackedNetwork,
         attack: &'a Attack,
-        attacker: Option<&'a Attacker>,
+        attacker: Option<&'a mut Attacker>,
         far_side: &'a mut FarSide,
-        journal: &'a mut Journal,
+        journal: Option<&'a mut Journal>,
     ) -> Self {
-        let before = AttackerResources::default();
-        Self { network, attack, attacker, far_side, journal, pair: None, before, hashes: 0 }
+        Self {
+            network,
+            attack,
+            attacker,
+            far_side,
+            journal,
+            pair: None,
+            found: BTreeMap::new(),
+            before: AttackerResources::default(),
+            hashes: 0,
+            honest_hashes_before: None,
+            honest_hashes: 0,
+        }
     }
 
-    pub(super) async fn play(
+    /// Answers the script's requests, and returns its last step. Until the script has told its
+    /// first step, `stop` interrupts it. Afterwards it calls the attack off, which then ends with
+    /// its results so far.
+    async fn play(
+        &mut self,
+        stop: impl Future<Output = ()>,
+        on_progress: &mut dyn FnMut(AttackProgress<'_>),
+    ) -> Result<Step, LocalnetError> {
+        let mut play = Play::new(self.attack, self.attackers(), self.network.full_peers.clone());
+        let mut stop = pin!(stop.fuse());
+        let started_at = Instant::now();
+        let mut has_begun = false;
+        let mut answer = Answer::Done;
+        loop {
+            let request = match play.resume(started_at.elapsed(), answer) {
+                Step::Request(request) => request,
+                last => return Ok(last),
+            };
+            match &request {
+                Request::Progress(blocks) => on_progress(AttackProgress::Blocks(*blocks)),
+                Request::Tell(text) => {
+                    has_begun = true;
+                    on_progress(AttackProgress::Step(text));
+                }
+                _ => {}
+            }
+            if has_begun && stop.as_mut().now_or_never().is_some() {
+                play.call_off();
+            }
+            answer = tokio::select! {
+                answer = self.execute(request) => answer?,
+                () = &mut stop, if !has_begun => return Err(LocalnetError::Interrupted),
+            };
+        }
+    }
+
+    fn timed_out(&self, timeout: Timeout) -> LocalnetError {
+        let limit = self.attack.params.limit;
+        LocalnetError::TimedOut { what: timeout.to_string(), limit, log: Vec::new() }
+    }
+
+    /// Plays a double spend. It has no partial results, so its caller stops it by dropping it.
+    pub(super) async fn double_spend(
         mut self,
         number: u64,
-        on_progress: &mut dyn FnMut(DoubleSpendProgress<'_>),
+        on_progress: &mut dyn FnMut(AttackProgress<'_>),
     ) -> Result<DoubleSpendRun, LocalnetError> {
-        let mut play = Play::new(self.attack, self.attackers(), self.network.full_peers.clone());
-        let started_at = Instant::now();
-        let mut answer = Answer::Done;
-        let ended = loop {
-            match play.resume(started_at.elapsed(), answer) {
-                Step::Ended(ended) => break ended,
-                Step::Request(request) => {
-                    if let Request::Tell(text) = &request {
-                        on_progress(DoubleSpendProgress::Step(text));
-                    }
-                    answer = self.execute(request).await?;
-                }
-                step => unreachable!("both hosts must know {step:?}"),
-            }
+        let Step::Ended(ended) = self.play(std::future::pending(), on_progress).await? else {
+            unreachable!("`{}` must be a double spend", self.attack.strategy.name)
         };
-        let ended = ended.map_err(|timeout| LocalnetError::TimedOut {
-            what: timeout.to_string(),
-            limit: self.attack.params.limit,
-            log: Vec::new(),
-        })?;
-        self.journal.end(ended.outcome);
+        let ended = ended.map_err(|timeout| self.timed_out(timeout))?;
+        if let Some(journal) = &self.journal {
+            journal.end(ended.outcome);
+        }
         let mut run = DoubleSpendRun::new(number, self.attack, ended);
         let evidence = self.network.full_peers.iter().map(|peer| self.evidence(*peer));
         run.evidence = try_join_all(evidence).await?.concat();
         if !run.halted.is_empty() {
             run.violation = self.network.network.status().await.violation().map(|it| it.proof);
         }
-        // A stake is slashed, and a branch is sent, only after the partition has ended.
-        let after = self.resources().await?;
-        run.costs.hashes = self.hashes;
-        run.costs.stake = Amount(self.before.stake.0.saturating_sub(after.stake.0));
-        run.costs.messages = after.sent.messages.saturating_sub(self.before.sent.messages);
-        run.costs.bytes = after.sent.bytes.saturating_sub(self.before.sent.bytes);
+        run.costs = AttackCosts { blocks: run.costs.blocks, ..self.costs().await? };
         Ok(run)
+    }
+
+    /// The attacker's costs but its blocks and joules. A stake is slashed, and a branch is sent,
+    /// only after its steps have ended.
+    async fn costs(&self) -> Result<AttackCosts, LocalnetError> {
+        let after = self.resources().await?;
+        Ok(AttackCosts {
+            hashes: self.hashes,
+            stake: Amount(self.before.stake.0.saturating_sub(after.stake.0)),
+            messages: after.sent.messages.saturating_sub(self.before.sent.messages),
+            bytes: after.sent.bytes.saturating_sub(self.before.sent.bytes),
+            ..AttackCosts::default()
+        })
     }
 
     async fn execute(&mut self, request: Request) -> Result<Answer, LocalnetError> {
         match request {
             Request::Begin => return self.begin().await.map(Answer::Payments),
             Request::Connect => {
-                if let Some(client) = self.attacker.and_then(Attacker::own_node) {
+                if let Some(client) = self.attacker.as_deref().and_then(Attacker::own_node) {
                     self.network.wait_until_connected(attacker_node::NAME, client).await?;
                 }
             }
             Request::CountBlocks(above) => return self.attacker_blocks(above).await,
+            Request::CountFound(above) => return self.count_found(above).await.map(Answer::Found),
             Request::CountOwnBlocks(node, other) => return self.own_blocks(node, other).await,
             Request::HasSeenConflict => {
                 let evidence = self.evidence(self.network.merchant_peer).await?;
                 return Ok(Answer::Flag(!evidence.is_empty()));
             }
+            Request::ListOwners(above) => return self.owners(above).await.map(Answer::Owners),
             Request::Look(nodes) => {
-                let sights = nodes.into_iter().map(|node| self.look(node));
-                return try_join_all(sights).await.map(Answer::Sights);
+                let states = nodes.into_iter().map(|node| self.look(node));
+                return try_join_all(states).await.map(Answer::Sights);
+            }
+            Request::LookAtStake(nodes) => {
+                let stakes = nodes.into_iter().map(|node| self.stake_at(node));
+                return try_join_all(stakes).await.map(Answer::Stakes);
             }
             Request::Partition(groups) => self.partition(&groups).await?,
             Request::PauseMining(is_paused) => {
@@ -121,12 +195,16 @@ impl<'a> Host<'a> {
                     set.await.map_err(|error| self.error(node, error))?;
                 }
             }
+            Request::Progress(_) => {}
             Request::Rejoin => {
                 let is_attached = self.network.network.is_attached;
                 self.far_side.rejoin(&mut self.network.network, is_attached).await?;
             }
             Request::Settle => {
                 self.hashes = self.resources().await?.hashes.saturating_sub(self.before.hashes);
+                if let Some(before) = self.honest_hashes_before {
+                    self.honest_hashes = self.honest_hashes().await?.saturating_sub(before);
+                }
             }
             Request::Split(far) => {
                 let colluders = &self.attack.needs.colluders;
@@ -136,7 +214,12 @@ impl<'a> Host<'a> {
                 let each = submissions.into_iter().map(|(node, spend)| self.submit(node, spend));
                 return try_join_all(each).await.map(Answer::Accepted);
             }
-            Request::Tell(text) => self.journal.tell(text),
+            Request::Tell(text) => {
+                if let Some(journal) = &self.journal {
+                    journal.tell(text);
+                }
+            }
+            Request::Turn(behaviour) => self.turn(behaviour).await?,
             Request::Wait => tokio::time::sleep(POLL / 2).await,
             request => unreachable!("both hosts must know {request:?}"),
         }
@@ -146,7 +229,9 @@ impl<'a> Host<'a> {
     async fn begin(&mut self) -> Result<Payments, LocalnetError> {
         let pair = self.network.conflicting_payments(self.attack.params.limit).await?;
         let payments = Payments::new([pair.payment.id(), pair.rival.id()], PRICE);
-        self.journal.step.set_payments(payments);
+        if let Some(journal) = &mut self.journal {
+            journal.step.set_payments(payments);
+        }
         self.pair = Some(pair);
         self.before = self.resources().await?;
         Ok(payments)
@@ -155,11 +240,12 @@ impl<'a> Host<'a> {
     /// The attacker's own node comes after the peers.
     fn attackers(&self) -> Vec<usize> {
         self.attacker
+            .as_deref()
             .map_or_else(Vec::new, |attacker| attacker.nodes(self.attack.target.names.len()))
     }
 
     fn client(&self, node: usize) -> Client {
-        match self.attacker.and_then(Attacker::own_node) {
+        match self.attacker.as_deref().and_then(Attacker::own_node) {
             Some(client) if node == self.attack.target.names.len() => client.clone(),
             Some(_) | None => self.network.client(node),
         }
@@ -176,35 +262,35 @@ impl<'a> Host<'a> {
     }
 
     async fn resources(&self) -> Result<AttackerResources, LocalnetError> {
-        match self.attacker {
+        match &self.attacker {
             Some(attacker) => attacker.resources(self.network).await,
             None => Ok(AttackerResources::default()),
         }
     }
 
-    async fn look(&self, node: usize) -> Result<Sight, LocalnetError> {
+    async fn look(&self, node: usize) -> Result<NodeState, LocalnetError> {
         let client = self.client(node);
         let status = client.status().await.map_err(|error| self.error(node, error))?;
-        let mut sight = Sight::default();
-        sight.node = node;
-        sight.tip = status.tip;
-        sight.height = status.height.0;
-        sight.weight = work(&status);
-        sight.conflict =
+        let mut state = NodeState::default();
+        state.node = node;
+        state.tip = status.tip;
+        state.height = status.height.0;
+        state.weight = work(&status);
+        state.conflict =
             status.violation.map(|it| it.blocks.iter().map(|block| self.votes(block)).collect());
-        let Some(pair) = &self.pair else { return Ok(sight) };
+        let Some(pair) = &self.pair else { return Ok(state) };
         let standings = tokio::try_join!(
             standing(&client, pair.payment.id()),
             standing(&client, pair.rival.id())
         );
         match standings {
-            Ok(standings) => (sight.payment, sight.rival) = standings,
+            Ok(standings) => (state.payment, state.rival) = standings,
             Err(ClientError::Api(error)) if error.is(ErrorCode::Unsettled) => {
-                sight.is_unsettled = true;
+                state.is_unsettled = true;
             }
             Err(error) => return Err(self.error(node, error)),
         }
-        Ok(sight)
+        Ok(state)
     }
 
     fn votes(&self, block: &CertifiedBlock) -> Votes {
@@ -258,12 +344,15 @@ impl<'a> Host<'a> {
     }
 
     async fn attacker_blocks(&self, above: u64) -> Result<Answer, LocalnetError> {
-        let Some(attacker) = self.attacker else { return Ok(Answer::Count(0)) };
-        let is_own = |block: &&BlockSummary| {
-            block.height.0 > above && block.miner.is_some_and(|it| attacker.payees().contains(&it))
-        };
-        let blocks = self.last_blocks(self.attackers()[0]).await?;
-        Ok(Answer::Count(blocks.iter().filter(is_own).count() as u64))
+        let Some(&node) = self.attackers().first() else { return Ok(Answer::Count(0)) };
+        let is_counted = |block: &&BlockSummary| block.height.0 > above && self.is_own(block);
+        Ok(Answer::Count(self.last_blocks(node).await?.iter().filter(is_counted).count() as u64))
+    }
+
+    /// Whether a block pays the attacker.
+    fn is_own(&self, block: &BlockSummary) -> bool {
+        let attacker = self.attacker.as_deref().zip(block.miner);
+        attacker.is_some_and(|(attacker, miner)| attacker.payees().contains(&miner))
     }
 
     /// A peer's evidence of the double spend, if it has seen both payments.

@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_ledger::{Amount, TxId};
 use synod_node::api::types::ViolationInfo;
 pub(super) use synod_scenario::attack::script::TimelineEntry;
-use synod_scenario::attack::script::{Attack, Ended, Outcome, PaymentStatus, Sight};
+use synod_scenario::attack::script::{Attack, Ended, NodeState, Outcome, PaymentStatus};
 use synod_scenario::stats;
 
 use super::double_spend::DoubleSpendOptions;
@@ -107,12 +107,12 @@ impl DoubleSpendRun {
     /// What a try's script has found out. Real nodes add costs, evidence and certificates.
     pub fn new(number: u64, attack: &Attack, ended: Ended) -> Self {
         let name = |node: usize| attack.target.names[node].clone();
-        let status = |sight: &Sight| PairStatus {
-            peer: name(sight.node),
-            payment: sight.payment.status,
-            rival: sight.rival.status,
+        let status = |state: &NodeState| PairStatus {
+            peer: name(state.node),
+            payment: state.payment.status,
+            rival: state.rival.status,
         };
-        let halted = ended.sights.iter().filter(|sight| sight.conflict.is_some());
+        let halted = ended.sights.iter().filter(|state| state.conflict.is_some());
         Self {
             number,
             payment: ended.payments.payment,
@@ -123,7 +123,7 @@ impl DoubleSpendRun {
             costs: AttackCosts { blocks: ended.blocks, ..AttackCosts::default() },
             pair_statuses: ended.sights.iter().map(status).collect(),
             evidence: Vec::new(),
-            halted: halted.map(|sight| name(sight.node)).collect(),
+            halted: halted.map(|state| name(state.node)).collect(),
             culprits: ended.culprits.iter().copied().map(name).collect(),
             violation: None,
             timeline: ended.timeline,

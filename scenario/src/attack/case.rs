@@ -116,15 +116,28 @@ pub struct Parameter {
     pub name: &'static str,
     /// Reads it.
     pub value: fn(&Case) -> Value,
+    /// Which axis is logarithmic in a plot over it, if one is.
+    pub log_axis: Option<PlotAxis>,
     pub(super) range: RangeInclusive<f64>,
+}
+
+/// An axis of a plot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PlotAxis {
+    /// The parameter's.
+    X,
+    /// The measure's.
+    Y,
 }
 
 impl Parameter {
     pub(super) const ALPHA: Self = Self::new("alpha", |it| Value::Number(it.share));
     pub(super) const BLOCKS: Self = Self::new("blocks", |it| Value::Count(it.blocks));
     pub(super) const BRANCHES: Self = Self::new("branches", |it| Value::Name(it.branches.name()));
+    /// Each confirmation divides the chance.
     pub(super) const CONFIRMATIONS: Self =
-        Self::new("confirmations", |it| Value::Count(it.confirmations));
+        Self::new("confirmations", |it| Value::Count(it.confirmations)).with_log(PlotAxis::Y);
     pub(super) const DELAY: Self = Self::new("delay", |it| Value::Number(it.delay));
     pub(super) const GAMMA: Self = Self::new("gamma", |it| Value::Number(it.gamma));
     pub(super) const GIVE_UP: Self = Self::new("give_up", |it| Value::Count(it.give_up));
@@ -139,7 +152,9 @@ impl Parameter {
     pub(super) const SHARE: Self =
         Self::new("share", |it| Value::Number(it.share)).within(0.0, 0.999_999);
     pub(super) const SLASHER: Self = Self::new("slasher", |it| Value::Flag(it.slasher));
-    pub(super) const SPAN: Self = Self::new("span", |it| Value::Number(it.span));
+    /// Durations are tried in doubling steps.
+    pub(super) const SPAN: Self =
+        Self::new("span", |it| Value::Number(it.span)).with_log(PlotAxis::X);
     pub(super) const TRUSTED_BLOCK: Self =
         Self::new("has_trusted_block", |it| Value::Flag(it.has_trusted_block));
     pub(super) const VALIDATORS: Self = Self::new("validators", |it| Value::Count(it.validators));
@@ -147,11 +162,15 @@ impl Parameter {
 
     /// A parameter from 0 to 1.
     const fn new(name: &'static str, value: fn(&Case) -> Value) -> Self {
-        Self { name, value, range: 0.0..=1.0 }
+        Self { name, value, log_axis: None, range: 0.0..=1.0 }
+    }
+
+    const fn with_log(self, axis: PlotAxis) -> Self {
+        Self { log_axis: Some(axis), ..self }
     }
 
     pub(super) const fn within(self, min: f64, max: f64) -> Self {
-        Self { name: self.name, value: self.value, range: min..=max }
+        Self { range: min..=max, ..self }
     }
 }
 

@@ -5,6 +5,7 @@ use serde_json::{Map, json};
 
 use super::SIGNIFICANCE;
 use super::case::Case;
+use super::depth::ReorgDepth;
 use super::model::{Measure, Model};
 use super::study::Study;
 use super::tally::{SampleSize, Tally};
@@ -70,6 +71,12 @@ impl Findings {
     /// The number of cases that were compared with theory.
     pub fn cells_tested(&self) -> u64 {
         self.cells.iter().filter(|cell| !cell.is_untested).count() as u64
+    }
+
+    /// For each case, how often a reorganisation had at least each depth. It is empty unless the
+    /// model [has depths](Model::has_depths).
+    pub fn depths(&self) -> Vec<Vec<ReorgDepth>> {
+        self.study.model.depths.map_or_else(Vec::new, |depths| depths(self))
     }
 
     /// Whether a tested case contradicts theory.

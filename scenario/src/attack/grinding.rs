@@ -15,12 +15,11 @@
 //! of the attacker's blocks replaces an honest one. That is what the proof of Snow White allows
 //! (Daian, Pass and Shi 2019).
 
+use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use std::cmp::Reverse;
-
-use serde::Serialize;
 use synod_consensus::PosRule;
+use synod_consensus::engine::Makers;
 use synod_ledger::{
     Address, Amount, BlockTree, Header, Lottery, PosParams, PublicKey, Retarget, RulesVersion,
     Seal, SecretKey, SharedHeader, Signature, U256,
@@ -28,19 +27,20 @@ use synod_ledger::{
 use synod_machine::{Bytes, PeerId, Rng, Time};
 
 use super::case::{Case, PARTS, Parameter};
-use super::model::{Measure, Model, Prepared};
-use super::selfish::{MAIN_BLOCKS, main_blocks};
+pub use super::compat::grinding::*;
+use super::grid::Axis;
+use super::model::{Measure, Model, Prepared, Runs};
+use super::selfish::MAIN_BLOCKS;
 use super::tally::Tally;
-use super::{Finding, Findings, GridProgress, Study};
-use crate::Watch;
 use crate::direct_replica::chain;
 use crate::payer::signer;
-use crate::stats::{Counts, Interval};
+use crate::stats::Counts;
 
 pub(super) const MODEL: Model = Model {
     name: "grinding",
     about: "A staker extends all its branches, and tries VARIANTS of each block. With a seed for \
             each epoch, THEORY is the bound q/(1 − q) on its share of the blocks.",
+    makers: Makers::Stakers,
     measure: Measure::BoundedRevenue,
     parameters: &[
         Parameter::SHARE.within(0.0, SHARE_MAX),
@@ -49,6 +49,19 @@ pub(super) const MODEL: Model = Model {
         Parameter::BLOCKS.within(1.0, BLOCKS_MAX as f64),
     ],
     figures: &[MAIN_BLOCKS],
+    axes: || {
+        vec![
+            Axis::Lottery(vec![Lottery::Epoch, Lottery::Parent]),
+            Axis::Variants(vec![1, 1_000]),
+            Axis::Share(vec![0.1, 0.25, 0.35]),
+            // Ten epochs.
+            Axis::Blocks(vec![640]),
+        ]
+    },
+    runs: Runs::Exactly(20),
+    depths: None,
+    tests_depths: false,
+    has_safe_confirmations: false,
     prepare: |&case| {
         let share = case.rounded_share();
         let bound = (case.lottery == Lottery::Epoch).then(|| share / (1.0 - share));
@@ -61,37 +74,6 @@ pub(super) const MODEL: Model = Model {
     },
 };
 
-/// The parameters of the simulation. All combinations of the lists are simulated.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct GrindingGrid {
-    /// The attacker's shares of the total stake, from 0 to [`SHARE_MAX`]. They are rounded to
-    /// millionths.
-    pub shares: Vec<f64>,
-    /// From which seeds stakes draw.
-    pub lotteries: Vec<Lottery>,
-    /// The numbers of variants that the attacker tries for each block, from 1 to [`VARIANTS_MAX`].
-    pub variants: Vec<u64>,
-    /// The number of independent runs per cell, from 2 to [`RUNS_MAX`].
-    pub runs: u64,
-    /// The length of the public chain at the end of a run, from 1 to [`BLOCKS_MAX`].
-    pub blocks: u64,
-    /// The seed from which the seeds of all runs are derived.
-    pub seed: u64,
-}
-
-impl Default for GrindingGrid {
-    fn default() -> Self {
-        Self {
-            shares: vec![0.1, 0.25, 0.35],
-            lotteries: vec![Lottery::Epoch, Lottery::Parent],
-            variants: vec![1, 1_000],
-            runs: 20,
-            blocks: 640,
-            seed: 1,
-        }
-    }
-}
-
 /// The maximum share of the stake. With one half or more, an attacker needs no grinding.
 pub const SHARE_MAX: f64 = 0.49;
 /// The maximum number of variants of a block.
@@ -100,158 +82,6 @@ pub const VARIANTS_MAX: u64 = 10_000;
 pub const BLOCKS_MAX: u64 = 20_000;
 /// The maximum number of runs per cell.
 pub const RUNS_MAX: u64 = 1_000_000;
-
-/// An invalid grid.
-#[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub enum GrindingGridError {
-    /// The number of blocks per run is out of range.
-    #[error("invalid number of blocks per run, {got}: expected 1 to {BLOCKS_MAX}")]
-    Blocks {
-        /// The rejected value.
-        got: u64,
-    },
-    /// A list of parameters is empty.
-    #[error("empty grid: expected at least one share, one lottery and one number of variants")]
-    Empty,
-    /// The number of runs per cell is out of range.
-    #[error("invalid number of runs per cell, {got}: expected 2 to {RUNS_MAX}")]
-    Runs {
-        /// The rejected value.
-        got: u64,
-    },
-    /// A share is out of range.
-    #[error("invalid attacker's share of the stake, {got}: expected 0 to {SHARE_MAX}")]
-    Share {
-        /// The rejected value.
-        got: f64,
-    },
-    /// A number of variants is out of range.
-    #[error("invalid number of variants, {got}: expected 1 to {VARIANTS_MAX}")]
-    Variants {
-        /// The rejected value.
-        got: u64,
-    },
-}
-
-/// The results of a grid.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct GrindingGridReport {
-    /// The simulated grid.
-    pub grid: GrindingGrid,
-    /// The cells, ordered by lottery, then variants, then share.
-    pub cells: Vec<GrindingCell>,
-    /// Whether all runs were completed. If not, the simulation was stopped and the report covers
-    /// the first runs.
-    pub is_complete: bool,
-    /// Whether no cell with [`Lottery::Epoch`] exceeds its bound, at 99 per cent confidence for
-    /// each. False if there is no such cell, or if one is untested.
-    pub is_as_expected: bool,
-}
-
-/// The results for one lottery, one number of variants and one share.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct GrindingCell {
-    /// From which seeds stakes draw.
-    pub lottery: Lottery,
-    /// The number of variants that the attacker tries for each block.
-    pub variants: u64,
-    /// The attacker's share of the total stake.
-    pub share: f64,
-    /// The number of completed runs.
-    pub runs: u64,
-    /// The number of the attacker's blocks in the public chains.
-    pub own: u64,
-    /// The number of all blocks in the public chains.
-    pub blocks: u64,
-    /// The attacker's share of the blocks; 0 without blocks.
-    pub revenue: f64,
-    /// The 99 per cent confidence interval of that share.
-    pub interval: Interval,
-    /// The share at which each of the attacker's blocks replaces an honest one, q/(1 − q). There is
-    /// no bound for [`Lottery::Parent`].
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub bound: Option<f64>,
-}
-
-impl GrindingCell {
-    /// Whether the share of the blocks does not exceed the bound.
-    pub fn is_as_expected(&self) -> bool {
-        self.bound.is_none_or(|bound| self.interval.low <= bound)
-    }
-
-    /// Whether there is no bound, or the runs are too few or too short to test it.
-    pub fn is_untested(&self) -> bool {
-        self.bound.is_none_or(|bound| self.interval.is_too_wide_to_test(bound))
-    }
-}
-
-impl GrindingGrid {
-    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
-    /// stop the simulation.
-    pub fn run(
-        &self,
-        threads: usize,
-        watch: &mut dyn FnMut(GridProgress) -> Watch,
-    ) -> Result<GrindingGridReport, GrindingGridError> {
-        Ok(self.report(&self.study()?.run_checked(threads, watch)))
-    }
-
-    /// The grid as a study, if it is valid.
-    pub fn study(&self) -> Result<Study, GrindingGridError> {
-        self.check()?;
-        let case = Case { blocks: self.blocks, ..Case::default() };
-        Ok(Study::new(&MODEL, case, self.runs..=self.runs, self.seed)
-            .over(&self.lotteries, |case, lottery| case.lottery = lottery)
-            .over(&self.variants, |case, variants| case.variants = variants)
-            .over(&self.shares, |case, share| case.share = share))
-    }
-
-    /// The findings of [`study`](Self::study) as a report.
-    pub fn report(&self, findings: &Findings) -> GrindingGridReport {
-        let bounded = findings.cells.iter().filter(|found| found.expected.is_some()).count();
-        GrindingGridReport {
-            grid: self.clone(),
-            cells: findings.cells.iter().map(cell).collect(),
-            is_complete: findings.is_complete,
-            is_as_expected: findings.is_as_expected() && findings.cells_tested() == bounded as u64,
-        }
-    }
-
-    fn check(&self) -> Result<(), GrindingGridError> {
-        if self.shares.is_empty() || self.lotteries.is_empty() || self.variants.is_empty() {
-            return Err(GrindingGridError::Empty);
-        }
-        if let Some(&got) = self.shares.iter().find(|share| !(0.0..=SHARE_MAX).contains(*share)) {
-            return Err(GrindingGridError::Share { got });
-        }
-        if let Some(&got) =
-            self.variants.iter().find(|variants| !(1..=VARIANTS_MAX).contains(*variants))
-        {
-            return Err(GrindingGridError::Variants { got });
-        }
-        if !(1..=BLOCKS_MAX).contains(&self.blocks) {
-            return Err(GrindingGridError::Blocks { got: self.blocks });
-        }
-        if !(2..=RUNS_MAX).contains(&self.runs) {
-            return Err(GrindingGridError::Runs { got: self.runs });
-        }
-        Ok(())
-    }
-}
-
-fn cell(found: &Finding) -> GrindingCell {
-    GrindingCell {
-        lottery: found.case.lottery,
-        variants: found.case.variants,
-        share: found.case.rounded_share(),
-        runs: found.runs,
-        own: found.tally.attacker_blocks_paid,
-        blocks: main_blocks(&found.tally),
-        revenue: found.value,
-        interval: found.interval,
-        bound: found.expected,
-    }
-}
 
 /// The total stake.
 const STAKE: u64 = PARTS;
@@ -487,25 +317,21 @@ impl Race {
 
 #[cfg(test)]
 mod tests {
+    use super::super::{Finding, Study};
     use super::*;
+    use crate::Watch;
 
-    fn revenue(lottery: Lottery, variants: u64, share: f64) -> GrindingCell {
-        let grid = GrindingGrid {
-            shares: vec![share],
-            lotteries: vec![lottery],
-            variants: vec![variants],
-            runs: 4,
-            blocks: 300,
-            seed: 7,
-        };
-        grid.run(2, &mut |_| Watch::GoOn).expect("a valid grid").cells.remove(0)
+    fn revenue(lottery: Lottery) -> Finding {
+        let case = Case { share: 0.1, lottery, variants: 1_000, blocks: 300, ..Case::default() };
+        let findings = Study::new(&MODEL, case, 4..=4, 7).run(2, &mut |_| Watch::GoOn);
+        findings.expect("the case is valid").cells.remove(0)
     }
 
     #[test]
     fn variants_win_a_chain_that_draws_from_the_parent_and_nothing_in_epochs() {
-        let ground = revenue(Lottery::Parent, 1_000, 0.1);
-        assert!(ground.revenue > 0.9, "{ground:?}");
-        let epoch = revenue(Lottery::Epoch, 1_000, 0.1);
-        assert!(epoch.revenue < 0.15 && epoch.is_as_expected(), "{epoch:?}");
+        let ground = revenue(Lottery::Parent);
+        assert!(ground.value > 0.9, "{ground:?}");
+        let epoch = revenue(Lottery::Epoch);
+        assert!(epoch.value < 0.15 && epoch.is_as_expected, "{epoch:?}");
     }
 }

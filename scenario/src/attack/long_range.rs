@@ -13,12 +13,14 @@
 use std::sync::Arc;
 
 use synod_consensus::Chain;
+use synod_consensus::engine::Makers;
 use synod_ledger::{Amount, OutputKind, PaymentBuilder, Tx};
 use synod_machine::{PeerId, Time};
 
 use super::case::{Case, Parameter};
 use super::double_spend::seed_of;
-use super::model::{ATTACKER_BLOCKS, Measure, Model, Prepared};
+use super::grid::Axis;
+use super::model::{ATTACKER_BLOCKS, Measure, Model, Prepared, Runs};
 use super::stake::{self, CONFIRMATIONS_MAX, MERCHANT, SECRET, SHARE_MIN};
 use super::tally::Tally;
 use super::theory;
@@ -32,7 +34,9 @@ pub(super) const MODEL: Model = Model {
             staked again. They then sign another history without the sale, and show it to a new \
             peer. No stake is left to slash. The attack succeeds if the peer keeps that history \
             after it has met the honest one. THEORY is the chance that it is at least as long. A \
-            peer that trusts a recent block stores no history without it.",
+            peer that trusts a recent block stores no history without it. To give a new node such \
+            a block, set `trusted_block` under [network] in its node.toml.",
+    makers: Makers::Stakers,
     measure: Measure::Success,
     parameters: &[
         Parameter::SHARE.within(SHARE_MIN, 1.0 - SHARE_MIN),
@@ -40,6 +44,17 @@ pub(super) const MODEL: Model = Model {
         Parameter::CONFIRMATIONS.within(1.0, CONFIRMATIONS_MAX as f64),
     ],
     figures: &[ATTACKER_BLOCKS],
+    axes: || {
+        vec![
+            Axis::TrustedBlock(vec![false, true]),
+            Axis::Confirmations(vec![6]),
+            Axis::Share(vec![0.4, 0.5, 0.7]),
+        ]
+    },
+    runs: Runs::Between(200, 2_000),
+    depths: None,
+    tests_depths: false,
+    has_safe_confirmations: false,
     prepare: |&case| {
         // The attacker wins a tie, as if it had one more block, and makes none after the last one.
         let confirmations = UNBONDING + case.confirmations;

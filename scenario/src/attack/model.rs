@@ -3,7 +3,12 @@
 
 use std::sync::atomic::AtomicBool;
 
+use synod_consensus::engine::Makers;
+
 use super::case::{Case, Parameter};
+use super::depth::ReorgDepth;
+use super::findings::Findings;
+use super::grid::Axis;
 use super::tally::Tally;
 use super::{
     depth, double_spend, grinding, long_range, optimal_selfish, pre_mining, selfish, stake,
@@ -18,10 +23,22 @@ pub struct Model {
     pub name: &'static str,
     /// What the attacker does, and where the expected values come from.
     pub about: &'static str,
+    /// Who makes the blocks of the attacked chain.
+    pub makers: Makers,
     /// What is compared with theory.
     pub measure: Measure,
     /// The parameters that it reads. Plots have the first on their x-axis.
     pub parameters: &'static [Parameter],
+    /// Whether the [depths](Findings::depths) are compared with theory, instead of the measure.
+    pub tests_depths: bool,
+    /// Whether theory says how many confirmations are safe against this attacker.
+    pub has_safe_confirmations: bool,
+    /// The axes of its default [`Grid`](super::Grid). The last changes fastest.
+    pub(super) axes: fn() -> Vec<Axis>,
+    /// The default number of runs of a case.
+    pub(super) runs: Runs,
+    /// The depths of the reorganisations in each case, if theory predicts them.
+    pub(super) depths: Option<Depths>,
     /// What else it measures or calculates.
     pub(super) figures: &'static [Figure],
     /// Calculates what theory expects of a valid case, and returns how to play it.
@@ -53,6 +70,21 @@ impl Model {
     pub const VALIDATORS: &Self = &validators::MODEL;
     /// A double spend with blocks that only the merchant sees.
     pub const VECTOR76: &Self = &strategy::VECTOR76;
+
+    /// Whether its findings have [depths](Findings::depths).
+    pub const fn has_depths(&self) -> bool {
+        self.depths.is_some()
+    }
+}
+
+type Depths = fn(&Findings) -> Vec<Vec<ReorgDepth>>;
+
+/// The number of runs of a case.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Runs {
+    /// As many as a test needs, within these bounds.
+    Between(u64, u64),
+    Exactly(u64),
 }
 
 /// What a model compares with theory.

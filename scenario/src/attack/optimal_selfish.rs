@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use synod_consensus::Chain;
+use synod_consensus::engine::Makers;
 use synod_ledger::Block;
 use synod_machine::{PeerId, Rng, Time};
 
@@ -29,6 +30,7 @@ pub(super) const MODEL: Model = Model {
     about: "The pool follows the best policy of the decision process of Sapirshtein, Sompolinsky \
             and Zohar 2016. In a tie, the share GAMMA of the honest miners joins it. THEORY is the \
             revenue of the solved process, and EYAL SIRER that of their simpler strategy.",
+    makers: Makers::Miners,
     measure: Measure::Revenue,
     parameters: &[
         // A larger pool often has longer branches than the process allows for.
@@ -40,6 +42,11 @@ pub(super) const MODEL: Model = Model {
         selfish::MAIN_BLOCKS,
         ("eyal_sirer", |case, _| Some(theory::selfish_revenue(case.share, case.gamma))),
     ],
+    axes: selfish::axes,
+    runs: selfish::RUNS,
+    depths: None,
+    tests_depths: false,
+    has_safe_confirmations: false,
     prepare: |&case| {
         let chain = chain("selfish");
         let policy = Policy::solve(case.rounded_share(), case.gamma);

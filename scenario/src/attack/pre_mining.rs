@@ -5,11 +5,13 @@
 //! that it cannot choose, with the lead that it happens to have. From then on it races as in
 //! [`crate::private_mining`], except that the share γ of the honest miners joins it in a tie.
 
+use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Rng, Time};
 
 use super::case::{Case, PARTS, Parameter, parts};
 use super::double_spend::{BEHIND_MAX, BLOCKS_MAX, seed_of};
-use super::model::{ATTACKER_BLOCKS, FORFEITED_BLOCKS, Measure, Model, Prepared};
+use super::grid::Axis;
+use super::model::{ATTACKER_BLOCKS, FORFEITED_BLOCKS, Measure, Model, Prepared, Runs};
 use super::tally::Tally;
 use super::theory;
 use crate::direct_replica::{DirectReplica, race};
@@ -22,6 +24,7 @@ pub(super) const MODEL: Model = Model {
             THEORY is the closed form for this attacker, and ROSENFELD that for one with a single \
             block in hand. An attacker that can choose the moment always wins: it waits until its \
             lead covers the confirmations, for CHOOSER WAITS block times on average.",
+    makers: Makers::Miners,
     measure: Measure::Success,
     parameters: &[
         Parameter::CONFIRMATIONS.within(1.0, BLOCKS_MAX as f64),
@@ -39,6 +42,18 @@ pub(super) const MODEL: Model = Model {
             Some(theory::time_to_lead(case.share, lead)).filter(|time| time.is_finite())
         }),
     ],
+    axes: || {
+        vec![
+            Axis::Share(vec![0.1, 0.2, 0.3]),
+            Axis::Gamma(vec![1.0]),
+            Axis::Confirmations(vec![1, 3, 6]),
+            Axis::GiveUp(vec![Case::default().give_up]),
+        ]
+    },
+    runs: Runs::Between(2_000, 100_000),
+    has_safe_confirmations: true,
+    depths: None,
+    tests_depths: false,
     prepare: |&case| {
         let setup = DuelSetup::new();
         let share = case.rounded_share();

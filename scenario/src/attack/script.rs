@@ -1,23 +1,29 @@
-//! Double spends against a whole network, written once for both hosts.
+//! Attacks on a whole network, written once for both hosts.
 //!
-//! A [`Strategy`] is one file: what the attacker needs, its steps, and what theory expects. The
-//! steps do no I/O. A [`Play`] turns them into [`Request`]s, which the host carries out on real
-//! nodes or, in [`simulated`], in the simulator.
+//! A [`Strategy`] is one file: what the attacker needs, its steps, its models, and what theory
+//! expects. The steps do no I/O. A [`Play`] turns them into [`Request`]s, which the host carries
+//! out on real nodes or, in [`simulated`], in the simulator.
 
+mod double_spend;
 mod eclipse;
 mod finney;
+mod grinding;
+mod long_range;
 mod majority;
+mod nothing_at_stake;
 mod partition;
 mod play;
 mod pre_mining;
 mod race;
 mod request;
+mod rewards;
+mod selfish_mining;
 pub mod simulated;
 mod stage;
+mod strategy;
 mod twins;
 mod vector76;
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,57 +33,14 @@ use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 
 pub use self::play::{Play, Step};
-pub use self::request::{Answer, PaymentStatus, Payments, Request, Sight, Spend, Standing, Votes};
-use self::stage::{End, Stage};
+pub use self::request::{
+    Answer, BlocksFound, NodeState, PaymentStatus, Payments, Request, Spend, Stake, Standing, Votes,
+};
+pub use self::rewards::Rewards;
+use self::strategy::Script;
+pub use self::strategy::{Family, Strategy};
 pub(super) use self::twins::colluders_needed;
-
-/// A way to take a payment back.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Strategy {
-    /// Its name in commands and reports.
-    pub name: &'static str,
-    /// What the attacker does, for help texts.
-    pub about: &'static str,
-    /// What the attacker needs against a network, or why the strategy cannot apply.
-    needs: fn(&Target, &Params) -> Result<Needs, String>,
-    steps: fn(&mut Stage) -> Steps<'_>,
-    /// The probability of success, if there is a formula.
-    theory: fn(&Target, &Params) -> Option<f64>,
-}
-
-type Steps<'a> = Pin<Box<dyn Future<Output = Result<End, Timeout>> + 'a>>;
-
-impl Strategy {
-    /// All strategies.
-    pub const ALL: &[&Self] = &[
-        &eclipse::STRATEGY,
-        &finney::STRATEGY,
-        &majority::STRATEGY,
-        &partition::STRATEGY,
-        &pre_mining::STRATEGY,
-        &race::STRATEGY,
-        Self::TWINS,
-        &vector76::STRATEGY,
-    ];
-
-    /// Validators that run twice make two conflicting blocks final.
-    pub const TWINS: &Self = &twins::STRATEGY;
-
-    /// The strategy with this name.
-    pub fn named(name: &str) -> Option<&'static Self> {
-        Self::ALL.iter().copied().find(|strategy| strategy.name == name)
-    }
-
-    /// The simplest strategy that takes a confirmed payment back on this chain.
-    pub fn default_for(chain: &Chain) -> &'static Self {
-        match chain.about().makers() {
-            Makers::Validators if chain.about().is_final() => Self::TWINS,
-            Makers::Validators => &partition::STRATEGY,
-            _ => &majority::STRATEGY,
-        }
-    }
-}
+pub use super::compat::script::*;
 
 /// The network under attack. Its nodes are the indices of `names`.
 #[derive(Clone, Debug)]
@@ -147,9 +110,13 @@ pub struct Params {
     pub colluders: Option<usize>,
     /// How long too few colluders try after the delivery. By default, several rounds.
     pub patience: Option<Duration>,
-    /// The time limit of the attack. The preparations, and the wait until the peers agree
-    /// afterwards, may each take as long again.
+    /// The time limit of a double spend. The preparations of any attack, and the wait until the
+    /// peers agree afterwards, may each take as long.
     pub limit: Duration,
+    /// How long an attack on the rewards lasts at most.
+    pub duration: Duration,
+    /// The number of new blocks after which selfish mining ends.
+    pub blocks: u64,
 }
 
 impl Params {
@@ -164,6 +131,8 @@ impl Params {
             colluders: None,
             patience: None,
             limit: Duration::from_secs(600),
+            duration: Duration::from_secs(600),
+            blocks: 100,
         }
     }
 }
@@ -207,13 +176,21 @@ impl Attack {
         target: Target,
         params: Params,
     ) -> Result<Self, String> {
-        let needs = (strategy.needs)(&target, &params)?;
+        let needs = match strategy.script {
+            Script::DoubleSpend { needs, .. } | Script::Rewards { needs, .. } => {
+                needs(&target, &params)?
+            }
+            Script::None { reason } => return Err(reason.to_owned()),
+        };
         Ok(Self { strategy, target, params, needs })
     }
 
-    /// The probability of success by theory, if there is a formula.
+    /// The probability of a double spend's success by theory, if there is a formula.
     pub fn expected(&self) -> Option<f64> {
-        (self.strategy.theory)(&self.target, &self.params)
+        match self.strategy.script {
+            Script::DoubleSpend { theory, .. } => theory(&self.target, &self.params),
+            Script::None { .. } | Script::Rewards { .. } => None,
+        }
     }
 
     /// Whether the attack can make two conflicting blocks final, which halts a network for good.
@@ -230,7 +207,7 @@ impl Attack {
     }
 }
 
-/// How one try has ended.
+/// How one try of a double spend has ended.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Ended {
@@ -247,7 +224,7 @@ pub struct Ended {
     /// The number of blocks that the attacker has found.
     pub blocks: u64,
     /// What the watched peers see in the end.
-    pub sights: Vec<Sight>,
+    pub sights: Vec<NodeState>,
     /// The validators that two certificates prove to have voted twice in one round.
     pub culprits: Vec<usize>,
 }

@@ -11,6 +11,7 @@ use super::model::{Measure, Model, Prepared, Run};
 use super::tally::{self, SampleSize};
 use super::{GridProgress, validators};
 use crate::Watch;
+use crate::private_mining::Wait;
 
 /// A model and the cases to play.
 ///
@@ -93,6 +94,10 @@ impl Study {
                         got: got.to_string(),
                     });
                 }
+            }
+            if case.wait == Wait::Held && case.delay > 0.0 {
+                let expected = "0, because the blocks come at fixed times".to_owned();
+                return Err(StudyError { field: "delay", expected, got: case.delay.to_string() });
             }
             if case.engine.is_some() {
                 validators::check(case)?;

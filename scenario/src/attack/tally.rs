@@ -61,6 +61,11 @@ impl Tally {
         (self.successes() > 0).then(|| sum as f64 / self.successes() as f64)
     }
 
+    /// The greatest depth of a run; 0 without a success.
+    pub(super) fn depth_max(&self) -> u64 {
+        self.depths.keys().next_back().copied().unwrap_or_default()
+    }
+
     /// Divides one of the sums by the number of runs.
     pub(super) fn mean(&self, sum: u64) -> f64 {
         sum as f64 / self.runs.max(1) as f64

@@ -10,7 +10,8 @@ use synod_ledger::VALIDATORS_MAX;
 use super::StudyError;
 use super::case::{Case, PARTS, Parameter};
 use super::double_spend::seed_of;
-use super::model::{Measure, Model, Prepared};
+use super::grid::Axis;
+use super::model::{Measure, Model, Prepared, Runs};
 use super::script::{Attack, Outcome, Params, Strategy, colluders_needed, simulated};
 use super::tally::Tally;
 use crate::Scenario;
@@ -19,6 +20,7 @@ pub(super) const MODEL: Model = Model {
     name: "validators",
     about: "Where blocks are final at once, SHARE of the validators run twice, on both sides of a \
             partition. Elsewhere the merchant waits for confirmations, and a partition suffices.",
+    makers: Makers::Validators,
     measure: Measure::Success,
     parameters: &[
         Parameter::SHARE.within(0.0, 0.5),
@@ -37,6 +39,12 @@ pub(super) const MODEL: Model = Model {
         }),
         ("culprits", |_, tally| Some(tally.mean(tally.culprits))),
     ],
+    // On both sides of a third.
+    axes: || vec![Axis::Share(vec![0.3, 0.4]), Axis::Confirmations(vec![2])],
+    runs: Runs::Exactly(100),
+    depths: None,
+    tests_depths: false,
+    has_safe_confirmations: false,
     prepare: |&case| {
         let (scenario, attack) = set_up(&case).expect("the case was checked");
         Prepared::new(attack.expected(), move |run| {

@@ -6,6 +6,8 @@
 //! 2014, "Majority is not enough: Bitcoin mining is vulnerable"): equation 8, and the threshold of
 //! observation 1.
 
+#![expect(deprecated, reason = "they also hold the released reports against theory")]
+
 use std::num::NonZero;
 use std::thread::available_parallelism;
 

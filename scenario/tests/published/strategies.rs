@@ -8,6 +8,8 @@
 //! fast payments in Bitcoin", count races that succeeded on Bitcoin's network, where payments take
 //! time to spread; here, payments arrive at once.
 
+#![expect(deprecated, reason = "they also hold the released reports against theory")]
+
 use std::num::NonZero;
 use std::thread::available_parallelism;
 

@@ -6,14 +6,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser};
-use synod_localnet::attack::{self, DoubleSpendOptions, DoubleSpendProgress, DoubleSpendReport};
+use synod_localnet::attack::{self, AttackProgress, DoubleSpendOptions, DoubleSpendReport};
 use synod_localnet::files;
 use synod_localnet::settings::Consensus;
-use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy, Target, coins};
+use synod_scenario::attack::script::{Attack, Family, Outcome, Params, Strategy, Target, coins};
 
 use super::simulation::SimulationArgs;
-use super::{JOULES_PER_HASH, RolesArgs, page, share, status_table, timeline_text};
+use super::{
+    JOULES_PER_HASH, RolesArgs, page, require_script, share, status_table, strategies,
+    timeline_text,
+};
 use crate::cli::choices;
 use crate::cli::context::{Context, program};
 use crate::cli::layout::wrap;
@@ -45,8 +47,8 @@ theory. docs/attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
     /// The strategy of the attack [default: majority against work and stake, twins where blocks are
     /// final at once, and else partition]
-    #[arg(long, value_name = "STRATEGY", value_parser = strategies())]
-    strategy: Option<String>,
+    #[arg(long, value_name = "STRATEGY", value_parser = strategies(Family::DoubleSpend))]
+    strategy: Option<&'static Strategy>,
     /// The attacker's share of the total hash rate or stake; with --sim a list [default: 0.51, with
     /// --sim 0.1 to 0.4]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = share)]
@@ -140,42 +142,28 @@ pub(in crate::cli) struct DoubleSpendArgs {
     roles: RolesArgs,
 }
 
-/// The strategy that only the simulator has. A real sale of stake would take hundreds of blocks.
-const LONG_RANGE: &str = "long-range";
 /// The maximum number of attacks on a whole network. More would take hours and need more coins than
 /// the wallet has.
 const ATTACKS_MAX: u64 = 100;
 /// The time limit of a simulated attack: a day.
 const SIMULATED_TIME_MAX: Duration = Duration::from_secs(86_400);
 
-fn strategies() -> PossibleValuesParser {
-    let long_range =
-        "Sell stake, and sign another history with its keys for a new peer; with --sim";
-    let scripts = Strategy::ALL.iter().map(|strategy| (strategy.name, strategy.about));
-    let all = scripts.chain([(LONG_RANGE, long_range)]);
-    PossibleValuesParser::new(all.map(|(name, about)| PossibleValue::new(name).help(about)))
-}
-
 pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
     let shell = context.shell;
     if args.sim {
         return simulated::run(shell, &args);
     }
-    if args.strategy.as_deref() == Some(LONG_RANGE) {
-        return Err(CommandError::usage(
-            "`--strategy long-range` needs `--sim`, because a real stake takes hundreds of blocks \
-             to sell",
-        ));
-    }
+    args.strategy.map_or(Ok(()), require_script)?;
     single_value(&args.share, "--share")?;
     single_value(&args.confirmations, "--confirmations")?;
     let options = args.options()?;
     let network = args.roles.target(context).await?;
     let attack = args.attack(network.target()?)?;
     let bar = shell.bar(options.tries);
-    let mut show = |progress: DoubleSpendProgress<'_>| match progress {
-        DoubleSpendProgress::Run(_) => bar.inc(1),
-        DoubleSpendProgress::Step(text) => bar.set_message(text.to_owned()),
+    let mut show = |progress: AttackProgress<'_>| match progress {
+        AttackProgress::Blocks(_) => {}
+        AttackProgress::Run(_) => bar.inc(1),
+        AttackProgress::Step(text) => bar.set_message(text.to_owned()),
     };
     let stop = wait_for_signal();
     let report = attack::double_spend(network, &program()?, attack, options, stop, &mut show).await;
@@ -197,10 +185,8 @@ impl DoubleSpendArgs {
 
     /// The attack that the options describe, if it applies to this network.
     fn attack(&self, target: Target) -> Result<Attack, CommandError> {
-        let strategy = match &self.strategy {
-            Some(name) => Strategy::named(name).ok_or_else(|| {
-                CommandError::usage(format!("`--strategy {name}` needs `--consensus pos`"))
-            })?,
+        let strategy = match self.strategy {
+            Some(strategy) => strategy,
             None if self.colluders.is_some() => Strategy::TWINS,
             None => Strategy::default_for(&target.chain),
         };

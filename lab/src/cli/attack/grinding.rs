@@ -3,18 +3,15 @@
 use std::time::Duration;
 
 use clap::Args;
-use synod_ledger::Lottery;
-use synod_localnet::attack;
-use synod_scenario::attack::grinding::{self, GrindingGrid};
+use synod_localnet::attack::RewardsOptions;
+use synod_scenario::attack::script::Strategy;
+use synod_scenario::attack::{Axis, Model, grinding};
 
-use super::simulation::{self, SimulationArgs};
-use super::{PageArg, RolesArgs, exit, marked, timeline_text};
+use super::simulation::{Choice, Choices, SimulationArgs};
+use super::{PageArg, RolesArgs, rewards};
 use crate::cli::context::Context;
-use crate::cli::limits;
-use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::format_number;
 use crate::units;
 
 /// `synod attack grinding`.
@@ -63,40 +60,19 @@ pub(in crate::cli) struct GrindingArgs {
 
 pub(super) async fn run(context: &Context, args: GrindingArgs) -> Result<Exit, CommandError> {
     if args.sim {
-        limits::check_attack_grid(&[args.share.len(), args.variants.len()])?;
-        let default = GrindingGrid::default();
-        let grid = GrindingGrid {
-            shares: simulation::or_default(&args.share, &default.shares),
-            variants: simulation::or_default(&args.variants, &default.variants),
-            runs: args.runs.unwrap_or(default.runs),
-            blocks: args.blocks.unwrap_or(default.blocks),
-            seed: args.common.seed,
-            ..default
+        let choices = Choices {
+            axes: vec![
+                Choice::list("--share", Axis::Share, &args.share),
+                Choice::list("--variants", Axis::Variants, &args.variants),
+                Choice::list("--blocks", Axis::Blocks, args.blocks.as_slice()),
+            ],
+            runs: args.runs,
+            ..Choices::default()
         };
-        let found = args.common.run(context.shell, grid.study())?;
-        return args.common.finish(context.shell, "grinding", &found, grid.report(&found), &[]);
+        return args.common.run(context.shell, Strategy::GRINDING, Model::GRINDING, choices);
     }
-    let target = args.roles.target(context).await?;
-    let index = target.network.find(&args.minter)?;
-    let bar = context.shell.spinner("waiting until the attack ends");
-    let report = attack::grind(target, index, args.duration, wait_for_signal()).await?;
-    bar.finish_and_clear();
-    let interval = report.interval.map_or_else(String::new, |interval| {
-        format!(" (95 % confidence interval {})", simulation::show_interval(&interval))
-    });
-    let lottery = match report.lottery {
-        Lottery::Epoch => "one seed for each epoch, in which a block decides one bit",
-        Lottery::Parent => "the parent's id, which the parent's producer can choose",
-    };
-    let sentence = format!(
-        "{} made {} of {} blocks{interval} with {} of the stake. The stakes draw from {lottery}.",
-        report.peer,
-        report.minted,
-        report.blocks,
-        format_number(report.share),
-    );
-    let sentence = marked(&sentence, report.is_complete);
-    context.shell.result(&report, || format!("{}\n\n{sentence}", timeline_text(&report.timeline)));
-    args.page.write(report.attack, &sentence, &report)?;
-    Ok(exit(report.is_complete))
+    let network = args.roles.target(context).await?;
+    let options =
+        RewardsOptions { minter: args.minter, duration: args.duration, ..Default::default() };
+    rewards::run(context.shell, network, Strategy::GRINDING, &options, &args.page).await
 }

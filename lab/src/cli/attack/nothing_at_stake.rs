@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
-use synod_localnet::attack::{self, NothingAtStakeReport};
+use synod_localnet::attack::RewardsOptions;
+use synod_scenario::attack::script::Strategy;
 
-use super::{PageArg, RolesArgs, exit, marked, timeline_text};
+use super::{PageArg, RolesArgs, rewards};
 use crate::cli::context::Context;
-use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::units;
@@ -35,21 +35,8 @@ pub(in crate::cli) struct NothingAtStakeArgs {
 }
 
 pub(super) async fn run(context: &Context, args: NothingAtStakeArgs) -> Result<Exit, CommandError> {
-    let target = args.roles.target(context).await?;
-    let index = target.network.find(&args.minter)?;
-    let bar = context.shell.spinner("waiting until the peer's stake is slashed");
-    let report =
-        attack::mint_on_every_branch(target, index, args.time_limit, wait_for_signal()).await?;
-    bar.finish_and_clear();
-    let NothingAtStakeReport { peer, stake, blocks, .. } = &report;
-    let sentence = match report.lost_at {
-        Some(height) => {
-            format!("The stake of {peer}, {stake} coins, was slashed in block {height}.")
-        }
-        None => format!("{peer} still has its stake of {stake} coins after {blocks} blocks."),
-    };
-    let sentence = marked(&sentence, report.is_complete);
-    context.shell.result(&report, || format!("{}\n\n{sentence}", timeline_text(&report.timeline)));
-    args.page.write(report.attack, &sentence, &report)?;
-    Ok(exit(report.is_complete))
+    let network = args.roles.target(context).await?;
+    let options =
+        RewardsOptions { minter: args.minter, duration: args.time_limit, ..Default::default() };
+    rewards::run(context.shell, network, Strategy::NOTHING_AT_STAKE, &options, &args.page).await
 }

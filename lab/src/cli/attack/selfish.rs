@@ -4,22 +4,17 @@
 use std::time::Duration;
 
 use clap::Args;
-use synod_scenario::attack::Model;
-use synod_scenario::attack::selfish::{self, SelfishMiningGrid};
+use synod_consensus::engine::Makers;
+use synod_localnet::attack::{AttackedNetwork, RewardsOptions, Roles};
+use synod_scenario::attack::script::{Family, Strategy};
+use synod_scenario::attack::{Axis, selfish};
 
-use synod_localnet::attack::{
-    self, AttackedNetwork, BLOCKS_MAX, Roles, SelfishMiningParams, SelfishMiningReport,
-};
-
-use super::simulation::{self, SimulationArgs};
-use super::{JOULES_PER_HASH, PageArg, share, timeline_text};
-use crate::cli::context::{Context, program};
-use crate::cli::limits;
-use crate::cli::signals::wait_for_signal;
+use super::simulation::{Choice, Choices, SimulationArgs};
+use super::{JOULES_PER_HASH, PageArg, require_script, rewards, share, strategies};
+use crate::cli::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{Shell, format_number, render};
 use crate::units;
 
 /// `synod attack selfish-mining`.
@@ -37,8 +32,9 @@ until then, and the exit code is 8. With --sim the exit code is 5 if the results
 theory.")]
 pub(in crate::cli) struct SelfishArgs {
     /// How the pool decides what to publish
-    #[arg(long, value_name = "STRATEGY", default_value = "eyal-sirer")]
-    strategy: Strategy,
+    #[arg(long, value_name = "STRATEGY", default_value = Strategy::SELFISH_MINING.name)]
+    #[arg(value_parser = strategies(Family::SelfishMining))]
+    strategy: &'static Strategy,
     /// Simulate the attack and compare the revenue with theory
     #[arg(long)]
     sim: bool,
@@ -96,49 +92,26 @@ pub(in crate::cli) struct SelfishArgs {
     common: SimulationArgs,
 }
 
-/// How a pool decides what to publish.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Strategy {
-    /// Algorithm 1 of Eyal and Sirer 2014
-    EyalSirer,
-    /// The best policy of the decision process of Sapirshtein, Sompolinsky and Zohar 2016; with
-    /// --sim
-    Optimal,
-}
+/// The default of `--blocks`, which takes some minutes with the default block time.
+const BLOCKS: u64 = 100;
+/// Twelve hours at one block per second.
+const BLOCKS_MAX: u64 = 43_200;
 
 pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
-    match (args.sim, args.strategy) {
-        (true, _) => simulate(context.shell, &args),
-        (false, Strategy::EyalSirer) => attack_network(context, args).await,
-        (false, Strategy::Optimal) => Err(CommandError::usage(
-            "`--strategy optimal` needs `--sim`, because its policy depends on `--gamma`, which no \
-             real network lets you set",
-        )),
+    if args.sim {
+        let choices = Choices {
+            axes: vec![
+                Choice::list("--alpha", Axis::Share, &args.alpha),
+                Choice::list("--gamma", Axis::Gamma, &args.gamma),
+                Choice::list("--blocks", Axis::Blocks, args.blocks.as_slice()),
+            ],
+            runs: args.runs,
+            ..Choices::default()
+        };
+        let model = args.strategy.model(Makers::Miners).expect("selfish mining has models");
+        return args.common.run(context.shell, args.strategy, model, choices);
     }
-}
-
-fn simulate(shell: Shell, args: &SelfishArgs) -> Result<Exit, CommandError> {
-    const ATTACK: &str = "selfish-mining";
-    limits::check_attack_grid(&[args.alpha.len(), args.gamma.len()])?;
-    let default = SelfishMiningGrid::default();
-    let grid = SelfishMiningGrid {
-        alphas: simulation::or_default(&args.alpha, &default.alphas),
-        gammas: simulation::or_default(&args.gamma, &default.gammas),
-        runs: args.runs.unwrap_or(default.runs),
-        blocks: args.blocks.unwrap_or(default.blocks),
-        seed: args.common.seed,
-    };
-    let mut study = grid.study();
-    if args.strategy == Strategy::EyalSirer {
-        let found = args.common.run(shell, study)?;
-        return args.common.finish(shell, ATTACK, &found, grid.report(&found), &[]);
-    }
-    study.iter_mut().for_each(|study| study.model = Model::OPTIMAL_SELFISH_MINING);
-    let found = args.common.run(shell, study)?;
-    args.common.finish(shell, ATTACK, &found, &found, &[])
-}
-
-async fn attack_network(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
+    require_script(args.strategy)?;
     if args.share == 0.0 {
         return Err(CommandError::usage("`--share 0`: the pool must mine to withhold blocks"));
     }
@@ -147,66 +120,13 @@ async fn attack_network(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     let attacker = context.unlock(&args.to, &args.passphrase)?;
     // This attack sends no payments, so the merchant's address is not used.
     let merchant = attacker.secret.address();
-    let target = AttackedNetwork::open(network, Roles { attacker, merchant, peer: None }).await?;
-    let blocks = args.blocks.unwrap_or(BLOCKS);
-    let SelfishArgs { share, timeout: limit, joules_per_hash, .. } = args;
-    let params = SelfishMiningParams { share, blocks, limit, joules_per_hash };
-    let bar = context.shell.bar(blocks);
-    let show = |new_blocks| bar.set_position(new_blocks);
-    let report =
-        attack::mine_selfishly(target, &program()?, params, wait_for_signal(), show).await?;
-    bar.finish_and_clear();
-    context.shell.result(&report, || text(context.shell, &report));
-    args.page.write(report.attack, &sentence(&report), &report)?;
-    Ok(super::exit(report.is_complete))
+    let network = AttackedNetwork::open(network, Roles { attacker, merchant, peer: None }).await?;
+    let options = RewardsOptions {
+        share: args.share,
+        joules_per_hash: args.joules_per_hash,
+        blocks: args.blocks.unwrap_or(BLOCKS),
+        duration: args.timeout,
+        ..Default::default()
+    };
+    rewards::run(context.shell, network, args.strategy, &options, &args.page).await
 }
-
-fn sentence(report: &SelfishMiningReport) -> String {
-    let all = report.own_main + report.others_main;
-    let interval = report.interval.map_or_else(String::new, |interval| {
-        format!(" (95 % confidence interval {})", simulation::show_interval(&interval))
-    });
-    let sentence = format!(
-        "The pool is paid for {} of {all} main chain blocks: a revenue share of {}{interval} with \
-         {} of the hash rate. Theory expects {} to {}.",
-        report.own_main,
-        format_number(report.revenue),
-        format_number(report.alpha),
-        format_number(report.expected_gamma_0),
-        format_number(report.expected_gamma_1),
-    );
-    super::marked(&sentence, report.is_complete)
-}
-
-fn text(shell: Shell, report: &SelfishMiningReport) -> String {
-    let mut table = shell.table(&["", "#BLOCKS MINED", "#MAIN CHAIN", "#STALE"]);
-    let rows = [
-        ("pool", report.own_found, report.own_main),
-        ("others", report.others_found, report.others_main),
-    ];
-    for (miner, found, main) in rows {
-        table.add_row([
-            miner.to_owned(),
-            found.to_string(),
-            main.to_string(),
-            found.saturating_sub(main).to_string(),
-        ]);
-    }
-    let costs = format!(
-        "Cost: {} hashes, {} J, {} messages with {} bytes. The pool computed {} of all hashes.",
-        report.hashes,
-        format_number(report.joules),
-        report.messages,
-        report.bytes,
-        format_number(report.hash_share),
-    );
-    format!(
-        "{}\n\n{}\n\n{}\n{costs}",
-        timeline_text(&report.timeline),
-        render(&table),
-        sentence(report)
-    )
-}
-
-/// The default of `--blocks`, which takes some minutes with the default block time.
-const BLOCKS: u64 = 100;

@@ -1,7 +1,7 @@
 //! Runs a study of a simulated attack, and prints its findings. All attacks share these options.
 
-pub(super) mod depths;
-pub(super) mod findings;
+mod depths;
+mod findings;
 
 use std::path::{Path, PathBuf};
 
@@ -10,11 +10,12 @@ use serde::Serialize;
 use synod_experiment::plot::Plot;
 use synod_localnet::files;
 use synod_scenario::Watch;
-use synod_scenario::attack::{Findings, GridProgress, Study};
+use synod_scenario::attack::script::Strategy;
+use synod_scenario::attack::{Axis, Grid, GridProgress, Model, StudyError};
 use synod_scenario::stats::Interval;
 
-use crate::cli::COMMIT;
 use crate::cli::signals::workers;
+use crate::cli::{COMMIT, limits};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, format_number};
@@ -34,60 +35,109 @@ pub(in crate::cli) struct SimulationArgs {
     pub(super) svg: Option<PathBuf>,
 }
 
+/// What a command's own options change in a model's default grid.
+#[derive(Default)]
+pub(super) struct Choices<'a> {
+    pub(super) axes: Vec<Choice>,
+    pub(super) runs: Option<u64>,
+    pub(super) runs_max: Option<u64>,
+    pub(super) depth_svg: Option<&'a Path>,
+}
+
+/// An option with the values of an axis.
+pub(super) struct Choice {
+    pub(super) option: &'static str,
+    /// The number of values; 0 if the option was not given.
+    pub(super) count: usize,
+    axis: Axis,
+}
+
+impl Choice {
+    pub(super) fn list<T: Clone>(
+        option: &'static str,
+        axis: fn(Vec<T>) -> Axis,
+        values: &[T],
+    ) -> Self {
+        Self { option, count: values.len(), axis: axis(values.to_vec()) }
+    }
+}
+
 impl SimulationArgs {
-    /// Plays a study, with a progress bar, until it ends or a signal stops it.
+    /// Plays a strategy's model, with a progress bar, until it ends or a signal stops it. Then
+    /// plots and prints the findings.
     pub(super) fn run(
         &self,
         shell: Shell,
-        study: Result<Study, impl ToString>,
-    ) -> Result<Findings, CommandError> {
-        let study = study.map_err(CommandError::usage)?;
+        strategy: &Strategy,
+        model: &'static Model,
+        choices: Choices<'_>,
+    ) -> Result<Exit, CommandError> {
+        let grid = self.grid(strategy, model, &choices)?;
+        let study = grid.study();
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         let jobs = self.jobs.map_or_else(cores, usize::from);
-        workers::compute(move || study.run(jobs, &mut progress_callback(shell)))?
-            .map_err(CommandError::usage)
+        let found = workers::compute(move || study.run(jobs, &mut progress_callback(shell)))?;
+        let found = found.map_err(|StudyError { field, expected, got, .. }| {
+            let option = field.replace('_', "-");
+            CommandError::usage(format!("`--{option} {got}`: expected {expected}"))
+        })?;
+
+        let attack = strategy.family.name();
+        write_plot(choices.depth_svg, || depths::plot(&found))?;
+        let output = Output { attack, commit: COMMIT, report: grid.report(&found) };
+        let is_refuted = if model.tests_depths {
+            write_plot(self.svg.as_deref(), || depths::plot(&found))?;
+            shell.result(&output, || depths::text(shell, &found));
+            depths::is_refuted(&found.depths())
+        } else {
+            write_plot(self.svg.as_deref(), || findings::plot(attack, &found))?;
+            shell.result(&output, || findings::text(shell, &found));
+            found.is_refuted()
+        };
+        // The tests against theory are made for the planned number of runs.
+        Ok(match (found.is_complete, is_refuted) {
+            (false, _) => Exit::Interrupted,
+            (true, true) => Exit::Check,
+            (true, false) => Exit::Ok,
+        })
     }
 
-    /// Plots and prints findings. `report` is their form in JSON, and `advice` follows the table.
-    pub(super) fn finish(
+    fn grid(
         &self,
-        shell: Shell,
-        attack: &'static str,
-        found: &Findings,
-        report: impl Serialize,
-        advice: &[String],
-    ) -> Result<Exit, CommandError> {
-        write_plot(self.svg.as_deref(), || findings::plot(attack, found))?;
-        print(shell, attack, report, || findings::text(shell, found, advice));
-        Ok(exit(found, found.is_refuted()))
+        strategy: &Strategy,
+        model: &'static Model,
+        choices: &Choices<'_>,
+    ) -> Result<Grid, CommandError> {
+        limits::check_attack_grid(&Vec::from_iter(choices.axes.iter().map(|it| it.count)))?;
+        let mut grid = Grid::of(model);
+        grid.seed = self.seed;
+        for choice in choices.axes.iter().filter(|choice| choice.count > 0) {
+            if !grid.set(choice.axis.clone()) {
+                return Err(without_effect(choice.option, strategy));
+            }
+        }
+        if !grid.set_runs(choices.runs, choices.runs_max) {
+            return Err(without_effect("--runs-max", strategy));
+        }
+        if choices.depth_svg.is_some() && !model.has_depths() {
+            return Err(without_effect("--depth-svg", strategy));
+        }
+        Ok(grid)
     }
+}
+
+pub(super) fn without_effect(option: &str, strategy: &Strategy) -> CommandError {
+    let name = strategy.name;
+    CommandError::usage(format!("`{option}` has no effect on a simulated `--strategy {name}`"))
 }
 
 /// A report with the attack's name and the program's commit.
 #[derive(Serialize)]
-struct Output<R> {
+struct Output {
     attack: &'static str,
     commit: &'static str,
     #[serde(flatten)]
-    report: R,
-}
-
-fn print(
-    shell: Shell,
-    attack: &'static str,
-    report: impl Serialize,
-    text: impl FnOnce() -> String,
-) {
-    shell.result(&Output { attack, commit: COMMIT, report }, text);
-}
-
-/// The tests against theory are made for the planned number of runs.
-const fn exit(found: &Findings, is_refuted: bool) -> Exit {
-    match (found.is_complete, is_refuted) {
-        (false, _) => Exit::Interrupted,
-        (true, true) => Exit::Check,
-        (true, false) => Exit::Ok,
-    }
+    report: serde_json::Value,
 }
 
 /// Returns a callback that shows a progress bar and stops the runs after a signal.
@@ -104,19 +154,11 @@ fn progress_callback(shell: Shell) -> impl FnMut(GridProgress) -> Watch {
     }
 }
 
-pub(super) fn write_plot(
-    path: Option<&Path>,
-    plot: impl FnOnce() -> Plot,
-) -> Result<(), CommandError> {
+fn write_plot(path: Option<&Path>, plot: impl FnOnce() -> Plot) -> Result<(), CommandError> {
     if let Some(path) = path {
         files::write(path, &plot().for_file(path))?;
     }
     Ok(())
-}
-
-/// The given values, or the defaults if none are given.
-pub(super) fn or_default<T: Clone>(given: &[T], default: &[T]) -> Vec<T> {
-    if given.is_empty() { default.to_vec() } else { given.to_vec() }
 }
 
 pub(super) fn show_interval(interval: &Interval) -> String {

@@ -1,20 +1,25 @@
 //! A merchant whose connections all lead to the attacker (Heilman et al. 2015, section 1.1).
 
 use super::stage::{End, Stage};
-use super::{Needs, Spend, Strategy, Timeout};
+use super::{Family, Needs, Script, Spend, Strategy, Timeout};
+use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "eclipse",
     about: "Control all connections of the merchant's peer and show it a separate branch (Heilman \
             et al. 2015)",
-    needs: |target, _| {
-        target.require_work(STRATEGY.name)?;
-        Ok(Needs::blocks(
-            "An attacker needs all of the merchant's connections, and time. Any hash rate will do.",
-        ))
+    family: Family::DoubleSpend,
+    models: &[Model::ECLIPSE],
+    script: Script::DoubleSpend {
+        needs: |target, _| {
+            target.require_work(STRATEGY.name)?;
+            Ok(Needs::blocks(
+                "An attacker needs all of the merchant's connections, and time. Any hash rate will do.",
+            ))
+        },
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |_, _| None,
     },
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |_, _| None,
 };
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {

@@ -1,20 +1,24 @@
 //! A block with the conflicting payment, mined before the merchant is paid (Finney 2011).
 
 use super::stage::{End, Stage};
-use super::{Needs, Spend, Strategy, Timeout};
+use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "finney",
     about: "Mine a block with the conflicting payment before paying the merchant (Hal Finney, \
             2011); not with --sim",
-    needs: |target, _| {
-        target.require_work(STRATEGY.name)?;
-        Ok(Needs::blocks(
-            "An attacker needs one block of its own, and a merchant that waits for none.",
-        ))
+    family: Family::DoubleSpend,
+    models: &[],
+    script: Script::DoubleSpend {
+        needs: |target, _| {
+            target.require_work(STRATEGY.name)?;
+            Ok(Needs::blocks(
+                "An attacker needs one block of its own, and a merchant that waits for none.",
+            ))
+        },
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |_, _| None,
     },
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |_, _| None,
 };
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {

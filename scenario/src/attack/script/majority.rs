@@ -3,19 +3,23 @@
 use synod_consensus::engine::Makers;
 
 use super::stage::{End, Stage};
-use super::{Needs, Params, Spend, Strategy, Target, Timeout};
-use crate::attack::{Case, theory};
+use super::{Family, Needs, Params, Script, Spend, Strategy, Target, Timeout};
+use crate::attack::{Case, Model, theory};
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "majority",
     about: "Mine a secret branch and release it when it has more work than the public one \
             (Nakamoto 2008, section 11; Rosenfeld 2014)",
-    needs,
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |_, params| {
-        let Params { share, confirmations, give_up, .. } = *params;
-        let case = Case { share, confirmations, give_up, in_hand: 0, ..Case::default() };
-        (confirmations > 0).then(|| theory::success(&case.duel()))
+    family: Family::DoubleSpend,
+    models: &[Model::MAJORITY, Model::STAKE],
+    script: Script::DoubleSpend {
+        needs,
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |_, params| {
+            let Params { share, confirmations, give_up, .. } = *params;
+            let case = Case { share, confirmations, give_up, in_hand: 0, ..Case::default() };
+            (confirmations > 0).then(|| theory::success(&case.duel()))
+        },
     },
 };
 

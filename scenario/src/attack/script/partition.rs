@@ -4,14 +4,19 @@
 use synod_consensus::engine::Makers;
 
 use super::stage::{End, Stage};
-use super::{Needs, Params, Spend, Strategy, Target, Timeout};
+use super::{Family, Needs, Params, Script, Spend, Strategy, Target, Timeout};
+use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "partition",
     about: "Split the network and send one of the two payments to each side; the heavier side wins",
-    needs,
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |_, _| None,
+    family: Family::DoubleSpend,
+    models: &[Model::PARTITION, Model::VALIDATORS],
+    script: Script::DoubleSpend {
+        needs,
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |_, _| None,
+    },
 };
 
 fn needs(target: &Target, params: &Params) -> Result<Needs, String> {

@@ -1,5 +1,4 @@
-//! The runner of all strategies. It prepares a try, runs the strategy's steps, and finds out how
-//! they have ended.
+//! The runner of all scripts.
 //!
 //! Steps are written as `async` code, so that they read from top to bottom. They need no runtime:
 //! each `await` leaves one request in a mailbox, and the host resumes them with the answer.
@@ -10,13 +9,13 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use super::stage::{End, Stage};
-use super::{Answer, Attack, Ended, Outcome, Request, Timeout};
+use super::stage::Stage;
+use super::{Answer, Attack, Ended, Request, Rewards, Script, Timeout, double_spend};
 
 /// One try of an attack, which its host drives.
 pub struct Play {
     mailbox: Rc<RefCell<Mailbox>>,
-    steps: Pin<Box<dyn Future<Output = Result<Ended, Timeout>>>>,
+    steps: Pin<Box<dyn Future<Output = Step>>>,
 }
 
 /// What a [`Play`] has come to.
@@ -25,8 +24,10 @@ pub struct Play {
 pub enum Step {
     /// It waits for the answer to this.
     Request(Request),
-    /// It is over, and must not be resumed.
+    /// A double spend is over, and must not be resumed.
     Ended(Result<Ended, Timeout>),
+    /// An attack on the rewards is over, and must not be resumed.
+    Rewarded(Result<Rewards, Timeout>),
 }
 
 #[derive(Default)]
@@ -56,7 +57,7 @@ impl Play {
         self.mailbox.borrow_mut().now = now;
         self.mailbox.borrow_mut().answer = Some(answer);
         match self.steps.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(ended) => Step::Ended(ended),
+            Poll::Ready(end) => end,
             Poll::Pending => {
                 let request = self.mailbox.borrow_mut().request.take();
                 Step::Request(request.expect("steps wait for nothing but answers"))
@@ -70,40 +71,13 @@ impl Play {
     }
 }
 
-async fn run(mut stage: Stage) -> Result<Ended, Timeout> {
-    let end = loop {
-        stage.join().await?;
-        stage.begin().await;
-        match (stage.attack.strategy.steps)(&mut stage).await? {
-            End::NotStarted if stage.is_called_off() => break End::GaveUp,
-            End::NotStarted if stage.now() > stage.attack.params.limit => {
-                return Err(Timeout { awaited: "a secret branch that the others do not overtake" });
-            }
-            End::NotStarted => stage.wait().await,
-            end => break end,
+async fn run(mut stage: Stage) -> Step {
+    match stage.attack.strategy.script {
+        Script::DoubleSpend { steps, .. } => Step::Ended(double_spend::run(stage, steps).await),
+        Script::Rewards { steps, .. } => {
+            let rewards = steps(&mut stage).await;
+            Step::Rewarded(rewards.map(|rewards| Rewards { timeline: stage.timeline, ..rewards }))
         }
-    };
-    stage.ask(Request::Settle).await;
-    let sights = match end {
-        End::Forked => stage.look_at(&stage.watched).await,
-        End::Completed | End::GaveUp | End::NotStarted => stage.settle().await?,
-    };
-    let is_undone = end == End::Forked || sights.iter().all(|sight| sight.rival.is_confirmed());
-    let outcome = match (stage.merchant_wait, is_undone) {
-        (None, _) => Outcome::Undelivered,
-        (Some(_), true) => Outcome::Undone,
-        (Some(_), false) if end == End::GaveUp => Outcome::GaveUp,
-        (Some(_), false) => Outcome::Kept,
-    };
-    let Stage { payments, timeline, merchant_wait, reorganisation, blocks, culprits, .. } = stage;
-    Ok(Ended {
-        outcome,
-        payments,
-        timeline,
-        merchant_wait,
-        reorganisation,
-        blocks,
-        sights,
-        culprits,
-    })
+        Script::None { reason } => unreachable!("`Attack::new` has refused it: {reason}"),
+    }
 }

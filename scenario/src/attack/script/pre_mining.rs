@@ -4,26 +4,30 @@
 
 use super::majority::pay_and_race;
 use super::stage::{End, Stage};
-use super::{Needs, Spend, Strategy, Timeout};
-use crate::attack::theory;
+use super::{Family, Needs, Script, Spend, Strategy, Timeout};
+use crate::attack::{Model, theory};
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "pre-mining",
     about: "Always mine a secret branch, and pay with the lead that it has at a given moment \
             (Sompolinsky and Zohar 2016)",
-    needs: |target, _| {
-        target.require_work(STRATEGY.name)?;
-        Ok(Needs::blocks(
-            "An attacker needs more than half of the hash rate, or luck. A lead from before the \
-             payment counts, too.",
-        ))
-    },
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |_, params| {
-        let chance =
-            theory::pre_mining(params.share, params.confirmations, 0.0, Some(params.give_up));
-        // A larger attacker's lead would still be growing when it pays.
-        (params.confirmations > 0 && params.share <= 0.3).then_some(chance)
+    family: Family::DoubleSpend,
+    models: &[Model::PRE_MINING],
+    script: Script::DoubleSpend {
+        needs: |target, _| {
+            target.require_work(STRATEGY.name)?;
+            Ok(Needs::blocks(
+                "An attacker needs more than half of the hash rate, or luck. A lead from before the \
+                 payment counts, too.",
+            ))
+        },
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |_, params| {
+            let chance =
+                theory::pre_mining(params.share, params.confirmations, 0.0, Some(params.give_up));
+            // A larger attacker's lead would still be growing when it pays.
+            (params.confirmations > 0 && params.share <= 0.3).then_some(chance)
+        },
     },
 };
 

@@ -1,19 +1,25 @@
 //! Two conflicting payments that are sent at once (Karame, Androulaki and Čapkun 2012).
 
 use super::stage::{End, Stage};
-use super::{Needs, Spend, Strategy, Timeout};
+use super::{Family, Needs, Script, Spend, Strategy, Timeout};
+use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "race",
     about: "Send the payment to the merchant's peer and, at the same time, the conflicting one to \
             all others (Karame et al. 2012)",
-    needs: |target, params| {
-        target.require_work(STRATEGY.name)?;
-        let text = "An attacker needs a link to each peer, and a merchant that waits for no block.";
-        Ok(Needs { makes_blocks: params.share > 0.0, ..Needs::blocks(text) })
+    family: Family::DoubleSpend,
+    models: &[Model::RACE],
+    script: Script::DoubleSpend {
+        needs: |target, params| {
+            target.require_work(STRATEGY.name)?;
+            let text =
+                "An attacker needs a link to each peer, and a merchant that waits for no block.";
+            Ok(Needs { makes_blocks: params.share > 0.0, ..Needs::blocks(text) })
+        },
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |_, _| None,
     },
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |_, _| None,
 };
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {

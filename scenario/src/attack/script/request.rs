@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use synod_ledger::{Amount, BlockId, TxId, U256};
+use synod_peer::Behaviour;
 
 /// What a host must do or find out. Each names its [`Answer`], unless that is [`Answer::Done`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,16 +14,25 @@ pub enum Request {
     Connect,
     /// Count the attacker's blocks above this height on its own chain: [`Answer::Count`].
     CountBlocks(u64),
+    /// Count the blocks above this height that the attacker's node has had, on any branch:
+    /// [`Answer::Found`]. A real node lists only recent branches, so ask it every second.
+    CountFound(u64),
     /// Count the blocks of the first node's chain that the second's lacks: [`Answer::Count`].
     CountOwnBlocks(usize, usize),
     /// Say whether the merchant's peer has seen both payments: [`Answer::Flag`].
     HasSeenConflict,
     /// Look at these nodes: [`Answer::Sights`].
     Look(Vec<usize>),
+    /// Look at the attacker's stake at these nodes: [`Answer::Stakes`].
+    LookAtStake(Vec<usize>),
+    /// List the blocks of the merchant's chain above this height: [`Answer::Owners`].
+    ListOwners(u64),
     /// Replace the partition by one into these groups. Without groups, all nodes reach each other.
     Partition(Vec<Vec<usize>>),
     /// Pause or resume the attacker's mining.
     PauseMining(bool),
+    /// Tell those who watch how many of [`Params::blocks`](super::Params::blocks) are made.
+    Progress(u64),
     /// End the [split](Self::Split): stop the second copies, and connect both sides again.
     Rejoin,
     /// Note that the attacker's steps are over. What follows is none of its work.
@@ -33,6 +43,9 @@ pub enum Request {
     Submit(Vec<(usize, Spend)>),
     /// Tell those who watch what has just happened.
     Tell(String),
+    /// Give the attacker's nodes this behaviour. As honest nodes, they publish what they have
+    /// withheld. The host makes them honest in the end anyway.
+    Turn(Behaviour),
     /// Let a moment pass.
     Wait,
 }
@@ -49,10 +62,60 @@ pub enum Answer {
     Done,
     /// Yes or no.
     Flag(bool),
+    /// The blocks of both sides.
+    Found(BlocksFound),
+    /// For each block, from the lowest up, whether it pays the attacker.
+    Owners(Vec<bool>),
     /// The payments of this try.
     Payments(Payments),
     /// What each node sees.
-    Sights(Vec<Sight>),
+    Sights(Vec<NodeState>),
+    /// What each node knows of the attacker's stake.
+    Stakes(Vec<Stake>),
+}
+
+/// The numbers of blocks that were found, on any branch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BlocksFound {
+    /// Those of the attacker.
+    pub own: u64,
+    /// Those of all others.
+    pub others: u64,
+}
+
+impl BlocksFound {
+    /// Counts blocks, each given by whether it is the attacker's.
+    pub fn count(owners: impl IntoIterator<Item = bool>) -> Self {
+        let mut found = Self::default();
+        for is_own in owners {
+            if is_own {
+                found.own += 1;
+            } else {
+                found.others += 1;
+            }
+        }
+        found
+    }
+}
+
+/// The attacker's stake, as a node knows it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Stake {
+    /// The amount that it has locked.
+    pub locked: Amount,
+    /// The amount that all stakers have locked.
+    pub total: Amount,
+    /// The height of the last block that has slashed it.
+    pub slashed_at: Option<u64>,
+}
+
+impl Stake {
+    /// The attacker's share of all stake.
+    pub fn share(&self) -> f64 {
+        self.locked.0 as f64 / self.total.0.max(1) as f64
+    }
 }
 
 /// One of the two payments.
@@ -87,7 +150,7 @@ impl Payments {
 /// What a node sees at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Sight {
+pub struct NodeState {
     /// The node.
     pub node: usize,
     /// Its last block.

@@ -6,18 +6,19 @@ use synod_consensus::engine::About;
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
 use synod_ledger::{SharedHeader, Tx};
 use synod_machine::{PeerId, Time};
-use synod_peer::{Command, Peer};
+use synod_peer::{Behaviour, Command, Peer};
 use synod_sim::model::Span;
 use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites, World};
 
 use super::{
-    Answer, Attack, Ended, PaymentStatus, Payments, Play, Request, Sight, Spend, Standing, Step,
-    Target, Timeout, Votes,
+    Answer, Attack, BlocksFound, Ended, Family, NodeState, PaymentStatus, Payments, Play, Request,
+    Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
 };
 use crate::chain_experiment::FullPeers;
-use crate::config::{AdversaryConfig, PeerSelection, ValidatorBehaviour};
+use crate::config::{Action, AdversaryConfig, PeerSelection, ValidatorBehaviour};
+use crate::payer::signer;
 use crate::twins::TWINS;
-use crate::{Scenario, ScenarioError, Trial, advance};
+use crate::{Found, Scenario, ScenarioError, Trial, advance};
 
 /// A network of validators that are all linked, 50 ms apart, and have nothing else to do.
 pub fn validators(
@@ -44,7 +45,7 @@ pub fn target(scenario: &Scenario, merchant: usize) -> Result<Target, ScenarioEr
     Ok(Target::new(scenario.chain()?, names, merchant))
 }
 
-/// Plays one try against a new run of a scenario, in which the attacker makes no blocks of its own.
+/// Plays one double spend against a new run of a scenario, in which the attacker makes no blocks.
 /// Returns `None` if `is_stopped` became true, and fails with the reason if the run does.
 pub fn play(
     scenario: &Scenario,
@@ -52,6 +53,9 @@ pub fn play(
     seed: u64,
     is_stopped: &dyn Fn() -> bool,
 ) -> Result<Option<Ended>, String> {
+    if attack.strategy.family != Family::DoubleSpend {
+        return Err(format!("`{}` is no double spend", attack.strategy.name));
+    }
     let colluders: Vec<PeerId> = attack.needs.colluders.iter().copied().map(peer).collect();
     let copies: Vec<PeerId> = (scenario.peers..).take(colluders.len()).map(PeerId).collect();
     let mut scenario = scenario.clone();
@@ -80,7 +84,7 @@ pub fn play(
             Some(News::Ended(ended)) => {
                 return ended.map(Some).map_err(|it| format!("time ran out {it}"));
             }
-            Some(News::Told(_)) => {}
+            Some(News::Rewarded(_) | News::Told(_)) => {}
             None => {
                 now = now + pause;
                 advance(&mut world, now, u64::MAX).map_err(|broken| broken.to_string())?;
@@ -116,8 +120,10 @@ pub struct SimulatedTry {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum News {
-    /// It is over.
+    /// A double spend is over.
     Ended(Result<Ended, Timeout>),
+    /// An attack on the rewards is over.
+    Rewarded(Result<Rewards, Timeout>),
     /// A step, in words.
     Told(String),
 }
@@ -148,13 +154,13 @@ impl SimulatedTry {
             self.pending = None;
             match self.play.resume(world.net().now().since(self.started_at), answer) {
                 Step::Ended(ended) => {
-                    // After a timeout, the attacker's faults are still there.
-                    self.execute(world, &Request::Partition(Vec::new()));
-                    self.execute(world, &Request::PauseMining(false));
-                    self.links
-                        .drain(..)
-                        .for_each(|(one, hub)| world.net_mut().disconnect(one, hub));
+                    self.restore(world);
                     return Some(News::Ended(ended));
+                }
+                Step::Rewarded(rewards) => {
+                    self.execute(world, &Request::Turn(Behaviour::Honest));
+                    self.restore(world);
+                    return Some(News::Rewarded(rewards));
                 }
                 Step::Request(Request::Tell(text)) => return Some(News::Told(text)),
                 Step::Request(Request::Wait) => return None,
@@ -174,6 +180,15 @@ impl SimulatedTry {
         self.play.call_off();
     }
 
+    /// Ends the attacker's faults, which are still there after a timeout.
+    fn restore(&mut self, world: &mut World<Trial>) {
+        self.execute(world, &Request::Partition(Vec::new()));
+        self.execute(world, &Request::PauseMining(false));
+        for (one, hub) in self.links.drain(..) {
+            world.net_mut().disconnect(one, hub);
+        }
+    }
+
     /// Returns `None` if a peer that the request needs is down or busy.
     fn execute(&mut self, world: &mut World<Trial>, request: &Request) -> Option<Answer> {
         let (trial, net) = world.parts_mut();
@@ -181,14 +196,30 @@ impl SimulatedTry {
             Request::Begin => return self.begin(trial, net).map(Answer::Payments),
             Request::CountBlocks(_) => return own_blocks(net, self.attackers[0], self.merchant),
             Request::CountOwnBlocks(node, other) => return own_blocks(net, *node, *other),
+            Request::CountFound(above) => {
+                let found = trial.observed().found().iter();
+                return Some(Answer::Found(BlocksFound::count(self.owners(found, *above))));
+            }
+            Request::ListOwners(above) => {
+                let merchant = replica(net, self.merchant)?;
+                let is_on_chain =
+                    |it: &&Found| merchant.tree().is_on_chain(&it.id, &merchant.tip());
+                let chain = trial.observed().found().iter().filter(is_on_chain);
+                return Some(Answer::Owners(self.owners(chain, *above)));
+            }
+            Request::LookAtStake(nodes) => {
+                let stakes = nodes.iter().map(|node| Some(self.stake(replica(net, *node)?)));
+                return stakes.collect::<Option<_>>().map(Answer::Stakes);
+            }
             Request::HasSeenConflict => {
                 let ids = self.pair.as_ref()?.each_ref().map(Tx::id);
                 let mut conflicts = replica(net, self.merchant)?.mempool().conflicts();
                 return Some(Answer::Flag(conflicts.any(|it| ids.contains(&it.seen.id()))));
             }
             Request::Look(nodes) => {
-                let sights = nodes.iter().map(|node| Some(self.sight(*node, replica(net, *node)?)));
-                return sights.collect::<Option<_>>().map(Answer::Sights);
+                let states =
+                    nodes.iter().map(|node| Some(self.node_state(*node, replica(net, *node)?)));
+                return states.collect::<Option<_>>().map(Answer::Sights);
             }
             Request::Partition(groups) => {
                 let groups = groups.iter().map(|group| group.iter().copied().map(peer).collect());
@@ -213,7 +244,16 @@ impl SimulatedTry {
                 self.copies.iter().for_each(|copy| net.start(net.now(), *copy));
             }
             Request::Submit(submissions) => return self.submit(net, submissions),
-            Request::Connect | Request::Settle | Request::Tell(_) | Request::Wait => {}
+            Request::Turn(behaviour) => {
+                let peers = PeerSelection::of(self.attackers.iter().copied().map(peer));
+                let at = Span::default();
+                trial.execute(net, &Action::Turn { at, peers, behaviour: (*behaviour).into() });
+            }
+            Request::Connect
+            | Request::Progress(_)
+            | Request::Settle
+            | Request::Tell(_)
+            | Request::Wait => {}
         }
         Some(Answer::Done)
     }
@@ -265,7 +305,23 @@ impl SimulatedTry {
         }
     }
 
-    fn sight(&self, node: usize, replica: &Replica) -> Sight {
+    /// For each block above a height, whether the attacker has found it.
+    fn owners<'a>(&self, blocks: impl Iterator<Item = &'a Found>, above: u64) -> Vec<bool> {
+        let counted = blocks.filter(|block| block.height.0 > above);
+        counted.map(|block| self.attackers.contains(&(block.by.0 as usize))).collect()
+    }
+
+    fn stake(&self, replica: &Replica) -> Stake {
+        let owner = signer(peer(self.attackers[0])).address();
+        let state = replica.state();
+        Stake {
+            locked: state.stake_of(&owner),
+            total: state.stake_total(),
+            slashed_at: state.last_slashed_at(&owner).map(|height| height.0),
+        }
+    }
+
+    fn node_state(&self, node: usize, replica: &Replica) -> NodeState {
         let tip = replica.tree().get(&replica.tip()).expect("the tip is in the tree");
         let [payment, rival] = (self.pair.as_ref())
             .map_or_else(Default::default, |pair| pair.each_ref().map(|tx| standing(replica, tx)));
@@ -274,7 +330,7 @@ impl SimulatedTry {
             let voters = certificate.votes().iter().map(|(voter, _)| usize::from(*voter));
             Votes::new(certificate.view(), voters.collect())
         };
-        Sight {
+        NodeState {
             node,
             tip: tip.id(),
             height: tip.height().0,

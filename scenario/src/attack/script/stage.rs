@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use super::play::Mailbox;
 use super::{
-    Answer, Attack, PaymentStatus, Payments, Request, Sight, Spend, TimelineEntry, Timeout,
+    Answer, Attack, NodeState, PaymentStatus, Payments, Request, Spend, TimelineEntry, Timeout,
 };
 use crate::attack::merchant::{DeliveryBook, MerchantEvent, PaymentObservation};
 
-/// How a strategy's steps have ended. Which payment is confirmed may still be open.
+/// How the steps of a double spend have ended. Which payment is confirmed may still be open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
     Completed,
@@ -51,7 +51,7 @@ pub(super) struct Stage {
     mailbox: Rc<RefCell<Mailbox>>,
 }
 
-const WRONG_ANSWER: &str = "the host must give the answer that the request names";
+pub(super) const WRONG_ANSWER: &str = "the host must give the answer that the request names";
 
 impl Stage {
     pub(super) fn new(
@@ -119,24 +119,32 @@ impl Stage {
         self.ask(Request::Wait).await;
     }
 
+    /// Waits for this long, or until the attack is called off.
+    pub(super) async fn sleep(&self, duration: Duration) {
+        let since = self.now();
+        while self.now() - since < duration && !self.is_called_off() {
+            self.wait().await;
+        }
+    }
+
     pub(super) async fn tell(&mut self, what: impl Into<String>) {
         let what = what.into();
         self.timeline.push(TimelineEntry::new(self.elapsed(), what.clone()));
         self.ask(Request::Tell(what)).await;
     }
 
-    pub(super) async fn look_at(&self, nodes: &[usize]) -> Vec<Sight> {
-        let Answer::Sights(sights) = self.ask(Request::Look(nodes.to_vec())).await else {
+    pub(super) async fn look_at(&self, nodes: &[usize]) -> Vec<NodeState> {
+        let Answer::Sights(states) = self.ask(Request::Look(nodes.to_vec())).await else {
             panic!("{WRONG_ANSWER}")
         };
-        sights
+        states
     }
 
-    pub(super) async fn look(&self, node: usize) -> Sight {
+    pub(super) async fn look(&self, node: usize) -> NodeState {
         self.look_at(&[node]).await.pop().expect(WRONG_ANSWER)
     }
 
-    pub(super) async fn look_at_attacker(&self) -> Sight {
+    pub(super) async fn look_at_attacker(&self) -> NodeState {
         self.look(self.attackers[0]).await
     }
 
@@ -196,13 +204,13 @@ impl Stage {
         &self,
         awaited: &'static str,
         nodes: &[usize],
-        is_met: impl Fn(&[Sight]) -> bool,
-    ) -> Result<Vec<Sight>, Timeout> {
+        is_met: impl Fn(&[NodeState]) -> bool,
+    ) -> Result<Vec<NodeState>, Timeout> {
         let since = self.now();
         loop {
-            let sights = self.look_at(nodes).await;
-            if is_met(&sights) {
-                return Ok(sights);
+            let states = self.look_at(nodes).await;
+            if is_met(&states) {
+                return Ok(states);
             }
             if self.now() - since > self.attack.params.limit {
                 return Err(Timeout { awaited });
@@ -237,15 +245,15 @@ impl Stage {
     }
 
     /// Lets the merchant look at its peer, and tells what it does.
-    pub(super) async fn poll_merchant(&mut self) -> Sight {
-        let sight = self.look(self.merchant).await;
+    pub(super) async fn poll_merchant(&mut self) -> NodeState {
+        let state = self.look(self.merchant).await;
         let Payments { payment: id, rival, price: amount } = self.payments;
         let is_lost =
-            matches!(sight.payment.status, PaymentStatus::Conflicted | PaymentStatus::Unknown);
-        if sight.is_unsettled || is_lost && self.book.ids().next().is_none() {
-            return sight;
+            matches!(state.payment.status, PaymentStatus::Conflicted | PaymentStatus::Unknown);
+        if state.is_unsettled || is_lost && self.book.ids().next().is_none() {
+            return state;
         }
-        let confirmations = sight.payment.confirmations;
+        let confirmations = state.payment.confirmations;
         let mut events =
             self.book.observe(PaymentObservation { id, amount, confirmations, is_lost });
         if let Answer::Flag(true) = self.ask(Request::HasSeenConflict).await {
@@ -265,14 +273,14 @@ impl Stage {
             };
             self.tell(text).await;
         }
-        sight
+        state
     }
 
     /// Returns false if the merchant's peer confirms the conflicting payment first, or after the
     /// time limit.
     pub(super) async fn wait_for_delivery(&mut self) -> bool {
         loop {
-            let Sight { payment, rival, .. } = self.poll_merchant().await;
+            let NodeState { payment, rival, .. } = self.poll_merchant().await;
             if self.merchant_wait.is_some() {
                 return true;
             }
@@ -319,27 +327,27 @@ impl Stage {
     }
 
     /// Waits until the watched peers agree on the fate of the coins, and returns what they see.
-    pub(super) async fn settle(&mut self) -> Result<Vec<Sight>, Timeout> {
+    pub(super) async fn settle(&mut self) -> Result<Vec<NodeState>, Timeout> {
         self.join().await?;
-        let is_decided = |Sight { payment, rival, .. }: &Sight| {
+        let is_decided = |NodeState { payment, rival, .. }: &NodeState| {
             // In a simulated run, one of its own payments may have spent the coin.
             payment.is_confirmed() != rival.is_confirmed()
                 || [payment, rival].iter().all(|it| it.status == PaymentStatus::Conflicted)
         };
-        let agree = |sights: &[Sight]| {
-            let is_paid = |sight: &Sight| sight.payment.is_confirmed();
-            has_one_tip(sights)
-                && sights.iter().all(|it| is_decided(it) && is_paid(it) == is_paid(&sights[0]))
+        let agree = |states: &[NodeState]| {
+            let is_paid = |state: &NodeState| state.payment.is_confirmed();
+            has_one_tip(states)
+                && states.iter().all(|it| is_decided(it) && is_paid(it) == is_paid(&states[0]))
         };
         let awaited = "all peers to confirm the same one of the two payments";
-        let sights = self.wait_for(awaited, &self.watched, agree).await?;
+        let states = self.wait_for(awaited, &self.watched, agree).await?;
         if !self.attack.forks_final_blocks() {
             self.poll_merchant().await;
         }
-        Ok(sights)
+        Ok(states)
     }
 }
 
-fn has_one_tip(sights: &[Sight]) -> bool {
-    sights.iter().all(|sight| sight.tip == sights[0].tip)
+pub(super) fn has_one_tip(states: &[NodeState]) -> bool {
+    states.iter().all(|state| state.tip == states[0].tip)
 }

@@ -22,12 +22,12 @@ fn the_colluders_that_two_quorums_share_fork_pbft_and_are_convicted() {
         let ended = against_pbft(validators, None);
         assert_eq!(ended.outcome, Outcome::Undone, "{ended:#?}");
         assert_eq!(ended.culprits, Vec::from_iter(0..colluders));
-        assert!(ended.sights.iter().any(|sight| sight.payment.is_final), "{ended:#?}");
-        assert!(ended.sights.iter().any(|sight| sight.rival.is_final), "{ended:#?}");
+        assert!(ended.sights.iter().any(|state| state.payment.is_final), "{ended:#?}");
+        assert!(ended.sights.iter().any(|state| state.rival.is_final), "{ended:#?}");
 
         let ended = against_pbft(validators, Some(colluders - 1));
         assert_eq!(ended.outcome, Outcome::GaveUp, "{ended:#?}");
-        assert!(ended.sights.iter().all(|sight| sight.payment.is_final), "{ended:#?}");
+        assert!(ended.sights.iter().all(|state| state.payment.is_final), "{ended:#?}");
     }
 }
 
@@ -42,14 +42,21 @@ fn against_miners(strategy: &str, attackers: usize, confirmations: u64, seed: u6
     let params = Params { confirmations, limit, ..Params::of(&target.chain) };
     let attack = Attack::new(Strategy::named(strategy).expect("it exists"), target, params);
     let attackers = (10 - attackers..10).collect();
-    let mut play =
-        SimulatedTry::new(&attack.expect("it applies"), attackers, vec![0, 1], Time::ZERO);
+    match play(&scenario, &attack.expect("it applies"), attackers, seed) {
+        News::Ended(ended) => ended.expect("it ends in time").outcome,
+        news => panic!("{news:?}"),
+    }
+}
+
+/// Plays an attack to its end, and returns the last news.
+fn play(scenario: &Scenario, attack: &Attack, attackers: Vec<usize>, seed: u64) -> News {
+    let mut play = SimulatedTry::new(attack, attackers, vec![0, 1], Time::ZERO);
     let plan = scenario.draw(seed, |_| unreachable!("it names no file"));
     let mut world = Trial::world(plan.expect("the plan is valid"));
     loop {
         match play.go_on(&mut world) {
-            Some(News::Ended(ended)) => return ended.expect("it ends in time").outcome,
             Some(News::Told(_)) => {}
+            Some(end) => return end,
             None => {
                 let until = world.net().now() + Duration::from_secs(1);
                 advance(&mut world, until, u64::MAX).expect("the run holds");
@@ -91,4 +98,66 @@ fn a_strategy_that_cannot_apply_names_one_that_does() {
         "`--strategy twins` needs validators that make blocks final; against pow, use `--strategy \
          majority`"
     );
+}
+
+#[test]
+fn all_lists_exactly_the_double_spends_that_have_a_script() {
+    let names = |strategies: &[&Strategy]| Vec::from_iter(strategies.iter().map(|it| it.name));
+    let scripted = Strategy::of(Family::DoubleSpend).filter(|it| it.lacks_script().is_none());
+    assert_eq!(names(Strategy::ALL), names(&Vec::from_iter(scripted)));
+}
+
+/// Plays an attack on the rewards by the last of four peers. `fields` has the rest of the scenario.
+fn rewards(strategy: &'static Strategy, fields: &str, share: f64, minutes: u64) -> Rewards {
+    let scenario = Scenario::parse(&format!(
+        "name = 'rewards'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
+         stop.time = '1000 h'\n{fields}"
+    ));
+    let scenario = scenario.expect("the scenario is valid");
+    let target = simulated::target(&scenario, 0).expect("the chain is valid");
+    let duration = Duration::from_secs(60 * minutes);
+    let params = Params { share, duration, blocks: 200, ..Params::of(&target.chain) };
+    match play(&scenario, &Attack::new(strategy, target, params).expect("it applies"), vec![3], 1) {
+        News::Rewarded(rewards) => rewards.expect("it ends in time"),
+        news => panic!("{news:?}"),
+    }
+}
+
+const POOL: &str =
+    "chain.block-time = '10 s'\nmining.power = { kind = 'listed', shares = [1, 1, 1, 12] }";
+
+#[test]
+fn a_selfish_majority_is_paid_for_nearly_all_blocks() {
+    let rewards = rewards(Strategy::SELFISH_MINING, POOL, 0.8, 1_000);
+    assert!(rewards.is_complete && rewards.blocks >= 200, "{rewards:#?}");
+    assert!(rewards.revenue() > 0.9, "{rewards:#?}");
+    let found = rewards.found.expect("it counts stale blocks");
+    assert!(found.others > rewards.blocks - rewards.own_blocks, "{rewards:#?}");
+}
+
+#[test]
+fn selfish_mining_that_runs_out_of_time_counts_the_blocks_until_then() {
+    let rewards = rewards(Strategy::SELFISH_MINING, POOL, 0.8, 5);
+    assert!(!rewards.is_complete && (1..200).contains(&rewards.blocks), "{rewards:#?}");
+}
+
+#[test]
+fn a_staker_on_every_branch_is_slashed() {
+    let stakers = "chain.block-time = '2 s'\nchain.engine = { kind = 'pos', minters = 4 }";
+    let rewards = rewards(Strategy::NOTHING_AT_STAKE, stakers, 0.25, 30);
+    assert!(rewards.is_complete && rewards.slashed_at.is_some(), "{rewards:#?}");
+    assert_eq!(rewards.stake.map(|stake| stake.share()), Some(0.25));
+}
+
+#[test]
+fn a_grinder_wins_most_blocks_only_if_stakes_draw_from_the_parent() {
+    let revenue = |lottery: &str| {
+        let stakers = format!(
+            "chain.block-time = '10 s'\n\
+             chain.engine = {{ kind = 'pos', minters = 4, lottery = '{lottery}' }}"
+        );
+        rewards(Strategy::GRINDING, &stakers, 0.25, 10).revenue()
+    };
+    let [parent, epoch] = ["parent", "epoch"].map(revenue);
+    assert!(parent > 0.7 && epoch < 0.5, "{parent}, {epoch}");
 }

@@ -6,17 +6,25 @@
 use std::time::Duration;
 
 use super::stage::{End, Stage};
-use super::{Needs, Params, Request, Sight, Spend, Strategy, Target, Timeout, Votes, coins};
+use super::{
+    Family, Needs, NodeState, Params, Request, Script, Spend, Strategy, Target, Timeout, Votes,
+    coins,
+};
+use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "twins",
     about: "Run some validators twice, one copy on each side of a partition, so that both sides \
             make a block final (Bano et al. 2021)",
-    needs,
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |target, params| {
-        let is_enough = params.colluders.is_none_or(|count| count >= colluders_needed(target));
-        Some(f64::from(is_enough))
+    family: Family::DoubleSpend,
+    models: &[Model::VALIDATORS],
+    script: Script::DoubleSpend {
+        needs,
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |target, params| {
+            let is_enough = params.colluders.is_none_or(|count| count >= colluders_needed(target));
+            Some(f64::from(is_enough))
+        },
     },
 };
 
@@ -127,8 +135,8 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
     let patience = patience(stage);
     let mut is_rival_final = false;
     loop {
-        let sights = stage.look_at(&[stage.merchant, witness]).await;
-        let (payment, rival) = (sights[0].payment, sights[1].rival);
+        let states = stage.look_at(&[stage.merchant, witness]).await;
+        let (payment, rival) = (states[0].payment, states[1].rival);
         if payment.is_final && stage.merchant_wait.is_none() {
             stage.merchant_wait = Some(stage.elapsed());
             let text = format!(
@@ -171,16 +179,16 @@ fn patience(stage: &Stage) -> Duration {
 async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     let target = stage.attack.target.clone();
     let since = stage.now();
-    let mut sights = stage.look_at(&peers).await;
-    while sights.iter().any(|it| it.conflict.is_none()) && stage.now() - since < HALT_TIME_MAX {
+    let mut states = stage.look_at(&peers).await;
+    while states.iter().any(|it| it.conflict.is_none()) && stage.now() - since < HALT_TIME_MAX {
         stage.wait().await;
-        sights = stage.look_at(&peers).await;
+        states = stage.look_at(&peers).await;
     }
-    let Some(votes) = sights.iter().find_map(|Sight { conflict, .. }| conflict.as_ref()) else {
+    let Some(votes) = states.iter().find_map(|NodeState { conflict, .. }| conflict.as_ref()) else {
         return stage.tell("the partition heals; neither side gives up its final block").await;
     };
     let halted: Vec<usize> =
-        sights.iter().filter(|it| it.conflict.is_some()).map(|it| it.node).collect();
+        states.iter().filter(|it| it.conflict.is_some()).map(|it| it.node).collect();
     let verbs =
         if halted.len() == 1 { "halts for good, and keeps" } else { "halt for good, and keep" };
     stage

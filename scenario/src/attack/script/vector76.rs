@@ -8,18 +8,22 @@
 use std::time::Duration;
 
 use super::stage::{End, Stage};
-use super::{Needs, Params, Sight, Spend, Strategy, Target, Timeout};
-use crate::attack::theory;
+use super::{Family, Needs, NodeState, Params, Script, Spend, Strategy, Target, Timeout};
+use crate::attack::{Model, theory};
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "vector76",
     about: "When the others find a block, send a secret block with the payment to the merchant \
             alone (vector76, 2011)",
-    needs,
-    steps: |stage| Box::pin(steps(stage)),
-    theory: |target, params| {
-        let peers = target.names.len();
-        target.has_equal_miners.then(|| success(params.share, peers, params.confirmations))
+    family: Family::DoubleSpend,
+    models: &[Model::VECTOR76],
+    script: Script::DoubleSpend {
+        needs,
+        steps: |stage| Box::pin(steps(stage)),
+        theory: |target, params| {
+            let peers = target.names.len();
+            target.has_equal_miners.then(|| success(params.share, peers, params.confirmations))
+        },
     },
 };
 
@@ -153,8 +157,9 @@ async fn send_to_merchant(stage: &mut Stage, height: u64) -> bool {
 async fn abandon(stage: &Stage) -> Result<(), Timeout> {
     stage.pause_mining(true).await;
     stage.hide_attacker().await;
-    let is_outgrown =
-        |sights: &[Sight]| sights[1].rival.is_confirmed() && sights[1].weight > sights[0].weight;
+    let is_outgrown = |states: &[NodeState]| {
+        states[1].rival.is_confirmed() && states[1].weight > states[0].weight
+    };
     let awaited = "the others to have more blocks than the attacker";
     stage.wait_for(awaited, &[stage.attackers[0], stage.witness()], is_outgrown).await.map(drop)
 }

@@ -8,19 +8,22 @@
 //! this branch harder to revert. When the eclipse ends, the merchant's replica and that of the
 //! other miners exchange their chains, and the branch with more work wins. A tie is not a success.
 
+use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Time};
 
-use super::{AttackOutcome, AttackParams, CONFIRMATIONS, FIGURES, SPAN_MAX, Strategy};
+use super::{AttackOutcome, AttackParams, CONFIRMATIONS, FIGURES, RUNS, SHARES, SPAN_MAX};
 use crate::attack::case::Parameter;
+use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
 use crate::attack::theory;
 use crate::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
 use crate::private_mining::DuelSetup;
 
 pub(in crate::attack) const MODEL: Model = Model {
-    name: Strategy::Eclipse.name(),
+    name: "eclipse",
     about: "For SPAN block times, the merchant sees only the attacker and those miners that are \
             cut off with it. MAJORITY THEORY is the chance of a plain secret branch.",
+    makers: Makers::Miners,
     measure: Measure::Success,
     parameters: &[
         Parameter::SPAN.within(0.0, SPAN_MAX),
@@ -29,11 +32,24 @@ pub(in crate::attack) const MODEL: Model = Model {
         CONFIRMATIONS,
     ],
     figures: FIGURES,
+    axes: || {
+        vec![
+            Axis::Share(SHARES.into()),
+            Axis::MerchantShare(vec![0.0]),
+            Axis::Confirmations(vec![1, 3, 6]),
+            // From less time than the attacker needs for one block to more than it needs for six.
+            Axis::Span(vec![1.0, 2.0, 5.0, 10.0, 20.0, 40.0, 80.0, 160.0]),
+        ]
+    },
+    runs: RUNS,
+    depths: None,
+    tests_depths: false,
+    has_safe_confirmations: false,
     prepare: |case| {
         let params = AttackParams::of(case);
         let (share, merchant) = params.shares();
         let expected = Some(theory::eclipse(share, merchant, case.confirmations, case.span));
-        params.prepare(Strategy::Eclipse, expected, run)
+        params.prepare(MODEL.name, expected, run)
     },
 };
 

@@ -13,19 +13,25 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Time};
 
-use super::{AttackOutcome, AttackParams, CONFIRMATIONS, DELAY_MAX, FIGURES, PARTS, Strategy};
+use super::{
+    AttackOutcome, AttackParams, CONFIRMATIONS, DELAY_MAX, FIGURES, MERCHANT_SHARE, PARTS, RUNS,
+    SHARES,
+};
 use crate::attack::case::Parameter;
+use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
 use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
 use crate::mining_process::Race;
 use crate::private_mining::DuelSetup;
 
 pub(in crate::attack) const MODEL: Model = Model {
-    name: Strategy::Race.name(),
+    name: "race",
     about: "The merchant's peer gets the payment, and all others get the conflicting one. There is \
             no closed form with a delay. MAJORITY THEORY is the chance of a secret branch.",
+    makers: Makers::Miners,
     measure: Measure::Success,
     parameters: &[
         CONFIRMATIONS,
@@ -34,13 +40,27 @@ pub(in crate::attack) const MODEL: Model = Model {
         Parameter::DELAY.within(0.0, DELAY_MAX),
     ],
     figures: FIGURES,
+    axes: || {
+        vec![
+            Axis::Share(SHARES.into()),
+            Axis::MerchantShare(vec![MERCHANT_SHARE]),
+            Axis::Confirmations(vec![0, 1, 2, 6]),
+            // No delay; Bitcoin's delay by Decker and Wattenhofer 2013, 12.6 s of ten minutes; and
+            // half a block time.
+            Axis::Delay(vec![0.0, 0.021, 0.5]),
+        ]
+    },
+    runs: RUNS,
+    depths: None,
+    tests_depths: false,
+    has_safe_confirmations: false,
     prepare: |case| {
         let params = AttackParams::of(case);
         // The next block decides, so only a merchant that waits for none can lose.
         let elsewhere = (params.others + params.attacker) as f64 / PARTS as f64;
         let expected = if case.confirmations == 0 { elsewhere } else { 0.0 };
         let expected = (case.delay == 0.0).then_some(expected);
-        params.prepare(Strategy::Race, expected, run)
+        params.prepare(MODEL.name, expected, run)
     },
 };
 

@@ -12,19 +12,24 @@
 //! attacker does not have its blocks in time, or the merchant's peer itself finds the last public
 //! block, the attacker publishes nothing and loses only its blocks.
 
+use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Time};
 
-use super::{AttackOutcome, AttackParams, BLOCKS_MAX, CONFIRMATIONS, FIGURES, Strategy};
+use super::{
+    AttackOutcome, AttackParams, BLOCKS_MAX, CONFIRMATIONS, FIGURES, MERCHANT_SHARE, RUNS, SHARES,
+};
 use crate::attack::case::Parameter;
+use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
 use crate::attack::theory;
 use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
 
 pub(in crate::attack) const MODEL: Model = Model {
-    name: Strategy::Vector76.name(),
+    name: "vector76",
     about: "The attacker shows blocks with the payment to the merchant alone, just when the others \
             have found as many. MAJORITY THEORY is the chance of a plain secret branch.",
+    makers: Makers::Miners,
     measure: Measure::Success,
     parameters: &[
         CONFIRMATIONS.within(1.0, BLOCKS_MAX as f64),
@@ -32,11 +37,22 @@ pub(in crate::attack) const MODEL: Model = Model {
         Parameter::MERCHANT_SHARE,
     ],
     figures: FIGURES,
+    axes: || {
+        vec![
+            Axis::Share(SHARES.into()),
+            Axis::MerchantShare(vec![MERCHANT_SHARE]),
+            Axis::Confirmations(vec![1, 2, 3]),
+        ]
+    },
+    runs: RUNS,
+    depths: None,
+    tests_depths: false,
+    has_safe_confirmations: false,
     prepare: |case| {
         let params = AttackParams::of(case);
         let (share, merchant) = params.shares();
         let expected = Some(theory::vector76(share, merchant, case.confirmations));
-        params.prepare(Strategy::Vector76, expected, run)
+        params.prepare(MODEL.name, expected, run)
     },
 };
 

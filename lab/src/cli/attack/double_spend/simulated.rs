@@ -2,215 +2,95 @@
 //! simulated network for an engine with validators.
 
 use synod_consensus::engine::{self, About, Makers};
-use synod_experiment::attack::confirmations_needed;
 use synod_localnet::attack::{DoubleSpendReport, DoubleSpendRun};
 use synod_localnet::settings::{Consensus, Settings, peer_name};
 use synod_scenario::Watch;
-use synod_scenario::attack::depth::PartitionGrid;
-use synod_scenario::attack::double_spend::DoubleSpendGrid;
-use synod_scenario::attack::script::{Strategy as Script, Target, simulated};
-use synod_scenario::attack::stake::StakeAttackGrid;
-use synod_scenario::attack::strategy::{Strategy, StrategyGrid};
-use synod_scenario::attack::{Case, Model, Study};
+use synod_scenario::attack::Axis;
+use synod_scenario::attack::script::{Strategy, Target, simulated};
 use synod_scenario::private_mining::Wait;
 
-use super::{DoubleSpendArgs, LONG_RANGE};
-use crate::cli::attack::simulation::{depths, or_default, write_plot};
-use crate::cli::limits;
+use super::DoubleSpendArgs;
+use crate::cli::attack::simulation::{Choice, Choices, without_effect};
 use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::Shell;
 
-const ATTACK: &str = "double-spend";
-
 pub(super) fn run(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandError> {
-    let lists = [&args.share, &args.span, &args.merchant_share, &args.delay, &args.gamma];
-    limits::check_attack_grid(&[&lists.map(Vec::len)[..], &[args.confirmations.len()]].concat())?;
-    let strategy = args.strategy.as_deref();
-    let is_twins = strategy == Some(Script::TWINS.name) || args.colluders.is_some();
-    let makers = match strategy {
-        _ if is_twins => Makers::Validators,
-        Some(LONG_RANGE) => Makers::Stakers,
-        _ if args.stake => Makers::Stakers,
-        _ => Makers::Miners,
-    };
-    let first = engine::all().find(|about| about.makers() == makers);
-    let about = args.consensus.map(Consensus::about).or(first).expect("each kind is built in");
-    match (about.makers(), strategy.unwrap_or("majority")) {
-        (Makers::Validators, _) => validators(shell, args, about),
-        (Makers::Miners, "eclipse") => merchant(shell, args, Strategy::Eclipse),
-        (Makers::Miners, "majority") => majority(shell, args),
-        (Makers::Miners, "partition") => partition(shell, args),
-        (Makers::Miners, "pre-mining") => pre_mining(shell, args),
-        (Makers::Miners, "race") => merchant(shell, args, Strategy::Race),
-        (Makers::Miners, "vector76") => merchant(shell, args, Strategy::Vector76),
-        (Makers::Stakers, LONG_RANGE) => long_range(shell, args),
-        (Makers::Stakers, "majority") => stake(shell, args),
-        (Makers::Miners, LONG_RANGE) => {
-            Err(CommandError::usage("`--strategy long-range` needs `--consensus pos`"))
-        }
-        (Makers::Miners, strategy) if !is_twins => Err(CommandError::usage(format!(
-            "`--sim` does not support `--strategy {strategy}`; try it on a network of `synod up`"
-        ))),
-        (_, strategy) => Err(CommandError::usage(format!(
-            "`--strategy {strategy}` does not apply to {}; use `--strategy majority`",
-            about.name
-        ))),
+    let strategy = args.strategy.unwrap_or(Strategy::MAJORITY);
+    let engine = args.consensus.map_or_else(|| default_engine(args, strategy), Consensus::about);
+    if engine.makers() == Makers::Validators && strategy.lacks_script().is_none() {
+        return validators(shell, args, engine);
     }
-}
-
-/// Refuses the options that were given, but are not among those that a strategy reads.
-fn allow(args: &DoubleSpendArgs, strategy: &str, read: &[&str]) -> Result<(), CommandError> {
-    let options = [
+    let name = strategy.name;
+    let Some(model) = strategy.model(engine.makers()) else {
+        return Err(CommandError::usage(match strategy.models.first() {
+            Some(model) => format!(
+                "`--strategy {name}` does not apply to {}; it needs `--consensus {}`",
+                engine.name,
+                first_engine(model.makers).name
+            ),
+            None => format!(
+                "`--sim` does not support `--strategy {name}`; try it on a network of `synod up`"
+            ),
+        }));
+    };
+    let unread = [
         ("--colluders", args.colluders.is_some()),
-        ("--confirmations", !args.confirmations.is_empty()),
-        ("--delay", !args.delay.is_empty()),
-        ("--depth-svg", args.depth_svg.is_some()),
-        ("--gamma", !args.gamma.is_empty()),
-        ("--give-up", args.give_up.is_some()),
-        ("--held", args.held),
-        ("--in-hand", args.in_hand.is_some()),
-        ("--merchant-share", !args.merchant_share.is_empty()),
         ("--nodes", args.nodes.is_some()),
-        ("--runs-max", args.runs_max.is_some()),
-        ("--span", !args.span.is_empty()),
-        ("--stake", args.stake),
+        ("--stake", args.stake && model.makers != Makers::Stakers),
     ];
-    match options.iter().find(|(option, is_given)| *is_given && !read.contains(option)) {
+    refuse_given(strategy, &unread)?;
+    let choices = Choices {
+        axes: scripted_axes(args).into_iter().chain(modelled_axes(args)).collect(),
+        runs: args.runs,
+        runs_max: args.runs_max,
+        depth_svg: args.depth_svg.as_deref(),
+    };
+    args.simulation.run(shell, strategy, model, choices)
+}
+
+/// The first engine that the options apply to.
+fn default_engine(args: &DoubleSpendArgs, strategy: &Strategy) -> &'static About {
+    let own = strategy.models.first().map_or(Makers::Miners, |model| model.makers);
+    first_engine(match own {
+        _ if args.colluders.is_some() => Makers::Validators,
+        Makers::Miners if args.stake => Makers::Stakers,
+        own => own,
+    })
+}
+
+fn first_engine(makers: Makers) -> &'static About {
+    engine::all().find(|about| about.makers() == makers).expect("each kind is built in")
+}
+
+/// The options that scripts read, too.
+fn scripted_axes(args: &DoubleSpendArgs) -> [Choice; 3] {
+    [
+        Choice::list("--confirmations", Axis::Confirmations, &args.confirmations),
+        Choice::list("--give-up", Axis::GiveUp, args.give_up.as_slice()),
+        Choice::list("--share", Axis::Share, &args.share),
+    ]
+}
+
+/// The options that only models read.
+fn modelled_axes(args: &DoubleSpendArgs) -> [Choice; 6] {
+    [
+        Choice::list("--delay", Axis::Delay, &args.delay),
+        Choice::list("--gamma", Axis::Gamma, &args.gamma),
+        Choice::list("--held", Axis::Wait, args.held.then_some(Wait::Held).as_slice()),
+        Choice::list("--in-hand", Axis::InHand, args.in_hand.as_slice()),
+        Choice::list("--merchant-share", Axis::MerchantShare, &args.merchant_share),
+        Choice::list("--span", Axis::Span, &args.span),
+    ]
+}
+
+/// Refuses the first of these options that was given.
+fn refuse_given(strategy: &Strategy, options: &[(&str, bool)]) -> Result<(), CommandError> {
+    match options.iter().find(|(_, is_given)| *is_given) {
+        Some((option, _)) => Err(without_effect(option, strategy)),
         None => Ok(()),
-        Some((option, _)) => Err(CommandError::usage(format!(
-            "`{option}` has no effect on a simulated `--strategy {strategy}`"
-        ))),
     }
-}
-
-/// The least and the most runs of a cell.
-fn runs(args: &DoubleSpendArgs, default_min: u64, default_max: u64) -> (u64, u64) {
-    let min = args.runs.unwrap_or(default_min);
-    (min, args.runs_max.unwrap_or(default_max).max(min))
-}
-
-fn advice(shares: &[f64]) -> Vec<String> {
-    shares.iter().copied().map(confirmations_needed).collect()
-}
-
-fn majority(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandError> {
-    let read = [
-        "--confirmations",
-        "--delay",
-        "--depth-svg",
-        "--give-up",
-        "--held",
-        "--in-hand",
-        "--runs-max",
-    ];
-    allow(args, "majority", &read)?;
-    let default = DoubleSpendGrid::default();
-    let (runs_min, runs_max) = runs(args, default.runs_min, default.runs_max);
-    let grid = DoubleSpendGrid {
-        shares: or_default(&args.share, &default.shares),
-        confirmations: or_default(&args.confirmations, &default.confirmations),
-        delays: or_default(&args.delay, &default.delays),
-        in_hand: args.in_hand.unwrap_or(default.in_hand),
-        wait: if args.held { Wait::Held } else { Wait::Raced },
-        behind_max: args.give_up.unwrap_or(default.behind_max),
-        runs_min,
-        runs_max,
-        seed: args.simulation.seed,
-    };
-    let found = args.simulation.run(shell, grid.study())?;
-    let report = grid.report(&found);
-    write_plot(args.depth_svg.as_deref(), || depths::of_secret_branches(&report))?;
-    args.simulation.finish(shell, ATTACK, &found, report, &advice(&grid.shares))
-}
-
-fn pre_mining(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandError> {
-    allow(args, "pre-mining", &["--confirmations", "--gamma", "--give-up", "--runs-max"])?;
-    let default = DoubleSpendGrid::default();
-    let (runs_min, runs_max) = runs(args, default.runs_min, 2 * default.runs_max);
-    let mut case = Case::default();
-    case.give_up = args.give_up.unwrap_or(case.give_up);
-    let shares = or_default(&args.share, &[0.1, 0.2, 0.3]);
-    let study = Study::new(Model::PRE_MINING, case, runs_min..=runs_max, args.simulation.seed)
-        .over(&shares, |case, share| case.share = share)
-        .over(&or_default(&args.gamma, &[1.0]), |case, gamma| case.gamma = gamma)
-        .over(&or_default(&args.confirmations, &[1, 3, 6]), |case, z| case.confirmations = z);
-    let found = args.simulation.run(shell, study.check().map(|()| study))?;
-    args.simulation.finish(shell, ATTACK, &found, &found, &advice(&shares))
-}
-
-fn merchant(
-    shell: Shell,
-    args: &DoubleSpendArgs,
-    strategy: Strategy,
-) -> Result<Exit, CommandError> {
-    let own = match strategy {
-        Strategy::Eclipse => &["--span"][..],
-        Strategy::Race => &["--delay"],
-        Strategy::Vector76 => &[],
-    };
-    let read = [own, &["--confirmations", "--merchant-share", "--runs-max"]].concat();
-    allow(args, strategy.name(), &read)?;
-    let default = StrategyGrid::of(strategy);
-    let (runs_min, runs_max) = runs(args, default.runs_min, default.runs_max);
-    let grid = StrategyGrid {
-        strategy,
-        shares: or_default(&args.share, &default.shares),
-        merchant_shares: or_default(&args.merchant_share, &default.merchant_shares),
-        confirmations: or_default(&args.confirmations, &default.confirmations),
-        spans: or_default(&args.span, &default.spans),
-        delays: or_default(&args.delay, &default.delays),
-        runs_min,
-        runs_max,
-        seed: args.simulation.seed,
-    };
-    let found = args.simulation.run(shell, grid.study())?;
-    args.simulation.finish(shell, ATTACK, &found, grid.report(&found), &[])
-}
-
-fn partition(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandError> {
-    allow(args, "partition", &["--span"])?;
-    let default = PartitionGrid::default();
-    let grid = PartitionGrid {
-        shares: or_default(&args.share, &default.shares),
-        spans: or_default(&args.span, &default.spans),
-        runs: args.runs.unwrap_or(default.runs),
-        seed: args.simulation.seed,
-    };
-    let found = args.simulation.run(shell, grid.study())?;
-    depths::finish(shell, &args.simulation, &found, &grid.report(&found))
-}
-
-fn stake(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandError> {
-    allow(args, "majority", &["--confirmations", "--give-up", "--runs-max", "--stake"])?;
-    let default = StakeAttackGrid::default();
-    let (runs_min, runs_max) = runs(args, default.runs_min, default.runs_max);
-    let grid = StakeAttackGrid {
-        shares: or_default(&args.share, &default.shares),
-        confirmations: or_default(&args.confirmations, &default.confirmations),
-        behind_max: args.give_up.unwrap_or(default.behind_max),
-        runs_min,
-        runs_max,
-        seed: args.simulation.seed,
-        ..default
-    };
-    let found = args.simulation.run(shell, grid.study())?;
-    args.simulation.finish(shell, ATTACK, &found, grid.report(&found), &[])
-}
-
-fn long_range(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandError> {
-    allow(args, LONG_RANGE, &["--confirmations", "--runs-max", "--stake"])?;
-    let (runs_min, runs_max) = runs(args, 200, 2_000);
-    let study =
-        Study::new(Model::LONG_RANGE, Case::default(), runs_min..=runs_max, args.simulation.seed)
-            .over(&[false, true], |case, trusts| case.has_trusted_block = trusts)
-            .over(&or_default(&args.confirmations, &[6]), |case, z| case.confirmations = z)
-            .over(&or_default(&args.share, &[0.4, 0.5, 0.7]), |case, share| case.share = share);
-    let found = args.simulation.run(shell, study.check().map(|()| study))?;
-    let defence = "To give a new node such a block, set `trusted_block` under [network] in its \
-                   node.toml.";
-    args.simulation.finish(shell, ATTACK, &found, &found, &[defence.to_owned()])
 }
 
 /// Plays the script that real nodes would, against a network like that of `synod up`.
@@ -225,7 +105,13 @@ fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Ex
         CommandError::usage(format!("`--peer {merchant}`: expected peer1 to peer{nodes}"))
     })?;
     let attack = args.attack(Target::new(chain, names, merchant))?;
-    allow(args, attack.strategy.name, &["--colluders", "--confirmations", "--give-up", "--nodes"])?;
+    refuse_given(attack.strategy, &modelled_axes(args).map(|it| (it.option, it.count > 0)))?;
+    let unread = [
+        ("--depth-svg", args.depth_svg.is_some()),
+        ("--runs-max", args.runs_max.is_some()),
+        ("--stake", args.stake),
+    ];
+    refuse_given(attack.strategy, &unread)?;
     if args.simulation.svg.is_some() {
         return Err(CommandError::usage(
             "`--svg`: to plot validators, use `synod compare double-spend`",

@@ -1,81 +1,76 @@
 //! The depths of reorganisations, after a partition or a secret branch.
 
 use synod_experiment::plot::{Plot, Point, Series};
-use synod_scenario::attack::Findings;
-use synod_scenario::attack::depth::{EXPECTED_MIN, PartitionGridReport, ReorgDepth};
-use synod_scenario::attack::double_spend::DoubleSpendGridReport;
+use synod_scenario::attack::depth::{EXPECTED_MIN, ReorgDepth};
+use synod_scenario::attack::{Findings, Parameter};
 
-use super::{SimulationArgs, exit, print, show_interval, verdict, write_plot};
-use crate::error::CommandError;
-use crate::exit::Exit;
+use super::findings::{column, settings, varies};
+use super::{show_interval, verdict};
 use crate::shell::{Shell, format_number, render};
 
-/// Plots and prints the report of partitions, which has a result for each depth.
-pub(in crate::cli::attack) fn finish(
-    shell: Shell,
-    args: &SimulationArgs,
-    found: &Findings,
-    report: &PartitionGridReport,
-) -> Result<Exit, CommandError> {
-    write_plot(args.svg.as_deref(), || plot(report))?;
-    print(shell, "double-spend", report, || text(shell, report));
-    Ok(exit(found, !report.is_as_expected && report.depths_tested > 0))
-}
-
-pub(in crate::cli::attack) fn of_secret_branches(report: &DoubleSpendGridReport) -> Plot {
-    let cells = report.cells.iter().filter(|cell| cell.runs > 0 && cell.delay == 0.0);
-    let series = cells.map(|cell| {
-        let name = format!("share {}, z = {}", cell.share, cell.confirmations);
-        depth_series(name, &report.depths(cell))
-    });
-    depth_plot("Secret branch", series.collect())
-}
-
-fn plot(report: &PartitionGridReport) -> Plot {
-    let series = report.cells.iter().filter(|cell| cell.runs > 0).map(|cell| {
-        let name = format!("share {}, {} block times", cell.share, cell.span);
-        depth_series(name, &cell.depths)
-    });
-    depth_plot("Partition", series.collect())
-}
-
-fn text(shell: Shell, report: &PartitionGridReport) -> String {
-    let header = [
-        "#SHARE",
-        "#SPAN",
-        "#RUNS",
-        "#DEPTH",
-        "#RUNS THIS DEEP",
-        "#PROBABILITY",
-        "99 %",
-        "#THEORY",
-        "",
-    ];
-    let mut table = shell.table(&header);
-    for cell in report.cells.iter().filter(|cell| cell.runs > 0) {
-        for depth in cell.depths.iter().filter(|depth| !depth.is_untested) {
-            table.add_row([
-                cell.share.to_string(),
-                cell.span.to_string(),
-                cell.runs.to_string(),
-                depth.depth.to_string(),
-                depth.runs.to_string(),
-                format_number(depth.probability),
-                show_interval(&depth.interval),
-                format_number(depth.expected),
-                verdict(false, depth.is_as_expected()).to_owned(),
-            ]);
+/// A row for each tested depth of each case.
+pub(super) fn text(shell: Shell, found: &Findings) -> String {
+    // The first parameter changes fastest.
+    let parameters = || found.study.model.parameters.iter().rev();
+    let mut header: Vec<String> = parameters().map(|parameter| column(parameter.name)).collect();
+    header.extend(["runs", "depth", "runs this deep", "probability"].map(column));
+    header.extend(["99 %".to_owned(), column("theory"), String::new()]);
+    let mut table = shell.table(&header.iter().map(String::as_str).collect::<Vec<_>>());
+    let depths = found.depths();
+    for (cell, depths) in found.cells.iter().zip(&depths).filter(|(cell, _)| cell.runs > 0) {
+        for depth in depths.iter().filter(|depth| !depth.is_untested) {
+            let case = parameters().map(|parameter| (parameter.value)(&cell.case).to_string());
+            table.add_row(
+                case.chain([
+                    cell.runs.to_string(),
+                    depth.depth.to_string(),
+                    depth.runs.to_string(),
+                    format_number(depth.probability),
+                    show_interval(&depth.interval),
+                    format_number(depth.expected),
+                    verdict(false, depth.is_as_expected()).to_owned(),
+                ])
+                .collect::<Vec<_>>(),
+            );
         }
     }
-    let conclusion = match (report.is_complete, report.is_as_expected) {
-        (false, _) => "Interrupted before all runs ended.",
-        (true, _) if report.depths_tested == 0 => {
-            "No depth could be tested: a test needs 100 expected occurrences. Increase --runs."
-        }
-        (true, true) => "All depths agree with theory (joint confidence level 99 %).",
-        (true, false) => "Some depths disagree with theory.",
+    let conclusion = if !found.is_complete {
+        "Interrupted before all runs ended."
+    } else if is_refuted(&depths) {
+        "Some depths disagree with theory."
+    } else if depths.iter().flatten().all(|depth| depth.is_untested) {
+        "No depth could be tested: a test needs 100 expected occurrences. Increase --runs."
+    } else {
+        "All depths agree with theory (joint confidence level 99 %)."
     };
-    format!("{}\n\n{} partitions between two replicas. {conclusion}", render(&table), report.runs)
+    format!("{}\n\n{} partitions between two replicas. {conclusion}", render(&table), found.runs())
+}
+
+/// Whether a tested depth contradicts theory.
+pub(super) fn is_refuted(depths: &[Vec<ReorgDepth>]) -> bool {
+    depths.iter().flatten().any(|depth| !depth.is_untested && !depth.is_as_expected())
+}
+
+/// A series for each case whose depths theory predicts.
+pub(super) fn plot(found: &Findings) -> Plot {
+    let model = found.study.model;
+    let varied: Vec<&Parameter> = model.parameters.iter().filter(|it| varies(found, it)).collect();
+    let mut series = Vec::new();
+    for (cell, depths) in found.cells.iter().zip(found.depths()) {
+        if cell.runs > 0 && !depths.is_empty() {
+            let name =
+                if varied.is_empty() { model.name.to_owned() } else { settings(cell, &varied) };
+            series.push(depth_series(name, &depths));
+        }
+    }
+    Plot {
+        title: format!("{}: depth of the reorganisation, theory as lines", model.name),
+        x: "depth d in blocks".into(),
+        y: "probability of depth d or more".into(),
+        is_log: true,
+        series,
+        ..Plot::default()
+    }
 }
 
 /// Plots, for each depth, the probability of a reorganisation of at least this depth. Leaves out
@@ -90,18 +85,6 @@ fn depth_series(name: String, depths: &[ReorgDepth]) -> Series {
     });
     let line = depths().map(|depth| (depth.depth as f64, depth.expected));
     Series { name, points: points.collect(), line: line.collect() }
-}
-
-fn depth_plot(scenario: &str, series: Vec<Series>) -> Plot {
-    Plot {
-        title: format!("{scenario}: depth of the reorganisation, theory as lines"),
-        x: "depth d in blocks".into(),
-        y: "probability of depth d or more".into(),
-        is_log_x: false,
-        is_log: true,
-        series,
-        ..Plot::default()
-    }
 }
 
 #[cfg(test)]

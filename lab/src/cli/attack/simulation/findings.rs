@@ -1,14 +1,15 @@
 //! The findings of any simulated attack, as a table and as a plot.
 
+use synod_experiment::attack::confirmations_needed;
 use synod_experiment::plot::{Plot, Point, Series};
-use synod_scenario::attack::{Finding, Findings, Measure, Parameter};
+use synod_scenario::attack::{Finding, Findings, Measure, Parameter, PlotAxis};
 
 use super::{show_interval, verdict};
 use crate::cli::layout::wrap;
 use crate::shell::{Shell, format_number, render};
 
 /// A row for each case that has runs. Parameters that all cases share follow in a sentence.
-pub(super) fn text(shell: Shell, found: &Findings, advice: &[String]) -> String {
+pub(super) fn text(shell: Shell, found: &Findings) -> String {
     let model = found.study.model;
     let (mut varied, shared): (Vec<&Parameter>, Vec<&Parameter>) =
         model.parameters.iter().partition(|parameter| varies(found, parameter));
@@ -16,7 +17,6 @@ pub(super) fn text(shell: Shell, found: &Findings, advice: &[String]) -> String 
     let first = usize::from(varies(found, &model.parameters[0]));
     varied.rotate_left(first);
     let figures = found.cells.first().map_or(&[][..], |cell| &cell.figures);
-    let column = |name: &str| format!("#{}", words(name).to_uppercase());
     let mut header: Vec<String> = varied.iter().map(|parameter| column(parameter.name)).collect();
     header.extend([column("runs"), column(model.measure.name()), "99 %".to_owned()]);
     header.extend([column("theory"), String::new()]);
@@ -42,9 +42,20 @@ pub(super) fn text(shell: Shell, found: &Findings, advice: &[String]) -> String 
     let with = if settings.is_empty() { "" } else { " with " };
     let summary =
         format!("{} These were {} runs{with}{settings}.", conclusion(found), found.runs());
+    let advice = safe_confirmations(found);
     let paragraphs = [model.about, &summary].into_iter().chain(advice.iter().map(String::as_str));
     let paragraphs: Vec<String> = paragraphs.map(|text| wrap(shell, text)).collect();
     format!("{}\n\n{}", render(&table), paragraphs.join("\n\n"))
+}
+
+/// For each share, how many confirmations are safe against it, if theory says.
+fn safe_confirmations(found: &Findings) -> Vec<String> {
+    if !found.study.model.has_safe_confirmations {
+        return Vec::new();
+    }
+    let mut shares: Vec<f64> = found.cells.iter().map(|cell| cell.case.share).collect();
+    shares.dedup();
+    shares.into_iter().map(confirmations_needed).collect()
 }
 
 fn conclusion(found: &Findings) -> &'static str {
@@ -98,23 +109,27 @@ pub(super) fn plot(attack: &str, found: &Findings) -> Plot {
         title: format!("{attack}, {}: {}, theory as lines", model.name, model.measure.name()),
         x: words(along.name),
         y: if is_success { "probability of success" } else { "share of the blocks" }.into(),
-        // Durations are tried in doubling steps, and each confirmation divides the chance.
-        is_log_x: along.name == "span",
-        is_log: along.name == "confirmations",
+        is_log_x: along.log_axis == Some(PlotAxis::X),
+        is_log: along.log_axis == Some(PlotAxis::Y),
         series,
         ..Plot::default()
     }
 }
 
-fn varies(found: &Findings, parameter: &Parameter) -> bool {
+pub(super) fn varies(found: &Findings, parameter: &Parameter) -> bool {
     let value = |cell: &Finding| (parameter.value)(&cell.case);
     found.cells.windows(2).any(|pair| value(&pair[0]) != value(&pair[1]))
 }
 
 /// Some parameters of a case, as in `share 0.1, give up 10`.
-fn settings(cell: &Finding, parameters: &[&Parameter]) -> String {
+pub(super) fn settings(cell: &Finding, parameters: &[&Parameter]) -> String {
     let setting = |it: &&Parameter| format!("{} {}", words(it.name), (it.value)(&cell.case));
     parameters.iter().map(setting).collect::<Vec<_>>().join(", ")
+}
+
+/// The heading of a column of numbers.
+pub(super) fn column(name: &str) -> String {
+    format!("#{}", words(name).to_uppercase())
 }
 
 fn words(name: &str) -> String {

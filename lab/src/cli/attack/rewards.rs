@@ -1,0 +1,92 @@
+//! Runs an attack on the rewards of the local network, and prints its report.
+
+use synod_localnet::attack::{
+    AttackProgress, AttackedNetwork, PoolFigures, RewardsOptions, RewardsReport, attack_rewards,
+};
+use synod_scenario::attack::script::Strategy;
+
+use super::simulation::show_interval;
+use super::{PageArg, exit, marked, timeline_text};
+use crate::cli::context::program;
+use crate::cli::signals::wait_for_signal;
+use crate::error::CommandError;
+use crate::exit::Exit;
+use crate::shell::{Shell, format_number, render};
+
+pub(super) async fn run(
+    shell: Shell,
+    network: AttackedNetwork,
+    strategy: &'static Strategy,
+    options: &RewardsOptions,
+    page: &PageArg,
+) -> Result<Exit, CommandError> {
+    let bar = match options.blocks {
+        0 => shell.spinner("starting the attack"),
+        blocks => shell.bar(blocks),
+    };
+    let mut show = |progress: AttackProgress<'_>| match progress {
+        AttackProgress::Blocks(blocks) => bar.set_position(blocks),
+        AttackProgress::Run(_) => {}
+        AttackProgress::Step(text) => bar.set_message(text.to_owned()),
+    };
+    let stop = wait_for_signal();
+    let report = attack_rewards(network, &program()?, strategy, options, stop, &mut show).await;
+    bar.finish_and_clear();
+    let report = report?;
+    shell.result(&report, || text(shell, &report));
+    page.write(report.attack, &conclusion(&report), &report)?;
+    Ok(exit(report.is_complete))
+}
+
+fn text(shell: Shell, report: &RewardsReport) -> String {
+    let timeline = timeline_text(&report.timeline);
+    let conclusion = conclusion(report);
+    match &report.pool {
+        Some(pool) => {
+            format!("{timeline}\n\n{}\n\n{conclusion}\n{}", blocks_table(shell, pool), costs(pool))
+        }
+        None => format!("{timeline}\n\n{conclusion}"),
+    }
+}
+
+fn conclusion(report: &RewardsReport) -> String {
+    let (attacker, power) = match &report.staker {
+        Some(staker) => (staker.peer.as_str(), "stake"),
+        None => ("The pool", "hash rate"),
+    };
+    let interval = report.interval.map_or_else(String::new, |interval| {
+        format!(" (95 % confidence interval {})", show_interval(&interval))
+    });
+    let sentences = format!(
+        "{attacker} is paid for {} of {} main chain blocks: a revenue share of {}{interval} with \
+         {} of the {power}. {}",
+        report.minted,
+        report.blocks,
+        format_number(report.revenue),
+        format_number(report.share),
+        report.remark,
+    );
+    marked(&sentences, report.is_complete)
+}
+
+fn blocks_table(shell: Shell, pool: &PoolFigures) -> String {
+    let mut table = shell.table(&["", "#BLOCKS MINED", "#MAIN CHAIN", "#STALE"]);
+    for (miner, found, main) in
+        [("pool", pool.own_found, pool.own_main), ("others", pool.others_found, pool.others_main)]
+    {
+        let stale = found.saturating_sub(main);
+        table.add_row([miner.to_owned(), found.to_string(), main.to_string(), stale.to_string()]);
+    }
+    render(&table)
+}
+
+fn costs(pool: &PoolFigures) -> String {
+    format!(
+        "Cost: {} hashes, {} J, {} messages with {} bytes. The pool computed {} of all hashes.",
+        pool.hashes,
+        format_number(pool.joules),
+        pool.messages,
+        pool.bytes,
+        format_number(pool.hash_share),
+    )
+}

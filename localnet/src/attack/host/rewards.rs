@@ -1,0 +1,102 @@
+//! The requests that only attacks on the rewards make.
+
+use futures::future::try_join_all;
+use synod_node::api::types::{BlockRef, ChainQuery, NodeStatus, TreeQuery};
+use synod_peer::Behaviour;
+use synod_scenario::attack::script::{BlocksFound, Rewards, Stake, Step};
+
+use super::{AttackProgress, Host};
+use crate::attack::report::AttackCosts;
+use crate::error::LocalnetError;
+
+/// The result of an attack on the rewards, with what only real nodes can tell.
+pub(in crate::attack) struct Played {
+    pub(in crate::attack) rewards: Rewards,
+    pub(in crate::attack) costs: AttackCosts,
+    /// The hashes that the honest peers have computed meanwhile.
+    pub(in crate::attack) honest_hashes: u64,
+}
+
+impl Host<'_> {
+    /// Plays an attack on the rewards, until it ends or `stop` completes.
+    pub(in crate::attack) async fn rewards(
+        mut self,
+        stop: impl Future<Output = ()>,
+        on_progress: &mut dyn FnMut(AttackProgress<'_>),
+    ) -> Result<Played, LocalnetError> {
+        let Step::Rewarded(rewards) = self.play(stop, on_progress).await? else {
+            unreachable!("`{}` must be an attack on the rewards", self.attack.strategy.name)
+        };
+        Ok(Played {
+            rewards: rewards.map_err(|timeout| self.timed_out(timeout))?,
+            costs: self.costs().await?,
+            honest_hashes: self.honest_hashes,
+        })
+    }
+
+    /// The costs count from the moment at which the attacker's nodes have become Byzantine.
+    pub(super) async fn turn(&mut self, behaviour: Behaviour) -> Result<(), LocalnetError> {
+        let attacker = self.attacker.as_mut().expect("an attacker that turns has nodes");
+        attacker.turn(self.network, behaviour).await?;
+        if behaviour != Behaviour::Honest {
+            self.before = self.resources().await?;
+            self.honest_hashes_before = Some(self.honest_hashes().await?);
+        }
+        Ok(())
+    }
+
+    /// The number of hashes that the honest full peers have computed since they started.
+    pub(super) async fn honest_hashes(&self) -> Result<u64, LocalnetError> {
+        let statuses = self.network.full_peers.iter().map(|peer| self.network.status(*peer));
+        Ok(try_join_all(statuses).await?.iter().map(|status| status.hashes_total).sum())
+    }
+
+    pub(super) async fn count_found(&mut self, above: u64) -> Result<BlocksFound, LocalnetError> {
+        let node = self.attackers()[0];
+        let client = self.client(node);
+        let tree = client.tree(TreeQuery { depth: Some(TREE_DEPTH) }).await;
+        for known in tree.map_err(|error| self.error(node, error))? {
+            let is_stored = matches!(known.status, NodeStatus::Body | NodeStatus::Valid);
+            if known.height.0 > above && is_stored && !self.found.contains_key(&known.id) {
+                let block = client.block(BlockRef::Id(known.id)).await;
+                let block = block.map_err(|error| self.error(node, error))?;
+                self.found.insert(known.id, self.is_own(&block.summary));
+            }
+        }
+        Ok(BlocksFound::count(self.found.values().copied()))
+    }
+
+    pub(super) async fn owners(&self, above: u64) -> Result<Vec<bool>, LocalnetError> {
+        let node = self.network.merchant_peer;
+        let mut owners = Vec::new();
+        let mut before = None;
+        loop {
+            let page =
+                self.client(node).chain(ChainQuery { before, limit: Some(PAGE_BLOCKS) }).await;
+            let page = page.map_err(|error| self.error(node, error))?;
+            let counted = page.iter().take_while(|block| block.height.0 > above);
+            owners.extend(counted.map(|block| self.is_own(block)));
+            before = page.last().map(|block| block.height.0);
+            if before.is_none_or(|lowest| lowest <= above + 1) {
+                owners.reverse();
+                return Ok(owners);
+            }
+        }
+    }
+
+    pub(super) async fn stake_at(&self, node: usize) -> Result<Stake, LocalnetError> {
+        let mut stake = Stake::default();
+        if let Some(info) = self.network.stake_reported_by(node, self.attackers()[0]).await? {
+            stake.locked = info.locked;
+            stake.total = info.total;
+            stake.slashed_at = info.lost_at.map(|height| height.0);
+        }
+        Ok(stake)
+    }
+}
+
+/// The number of heights to request: enough for the attacker's lead, and for the blocks of a
+/// second.
+const TREE_DEPTH: u32 = 200;
+/// The number of blocks per request.
+const PAGE_BLOCKS: u32 = 200;

@@ -1,0 +1,109 @@
+//! Attacks on the rewards of a running network: a pool of its own, or one of the network's stakers,
+//! breaks the protocol to be paid for more blocks.
+
+mod report;
+
+use std::path::Path;
+use std::pin::pin;
+use std::time::Duration;
+
+use synod_consensus::engine::Makers;
+use synod_ledger::Amount;
+use synod_scenario::attack::script::{Attack, Params, Strategy};
+
+pub use self::report::{PoolFigures, RewardsReport, StakerFigures};
+use super::attacked_network::AttackedNetwork;
+use super::attacker::Attacker;
+use super::far_side::FarSide;
+use super::host::{AttackProgress, Host};
+use crate::error::LocalnetError;
+
+/// How an attack on the rewards is run on real nodes.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RewardsOptions {
+    /// The name of the attacker's peer, against stake.
+    pub minter: String,
+    /// Against work, the pool's share of the total hash rate. The total includes its own.
+    pub share: f64,
+    /// The assumed energy of a hash, in joules.
+    pub joules_per_hash: f64,
+    /// The number of new blocks after which selfish mining ends.
+    pub blocks: u64,
+    /// How long the attack lasts at most.
+    pub duration: Duration,
+}
+
+/// The maximum time until the attacker's node has caught up, and until all peers agree again.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Plays a strategy until it ends or `stop` completes. Afterwards all peers are honest again, even
+/// if it has failed.
+pub async fn attack_rewards(
+    mut network: AttackedNetwork,
+    program: &Path,
+    strategy: &'static Strategy,
+    options: &RewardsOptions,
+    stop: impl Future<Output = ()>,
+    on_progress: &mut dyn FnMut(AttackProgress<'_>),
+) -> Result<RewardsReport, LocalnetError> {
+    let target = network.target()?;
+    let has_stakers = target.chain.about().makers() == Makers::Stakers;
+    let mut params = Params::of(&target.chain);
+    params.share = options.share;
+    params.blocks = options.blocks;
+    params.duration = options.duration;
+    params.limit = SYNC_TIMEOUT;
+    let attack = Attack::new(strategy, target, params).map_err(invalid)?;
+
+    let _lock = network.lock()?;
+    let _restarts = has_stakers.then(|| network.lock_against_up()).transpose()?;
+    let mut stop = pin!(stop);
+    let mut attacker = if has_stakers {
+        take_over(&mut network, &options.minter).await?
+    } else {
+        tokio::select! {
+            pool = start_pool(&network, program, options.share) => pool?,
+            () = &mut stop => return Err(LocalnetError::Interrupted),
+        }
+    };
+    let mut far_side = FarSide::default();
+    let host = Host::new(&mut network, &attack, Some(&mut attacker), &mut far_side, None);
+    let played = host.rewards(stop, on_progress).await;
+    let peers = attacker.peers();
+    drop(attacker);
+    let restored = network.restore(&peers).await;
+    let played = played?;
+    restored?;
+    RewardsReport::new(&network, &attack, peers.first().copied(), options, played).await
+}
+
+async fn take_over(network: &mut AttackedNetwork, minter: &str) -> Result<Attacker, LocalnetError> {
+    let index = network.network.find(minter)?;
+    let name = network.name(index);
+    if index == network.merchant_peer {
+        let message = format!("{name} is the peer that observes the attack; choose another --peer");
+        return Err(invalid(message));
+    }
+    if network.stake(index).await?.is_none_or(|stake| stake.locked == Amount::ZERO) {
+        return Err(invalid(format!("{name} has no stake; choose another --minter")));
+    }
+    network.exclude(&[index]);
+    Ok(Attacker::with_stakes(network, &[index]))
+}
+
+async fn start_pool(
+    network: &AttackedNetwork,
+    program: &Path,
+    share: f64,
+) -> Result<Attacker, LocalnetError> {
+    if network.network.manifest().settings.hash_rate == 0 {
+        let message = "this network has no miners; create one with a `--hash-rate` above 0";
+        return Err(invalid(message.to_owned()));
+    }
+    network.check_honest()?;
+    Attacker::with_work(network, program, share).await
+}
+
+const fn invalid(message: String) -> LocalnetError {
+    LocalnetError::InvalidRequest { message }
+}

@@ -1,0 +1,44 @@
+//! The frame of all double spends. It prepares a try, runs the strategy's steps, and finds out how
+//! they have ended.
+
+use super::stage::{End, Stage};
+use super::strategy::Steps;
+use super::{Ended, Outcome, Request, Timeout};
+
+pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Timeout> {
+    let end = loop {
+        stage.join().await?;
+        stage.begin().await;
+        match steps(&mut stage).await? {
+            End::NotStarted if stage.is_called_off() => break End::GaveUp,
+            End::NotStarted if stage.now() > stage.attack.params.limit => {
+                return Err(Timeout { awaited: "a secret branch that the others do not overtake" });
+            }
+            End::NotStarted => stage.wait().await,
+            end => break end,
+        }
+    };
+    stage.ask(Request::Settle).await;
+    let states = match end {
+        End::Forked => stage.look_at(&stage.watched).await,
+        End::Completed | End::GaveUp | End::NotStarted => stage.settle().await?,
+    };
+    let is_undone = end == End::Forked || states.iter().all(|state| state.rival.is_confirmed());
+    let outcome = match (stage.merchant_wait, is_undone) {
+        (None, _) => Outcome::Undelivered,
+        (Some(_), true) => Outcome::Undone,
+        (Some(_), false) if end == End::GaveUp => Outcome::GaveUp,
+        (Some(_), false) => Outcome::Kept,
+    };
+    let Stage { payments, timeline, merchant_wait, reorganisation, blocks, culprits, .. } = stage;
+    Ok(Ended {
+        outcome,
+        payments,
+        timeline,
+        merchant_wait,
+        reorganisation,
+        blocks,
+        sights: states,
+        culprits,
+    })
+}
