@@ -272,11 +272,8 @@ fn change(
 ) -> MetricChange {
     let before = contrast.one.mean();
     let after = contrast.other.mean();
-    let is_better = match better {
-        Better::Less => Some(after < before),
-        Better::More => Some(after > before),
-        Better::Neither => None,
-    };
+    let is_better =
+        better.is_more().map(|is_more| if is_more { after > before } else { after < before });
     MetricChange {
         cell: cell.labels.clone(),
         metric: metric.to_owned(),

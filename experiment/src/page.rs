@@ -16,7 +16,7 @@ pub(crate) mod tests;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::escape;
-use crate::summary::{Better, Platform, Summary};
+use crate::summary::{Platform, Summary};
 use crate::uplot::{LICENCE as PLOT_LICENCE, SCRIPT as PLOT_SCRIPT, STYLE as PLOT_STYLE};
 use crate::words::title;
 
@@ -141,13 +141,7 @@ impl Page<'_> {
                     th scope="row" { (title(metric)) }
                     td { (metric.name) }
                     td { (metric.unit) }
-                    td {
-                        @match metric.better {
-                            Better::Less => "less",
-                            Better::More => "more",
-                            Better::Neither => "neither",
-                        }
-                    }
+                    td { (metric.better.name()) }
                     td { (metric.about) }
                 }
             }

@@ -70,9 +70,10 @@ impl Unit {
     }
 }
 
-/// Which values of a metric are better. These three cases are all that there can be.
+/// Which values of a metric are better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Better {
     /// Smaller values.
     Less,
@@ -80,6 +81,26 @@ pub enum Better {
     More,
     /// Neither: the metric is neutral.
     Neither,
+}
+
+impl Better {
+    /// Whether greater values are better; `None` for a neutral metric.
+    pub const fn is_more(self) -> Option<bool> {
+        match self {
+            Self::Less => Some(false),
+            Self::More => Some(true),
+            Self::Neither => None,
+        }
+    }
+
+    /// Its name in files.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Less => "less",
+            Self::More => "more",
+            Self::Neither => "neither",
+        }
+    }
 }
 
 /// A metric of any workload.

@@ -171,6 +171,11 @@ impl Observed {
         self.online > 0 && self.on_tip.contains(&self.online)
     }
 
+    /// Whether fewer than half of the full peers are online.
+    pub(crate) const fn has_lost_half(&self) -> bool {
+        2 * self.online < self.full
+    }
+
     /// The most common tip.
     pub fn common_tip(&self) -> &Found {
         let best = (0..self.found.len())

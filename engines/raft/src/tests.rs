@@ -27,15 +27,15 @@ fn a_block_takes_one_round_of_calls_and_a_payment_four_delays() {
 #[test]
 fn the_chain_goes_on_after_all_former_members_have_crashed() {
     register::<Raft>();
-    let height = |changes: &str| {
+    let confirmed = |changes: &str| {
         let outcome = run(&format!(
             "peers = 7\nchain.engine = {{ kind = 'raft', changes = [{changes}] }}\n\
              actions = [{{ do = 'crash', at = '20 s', peers = ['0-3'] }}]"
         ));
-        outcome.chain.height
+        outcome.payments.confirmed
     };
-    assert!(height("{ height = 3, members = [4, 5, 6] }") > 50);
-    assert!(height("") <= 21);
+    assert!(confirmed("{ height = 3, members = [4, 5, 6] }") > 50);
+    assert!(confirmed("") <= 21);
 }
 
 #[test]

@@ -400,9 +400,9 @@ const DETAILED_RIVALS_MAX: usize = 5;
 
 /// A factor that makes smaller values better.
 const fn sign(metric: &Metric) -> f64 {
-    match metric.better {
-        Better::Less | Better::Neither => 1.0,
-        Better::More => -1.0,
+    match metric.better.is_more() {
+        Some(true) => -1.0,
+        Some(false) | None => 1.0,
     }
 }
 

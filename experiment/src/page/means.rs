@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::table::{cell_row, sortable, with_interval};
 use super::text::format_estimate;
 use super::{Page, section};
-use crate::summary::{Better, CellSummary, Metric};
+use crate::summary::{CellSummary, Metric};
 use crate::words::title;
 
 impl Page<'_> {
@@ -70,10 +70,10 @@ impl Page<'_> {
 
 /// The column heading of a metric: its name, unit, and which values are better.
 fn heading(metric: &Metric) -> Markup {
-    let better = match metric.better {
-        Better::Less => "less is better",
-        Better::More => "more is better",
-        Better::Neither => "",
+    let better = match metric.better.is_more() {
+        Some(false) => "less is better",
+        Some(true) => "more is better",
+        None => "",
     };
     let notes: Vec<&str> =
         [metric.unit.as_str(), better].into_iter().filter(|note| !note.is_empty()).collect();

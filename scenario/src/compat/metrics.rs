@@ -5,7 +5,7 @@ use synod_machine::MessageCount;
 
 use crate::measure::traffic::{Purpose, sent_for};
 use crate::measure::{MeasureParams, MeasuredPayment};
-use crate::metrics::{Better, ChainMetric, MetricSpec};
+use crate::metrics::{ChainMetric, MetricSpec};
 
 /// The description of a figure: its name, its unit, whether a higher figure is better (`None` if
 /// neither direction is), and its meaning.
@@ -146,12 +146,7 @@ pub type About = MetricInfo;
 
 const fn info(metric: ChainMetric) -> MetricInfo {
     let MetricSpec { name, unit, better, about, .. } = metric.spec();
-    let is_more_better = match better {
-        Better::Less => Some(false),
-        Better::More => Some(true),
-        Better::Neither => None,
-    };
-    (name, unit.symbol(), is_more_better, about)
+    (name, unit.symbol(), better.is_more(), about)
 }
 
 const fn with_about((name, unit, better, _): MetricInfo, about: &'static str) -> MetricInfo {

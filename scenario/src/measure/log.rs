@@ -40,8 +40,9 @@ pub struct LoggedTx {
     pub submitted: Option<Time>,
     /// When a peer acknowledged it. A peer that crashes may pass one on without that.
     pub accepted: Option<Time>,
-    /// When half of the peers had it final, or with all its confirmations. The load generator
-    /// follows one chain instead, and logs when it has seen the transaction there.
+    /// When half of the peers had it final, or with all its confirmations. If a simulated run has
+    /// lost more than half, the first peer stands in for them. The load generator follows one
+    /// chain instead, and logs when it has seen the transaction there.
     pub committed: Option<Time>,
     /// The time from its submission until its client had it committed.
     pub client_latency: Option<Duration>,

@@ -71,10 +71,14 @@ impl<'a> SimulatedRun<'a> {
     fn committed_at(&self, id: &TxId) -> Option<Time> {
         let trial = self.world.experiment();
         let height = *self.heights.get(id)?;
-        match trial.scenario_plan().blocks_above() {
-            Some(blocks_above) => reached_at(self.main.get(height + blocks_above)?, 50),
-            None => trial.observed().finality.at_half(self.main.get(height)?),
-        }
+        let observed = trial.observed();
+        let blocks_above = trial.scenario_plan().blocks_above();
+        let block = self.main.get(height + blocks_above.unwrap_or(0))?;
+        let (at_half, at_first) = match blocks_above {
+            Some(_) => (reached_at(block, 50), Some(block.at)),
+            None => (observed.finality.at_half(block), observed.finality.at_first(block)),
+        };
+        at_half.or(at_first.filter(|_| observed.has_lost_half()))
     }
 
     fn blocks(&self) -> Vec<LoggedBlock> {

@@ -40,6 +40,7 @@ struct PeerFinality {
 #[derive(Debug, Default)]
 struct Times {
     count: usize,
+    at_first: Option<Time>,
     at_half: Option<Time>,
     /// Empty unless arrivals are kept.
     by_peer: HashMap<PeerId, Time>,
@@ -57,6 +58,11 @@ impl Finality {
             committed: Vec::new(),
             violation: None,
         }
+    }
+
+    /// When a block was final at the first peer.
+    pub(crate) fn at_first(&self, block: &Found) -> Option<Time> {
+        self.times.as_ref()?.get(&block.id)?.at_first
     }
 
     /// When a block was final at half of the peers.
@@ -105,6 +111,7 @@ impl Finality {
             let Some(times) = &mut self.times else { continue };
             let times = times.entry(header.id()).or_default();
             times.count += 1;
+            times.at_first.get_or_insert(now);
             times.by_peer.extend(keeps_arrivals.then_some((peer, now)));
             if times.at_half.is_none() && 2 * times.count >= self.full {
                 times.at_half = Some(now);
