@@ -16,7 +16,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use synod_scenario::swarm::Swarm;
+use synod_scenario::swarm::{Swarm, SwarmTest};
 
 /// The crates that are copied.
 const CRATES: [&str; 10] = [
@@ -139,7 +139,7 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
     // The seed must pass without the bug. The library that this test links is not patched.
     let unpatched =
         Swarm::ALL.into_iter().find(|swarm| swarm.name() == engine).expect("a swarm of that name");
-    let verdict = unpatched.run_seed(seed).report.verdict;
+    let verdict = SwarmTest::of_engine(unpatched).run_seed(seed).report.verdict;
     if verdict.is_pass() {
         Ok(())
     } else {

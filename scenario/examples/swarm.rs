@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use synod_scenario::swarm::{Swarm, failure, run_seeds};
+use synod_scenario::swarm::{Swarm, SwarmTest};
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
@@ -20,18 +20,19 @@ fn main() -> ExitCode {
         .into_iter()
         .find(|swarm| swarm.name() == engine)
         .expect("expected pbft, pos or pow");
+    let test = SwarmTest::of_engine(engine);
     let numbers: Vec<u64> =
         arguments.map(|text| text.parse().expect("expected a number")).collect();
     std::panic::set_hook(Box::new(|_| ()));
     let mut all_passed = true;
     match numbers[..] {
         [seed] => {
-            let run = engine.run_seed(seed);
+            let run = test.run_seed(seed);
             all_passed = run.report.verdict.is_pass();
             if all_passed {
                 println!("{:?}", run.report);
             } else {
-                println!("{}", failure(&run, "unknown"));
+                println!("{}", run.failure("unknown"));
             }
         }
         [from, to] | [from, to, _] => {
@@ -46,7 +47,7 @@ fn main() -> ExitCode {
             let mut refused = 0;
             // The number of runs in which an event occurred, by the event's name.
             let mut runs_with: BTreeMap<&str, u64> = BTreeMap::new();
-            run_seeds(engine, from..to, jobs, |run| {
+            test.run_seeds(from..to, jobs, |run| {
                 runs += 1;
                 for (name, count) in &run.report.met {
                     *runs_with.entry(name).or_default() += u64::from(*count > 0);
@@ -59,7 +60,7 @@ fn main() -> ExitCode {
                 slowest = slowest.max((run.wall, run.seed));
                 if !run.report.verdict.is_pass() {
                     all_passed = false;
-                    println!("{}", failure(&run, "unknown"));
+                    println!("{}", run.failure("unknown"));
                     return !stop_at_failure;
                 }
                 true

@@ -13,7 +13,7 @@ use crate::observe::FORK;
 use crate::oracle::Verdict;
 use crate::overlay::Overlay;
 use crate::swarm::validators::with_twins;
-use crate::swarm::{EVENT_BUDGET, Swarm, failure, run_scenario, run_seeds_within};
+use crate::swarm::{EVENT_BUDGET, Swarm, SwarmTest, run_scenario};
 use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 
 /// Runs the swarm's first seeds within the [`EVENT_BUDGET`], or as many whole seeds as
@@ -23,22 +23,9 @@ use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 ///
 /// If a run fails, with the command that replays it.
 pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, u64> {
-    let mut met = BTreeMap::new();
-    let mut failed = None;
-    let jobs = std::thread::available_parallelism().map_or(1, usize::from);
     let budget = if std::env::var_os("SYNOD_SEEDS").is_some() { u64::MAX } else { EVENT_BUDGET };
-    let swarm = Swarm::Other(engine.about().name);
-    run_seeds_within(swarm, seed_range(seeds), budget, jobs, &mut |run| {
-        run.report
-            .met
-            .iter()
-            .filter(|(_, count)| **count > 0)
-            .for_each(|(name, _)| *met.entry(*name).or_default() += 1);
-        failed = (!run.report.verdict.is_pass()).then(|| failure(&run, "this"));
-        failed.is_none()
-    });
-    assert!(failed.is_none(), "{}", failed.unwrap_or_default());
-    met
+    let test = SwarmTest::of_engine(Swarm::Other(engine.about().name));
+    assert_passes(test.with_budget(budget), seeds)
 }
 
 /// Runs `validators` of equal stake, of which the first `twins` run twice with one key, under
@@ -69,14 +56,7 @@ pub fn twins(engine: &str, validators: u32, twins: u32, seeds: Range<u64>) -> Op
 ///
 /// If a run fails, with the command that repeats it.
 pub fn overlay_swarm(overlay: &'static OverlayType, seeds: u64) {
-    for run in seed_range(seeds).map(|seed| Overlay::Other(overlay.about().name).run_seed(seed)) {
-        assert!(
-            run.failed.is_none(),
-            "{}\nreplay: {}",
-            run.failed.as_deref().unwrap_or_default(),
-            run.replay_command()
-        );
-    }
+    assert_passes(SwarmTest::of_overlay(Overlay::Other(overlay.about().name)), seeds);
 }
 
 /// Runs a scenario for 80 s: linked peers, delays of 50 ms, and a payment in each second of the
@@ -100,6 +80,21 @@ pub fn measured(fields: &str) -> BTreeMap<&'static str, f64> {
     let measured =
         measure(plan(fields), &params, |_| Watch::GoOn).unwrap_or_else(|broken| panic!("{broken}"));
     measured.expect("nothing stops the run").0.figures
+}
+
+/// Runs seeds on all cores, and panics at the first failure. Returns in how many runs each event
+/// occurred.
+fn assert_passes(test: SwarmTest, seeds: u64) -> BTreeMap<&'static str, u64> {
+    let mut met = BTreeMap::new();
+    let jobs = std::thread::available_parallelism().map_or(1, usize::from);
+    test.run_seeds(seed_range(seeds), jobs, |run| {
+        assert!(run.report.verdict.is_pass(), "{}", run.failure("this"));
+        for (name, _) in run.report.met.iter().filter(|(_, count)| **count > 0) {
+            *met.entry(*name).or_default() += 1;
+        }
+        true
+    });
+    met
 }
 
 fn seed_range(count: u64) -> Range<u64> {

@@ -10,6 +10,8 @@ mod metrics;
 mod overlays;
 #[expect(deprecated, reason = "it defines released types")]
 mod plan;
+#[expect(deprecated, reason = "it defines released types")]
+mod swarm_runs;
 
 pub(crate) use overlays::{overlay_chord, overlay_compare, overlay_kademlia, overlay_search};
 
@@ -207,10 +209,11 @@ pub(crate) mod oracle {
 }
 
 /// Names in [`overlay`](crate::overlay).
+#[expect(deprecated, reason = "old names stay exported")]
 pub(crate) mod overlay {
-    #[expect(deprecated, reason = "old names stay exported")]
     pub use super::hosts::{chord, kademlia, search};
-    use crate::overlay::{Overlay, OverlayRun, OverlayVerdict, replay_command};
+    pub use super::swarm_runs::{OverlayRun, OverlayVerdict, replay_command};
+    use crate::overlay::Overlay;
 
     /// The old name of [`OverlayRun`].
     #[deprecated(note = "renamed to `OverlayRun`")]
@@ -270,12 +273,14 @@ pub(crate) mod real {
 }
 
 /// Names in [`swarm`](crate::swarm).
+#[expect(deprecated, reason = "old names stay exported")]
 pub(crate) mod swarm {
     use std::ops::Range;
 
+    pub use super::swarm_runs::{SwarmRun, failure, run_seeds};
     use crate::Scenario;
     use crate::oracle::RunReport;
-    use crate::swarm::{Swarm, SwarmRun, run_scenario, run_seeds};
+    use crate::swarm::{Swarm, run_scenario};
 
     /// The old name of [`SwarmRun`].
     #[deprecated(note = "renamed to `SwarmRun`")]

@@ -18,7 +18,7 @@ mod truth;
 
 pub(crate) use self::content::Catalogue;
 pub(crate) use self::host::{OverlayHost, routing};
-pub use self::kind::{Overlay, OverlayRun, OverlayVerdict, replay_command};
+pub use self::kind::Overlay;
 pub use self::plan::OverlayPlan;
 pub(crate) use self::plan::{SearchPlan, Tables, node_of};
 pub use self::results::{SearchResults, Superpeers};

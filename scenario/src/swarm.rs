@@ -1,8 +1,7 @@
 //! Swarm tests: each seed generates a small network with faults, and the oracles check its run.
 //!
 //! A seed determines a [`Scenario`], the scenario determines a plan, and the plan runs under the
-//! [oracles](crate::oracle). Runs are independent, so they can use all processor cores. Results are
-//! reported in the order of seeds, whichever run finishes first.
+//! [oracles](crate::oracle). A [`SwarmTest`] runs the seeds of a consensus engine or of an overlay.
 
 mod faults;
 mod other;
@@ -10,20 +9,17 @@ pub(crate) mod overlay;
 mod pbft;
 mod pos;
 mod pow;
+mod runner;
 mod trees;
 pub(crate) mod validators;
 
 use std::fmt;
-use std::ops::{ControlFlow, Range};
-use std::panic::catch_unwind;
-use std::time::{Duration, Instant};
 
-use synod_parallel::ParallelMap;
-
+pub use self::runner::{SeedRun, SwarmTest};
 use crate::ScenarioPlan;
 pub use crate::compat::swarm::*;
 use crate::config::{GossipConfig, Scenario};
-use crate::oracle::{CUT_SHORT, RunReport, Verdict, run_with_budget};
+use crate::oracle::{RunReport, run_with_budget};
 
 /// The events after which a quick swarm cuts a run short. Half of all runs have fewer than 20,000.
 /// A few have fifty times as many, because on fast links each transaction gets rounds of its own,
@@ -87,46 +83,12 @@ impl Swarm {
             Self::Pow => pow::draw(seed),
         }
     }
-
-    /// Runs the scenario of a seed and checks it with the oracles.
-    pub fn run_seed(self, seed: u64) -> SwarmRun {
-        self.run(&self.varied_scenario(seed, None))
-    }
-
-    /// Runs a generated scenario and checks it with the oracles.
-    pub fn run(self, scenario: &Scenario) -> SwarmRun {
-        self.run_within(scenario, u64::MAX)
-    }
-
-    /// Like [`run`](Self::run), but the run is [cut short](SwarmRun::is_cut_short) once it has had
-    /// `budget` events, such as [`EVENT_BUDGET`], unless its chain has stopped growing.
-    pub fn run_within(self, scenario: &Scenario, budget: u64) -> SwarmRun {
-        let started_at = Instant::now();
-        let seed = scenario.seed;
-        let report = run_with_budget(plan_of(scenario, seed), budget);
-        SwarmRun { swarm: self, seed, peers: scenario.peers, report, wall: started_at.elapsed() }
-    }
 }
 
 impl fmt::Display for Swarm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
-}
-
-/// The run of one seed.
-#[derive(Clone, Debug)]
-pub struct SwarmRun {
-    /// The consensus engine.
-    pub swarm: Swarm,
-    /// The seed.
-    pub seed: u64,
-    /// The number of peers.
-    pub peers: u32,
-    /// The result.
-    pub report: RunReport,
-    /// The wall time of the run.
-    pub wall: Duration,
 }
 
 /// Runs a scenario and checks it with the oracles. The scenario must not refer to files.
@@ -137,67 +99,6 @@ pub fn run_scenario(scenario: &Scenario, seed: u64) -> RunReport {
 fn plan_of(scenario: &Scenario, seed: u64) -> ScenarioPlan {
     let no_files = |_: &str| Err(std::io::Error::other("a generated scenario refers to no files"));
     scenario.draw(seed, no_files).expect("a generated scenario is valid")
-}
-
-/// Runs seeds on `jobs` threads, and passes the runs to `on_run` in the order of seeds. If `on_run`
-/// returns `false`, no further runs are started or reported.
-pub fn run_seeds(
-    engine: Swarm,
-    seeds: Range<u64>,
-    jobs: usize,
-    mut on_run: impl FnMut(SwarmRun) -> bool,
-) {
-    run_seeds_within(engine, seeds, u64::MAX, jobs, &mut on_run);
-}
-
-/// Like [`run_seeds`], with a budget of events for each run.
-pub(crate) fn run_seeds_within(
-    engine: Swarm,
-    seeds: Range<u64>,
-    budget: u64,
-    jobs: usize,
-    on_run: &mut dyn FnMut(SwarmRun) -> bool,
-) {
-    let work = |seed, _: &_| Some(try_seed(engine, seed, budget));
-    _ = ParallelMap::new(jobs).run(seeds, work, |run| match run.map(&mut *on_run) {
-        Some(false) => ControlFlow::Break(()),
-        Some(true) | None => ControlFlow::Continue(()),
-    });
-}
-
-/// Runs a seed. A panic becomes a failed run.
-fn try_seed(engine: Swarm, seed: u64, budget: u64) -> SwarmRun {
-    catch_unwind(|| engine.run_within(&engine.varied_scenario(seed, None), budget))
-        .unwrap_or_else(|panic| SwarmRun::not_started(engine, seed, crate::run::reason_of(&*panic)))
-}
-
-impl SwarmRun {
-    /// Whether the run has used up its budget of events. It has then passed all checks so far, but
-    /// perhaps not those of liveness, which come last.
-    pub fn is_cut_short(&self) -> bool {
-        self.report.met.contains_key(CUT_SHORT)
-    }
-
-    /// The failed run of a seed whose scenario could not start.
-    pub const fn not_started(swarm: Swarm, seed: u64, reason: String) -> Self {
-        Self {
-            swarm,
-            seed,
-            peers: 0,
-            report: RunReport::not_started(Verdict::Broken(reason)),
-            wall: Duration::ZERO,
-        }
-    }
-}
-
-/// Two lines that describe a failure: the run, and the command that repeats it.
-pub fn failure(run: &SwarmRun, commit: &str) -> String {
-    let RunReport { verdict, step, at, .. } = &run.report;
-    let SwarmRun { swarm, seed, .. } = run;
-    format!(
-        "FAILED scenario=swarm/{swarm} seed={seed} commit={commit} step={step} time={at}: \
-         {verdict}\nreplay: synod sim replay --swarm {swarm} --seed {seed}"
-    )
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 use synod_consensus::engine::register;
 use synod_scenario::check::{measured, run, swarm};
+use synod_scenario::swarm::{Swarm, SwarmTest};
 
 use super::*;
 
@@ -14,7 +15,7 @@ fn the_swarm_finds_no_failure() {
 /// In this run, a validator that has lost its disk is the only one that has some payments.
 #[test]
 fn nobody_waits_for_the_payments_of_a_retired_validator() {
-    let swarm = synod_scenario::swarm::Swarm::Other(register::<Tendermint>().about().name);
+    let swarm = SwarmTest::of_engine(Swarm::Other(register::<Tendermint>().about().name));
     assert!(swarm.run_seed(1_226_000_557).report.verdict.is_pass());
 }
 
@@ -46,6 +47,6 @@ fn two_silent_validators_of_seven_cost_rounds_and_three_stop_the_chain() {
 /// In this run, 8 of 28 validators are cut off or down, and the links lose 7 % of all messages.
 #[test]
 fn a_proposal_that_was_lost_comes_again_before_the_round_fails() {
-    let swarm = synod_scenario::swarm::Swarm::Other(register::<Tendermint>().about().name);
+    let swarm = SwarmTest::of_engine(Swarm::Other(register::<Tendermint>().about().name));
     assert!(swarm.run_seed(812_271_711).report.verdict.is_pass());
 }

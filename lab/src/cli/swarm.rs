@@ -1,21 +1,17 @@
 //! `synod swarm`: simulates many small networks with random faults, one for each seed, and checks
 //! their safety and liveness.
 
-mod overlay;
-
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::{Serialize, Serializer};
-use synod_scenario::Scenario;
-use synod_scenario::config::GossipConfig;
 use synod_scenario::overlay::Overlay;
-use synod_scenario::swarm::{EVENT_BUDGET, Swarm, SwarmRun, failure};
+use synod_scenario::swarm::{EVENT_BUDGET, SeedRun, Swarm, SwarmTest};
 
 use super::COMMIT;
-use super::sim::batch;
+use super::signals::workers;
+use super::sim::simulation_threads;
 use crate::exit::Exit;
 use crate::shell::{Shell, render};
 use crate::units::{format_count, format_duration};
@@ -68,6 +64,9 @@ pub(super) struct SwarmArgs {
 struct SwarmReport {
     /// The commit that the program was built from.
     commit: &'static str,
+    /// The name of the tested overlay, if there is no chain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    overlay: Option<&'static str>,
     /// Whether a signal interrupted the command.
     interrupted: bool,
     /// The first seed.
@@ -82,6 +81,16 @@ struct SwarmReport {
     seeds_per_second: f64,
     /// The run that took the most wall time.
     slowest: SlowestRun,
+    /// What has happened on the chains, if an engine is tested.
+    #[serde(flatten)]
+    chains: Option<ChainTotals>,
+    /// The failed runs.
+    failures: Vec<Failure>,
+}
+
+/// The sums over the runs of an engine.
+#[derive(Debug, Default, Serialize)]
+struct ChainTotals {
     /// The number of simulated events in all runs.
     events: u64,
     /// The number of blocks made.
@@ -95,8 +104,6 @@ struct SwarmReport {
     runs_with: BTreeMap<&'static str, u64>,
     /// The seeds whose runs have used up their budget of events, without a failure so far.
     cut_short: Vec<u64>,
-    /// The failed runs.
-    failures: Vec<Failure>,
 }
 
 /// The slowest run so far. In JSON it is a pair of the seed and the seconds.
@@ -124,22 +131,31 @@ impl Serialize for SlowestRun {
 #[derive(Debug, Serialize)]
 struct Failure {
     seed: u64,
-    /// The number of simulation steps before the failure.
-    step: u64,
-    /// The virtual time of the failure, in seconds with nine decimals.
-    time: String,
+    /// When the run of an engine has failed.
+    #[serde(flatten)]
+    moment: Option<Moment>,
     /// The verdict and its reason.
     reason: String,
-    /// The printed report of the failure.
-    #[serde(skip)]
-    text: String,
     /// The command that replays the run.
     replay: String,
 }
 
+/// A point in a run.
+#[derive(Debug, Serialize)]
+struct Moment {
+    /// The number of simulation steps before it.
+    step: u64,
+    /// The virtual time, in seconds with nine decimals.
+    time: String,
+}
+
 impl SwarmArgs {
-    fn range(&self) -> RangeInclusive<u64> {
-        self.first_seed..=self.first_seed + self.seeds - 1
+    fn test(&self) -> SwarmTest {
+        if let Some(overlay) = self.overlay {
+            return SwarmTest::of_overlay(overlay);
+        }
+        let test = SwarmTest::of_engine(self.engine).with_gossip(self.gossip.as_deref());
+        if self.whole { test } else { test.with_budget(EVENT_BUDGET) }
     }
 
     fn jobs(&self) -> usize {
@@ -149,125 +165,152 @@ impl SwarmArgs {
 }
 
 pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Exit {
-    if let Some(overlay) = args.overlay {
-        return overlay::run(shell, args, overlay);
-    }
-    let swarm = args.engine;
     let start = Instant::now();
     let bar = shell.bar(args.seeds);
-    let mut report =
-        SwarmReport { commit: COMMIT, from: args.first_seed, ..SwarmReport::default() };
-    let gossip = args.gossip.clone();
-    let budget = if args.whole { u64::MAX } else { EVENT_BUDGET };
-    let work = move |seed| swarm.run_within(&scenario(swarm, seed, gossip.as_deref()), budget);
-    let option = args.gossip.as_ref().map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
-    let unfinished = batch(args.range(), args.jobs(), work, |seed, run| {
-        let run = run.unwrap_or_else(|broken| SwarmRun::not_started(swarm, seed, broken.reason));
-        report.add(&run, &option);
-        if let Some(failure) =
-            report.failures.last().filter(|failure| failure.seed == seed && !shell.json)
-        {
-            bar.suspend(|| shell.print(&failure.text));
+    let mut report = SwarmReport::new(args.overlay, args.first_seed);
+    let test = args.test();
+    let seeds = args.first_seed..args.first_seed + args.seeds;
+    let on_run = |run: SeedRun| {
+        report.add(&run);
+        if !run.report.verdict.is_pass() && !shell.json {
+            bar.suspend(|| shell.print(&run.failure(COMMIT)));
         }
         bar.inc(1);
-    });
+    };
+    workers::map(simulation_threads(args.jobs()), seeds, move |seed| test.run_seed(seed), on_run);
     bar.finish_and_clear();
-    report.interrupted = unfinished.is_some();
+    report.interrupted = report.runs < args.seeds;
     report.wall_seconds = start.elapsed().as_secs_f64();
     report.seeds_per_second = report.runs as f64 / report.wall_seconds.max(1e-9);
-    shell.result(&report, || text(shell, &report));
-    exit(report.failures.is_empty(), report.interrupted)
-}
-
-/// The scenario of a seed, with the gossip that has this name, if there is one.
-pub(super) fn scenario(swarm: Swarm, seed: u64, gossip: Option<&str>) -> Scenario {
-    swarm.varied_scenario(seed, gossip.and_then(GossipConfig::named).as_ref())
-}
-
-const fn exit(has_passed: bool, is_interrupted: bool) -> Exit {
-    match (has_passed, is_interrupted) {
+    shell.result(&report, || report.text(shell));
+    match (report.failures.is_empty(), report.interrupted) {
         (false, _) => Exit::Check,
         (true, true) => Exit::Interrupted,
         (true, false) => Exit::Ok,
     }
 }
 
-/// The words before the number of seeds in a report.
-const fn partial(is_interrupted: bool) -> &'static str {
-    if is_interrupted { "interrupted after " } else { "" }
-}
-
 impl SwarmReport {
-    /// `option` ends the command that replays the run.
-    fn add(&mut self, run: &SwarmRun, option: &str) {
-        let SwarmRun { seed, report: run_report, wall, .. } = run;
-        let kind = run_report.verdict.kind().to_string();
-        *self.verdicts.entry(kind).or_default() += 1;
-        self.runs += 1;
-        self.events += run_report.events;
-        self.blocks += run_report.blocks;
-        self.payments += run_report.payments;
-        self.forged_refused += run_report.refused;
-        for (name, count) in &run_report.met {
-            *self.runs_with.entry(name).or_default() += u64::from(*count > 0);
+    fn new(overlay: Option<Overlay>, from: u64) -> Self {
+        Self {
+            commit: COMMIT,
+            overlay: overlay.map(Overlay::name),
+            from,
+            chains: overlay.is_none().then(ChainTotals::default),
+            ..Self::default()
         }
-        self.cut_short.extend(run.is_cut_short().then_some(*seed));
-        self.slowest.update(*seed, *wall);
-        if !run_report.verdict.is_pass() {
-            let text = failure(run, COMMIT) + option;
-            let replay = text
-                .lines()
-                .last()
-                .and_then(|line| line.strip_prefix("replay: "))
-                .unwrap_or_default();
+    }
+
+    fn add(&mut self, run: &SeedRun) {
+        *self.verdicts.entry(run.verdict()).or_default() += 1;
+        self.runs += 1;
+        self.slowest.update(run.seed, run.wall);
+        if let Some(chains) = &mut self.chains {
+            chains.add(run);
+        }
+        if !run.report.verdict.is_pass() {
+            let moment = || Moment { step: run.report.step, time: run.report.at.to_string() };
             self.failures.push(Failure {
-                seed: *seed,
-                step: run_report.step,
-                time: run_report.at.to_string(),
-                reason: run_report.verdict.to_string(),
-                replay: replay.to_owned(),
-                text,
+                seed: run.seed,
+                moment: self.chains.is_some().then(moment),
+                reason: run.verdict_with_reason(),
+                replay: run.test.replay_command(run.seed),
             });
         }
     }
+
+    fn text(&self, shell: Shell) -> String {
+        let mut table = shell.table(&["VERDICT", "#SEEDS"]);
+        for (verdict, count) in &self.verdicts {
+            table.add_row([verdict.clone(), count.to_string()]);
+        }
+        let took = format_duration(Duration::from_secs_f64(self.wall_seconds));
+        let slowest = format_duration(self.slowest.wall);
+        let mut lines = vec![format!(
+            "{}\n\n{}{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}",
+            render(&table),
+            if self.interrupted { "interrupted after " } else { "" },
+            self.runs,
+            self.seeds_per_second,
+            self.slowest.seed,
+        )];
+        lines.extend(self.chains.iter().flat_map(|chains| chains.lines(self.runs)));
+        lines.join("\n")
+    }
 }
 
-fn text(shell: Shell, report: &SwarmReport) -> String {
-    let mut table = shell.table(&["VERDICT", "#SEEDS"]);
-    for (verdict, count) in &report.verdicts {
-        table.add_row([verdict.clone(), count.to_string()]);
+impl ChainTotals {
+    fn add(&mut self, run: &SeedRun) {
+        self.events += run.report.events;
+        self.blocks += run.report.blocks;
+        self.payments += run.report.payments;
+        self.forged_refused += run.report.refused;
+        for (name, count) in &run.report.met {
+            *self.runs_with.entry(name).or_default() += u64::from(*count > 0);
+        }
+        self.cut_short.extend(run.is_cut_short().then_some(run.seed));
     }
-    let took = format_duration(Duration::from_secs_f64(report.wall_seconds));
-    let slowest = format_duration(report.slowest.wall);
-    let formatted = |count: u64| format_count(count as f64);
-    let runs_with = report.runs_with.iter().filter(|(_, runs)| **runs > 0);
-    let runs_with: Vec<String> =
-        runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
-    let cut_short = match report.cut_short.len() {
-        0 => String::new(),
-        count => format!(
-            "\n{count} of {} runs passed until they were cut short after {} events; `--whole` runs \
-             them to the end",
-            report.runs,
-            formatted(EVENT_BUDGET)
-        ),
-    };
-    format!(
-        "{}\n\n{}{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}\n{} events, \
-         {} blocks, {} payments, {} forged items refused\nruns by event: {}{cut_short}",
-        render(&table),
-        partial(report.interrupted),
-        report.runs,
-        report.seeds_per_second,
-        report.slowest.seed,
-        formatted(report.events),
-        formatted(report.blocks),
-        formatted(report.payments),
-        formatted(report.forged_refused),
-        runs_with.join(", "),
-    )
+
+    /// The lines of a report on this many runs.
+    fn lines(&self, runs: u64) -> Vec<String> {
+        let formatted = |count: u64| format_count(count as f64);
+        let runs_with = self.runs_with.iter().filter(|(_, runs)| **runs > 0);
+        let runs_with: Vec<String> =
+            runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
+        let mut lines = vec![
+            format!(
+                "{} events, {} blocks, {} payments, {} forged items refused",
+                formatted(self.events),
+                formatted(self.blocks),
+                formatted(self.payments),
+                formatted(self.forged_refused),
+            ),
+            format!("runs by event: {}", runs_with.join(", ")),
+        ];
+        if !self.cut_short.is_empty() {
+            lines.push(format!(
+                "{} of {runs} runs passed until they were cut short after {} events; `--whole` \
+                 runs them to the end",
+                self.cut_short.len(),
+                formatted(EVENT_BUDGET)
+            ));
+        }
+        lines
+    }
 }
 
 /// The largest value of `--first-seed` and of `--seeds`. Even with both, every seed fits into a
 /// signed 64-bit integer, as scenario files have them.
 const SEEDS_MAX: u64 = 1 << 62;
+
+#[cfg(test)]
+mod tests {
+    use synod_scenario::oracle::Verdict;
+
+    use super::*;
+
+    /// The sorted names of the fields of a report with one failure, and of that failure.
+    fn fields(overlay: Option<Overlay>) -> [String; 2] {
+        let test = overlay.map_or(SwarmTest::of_engine(Swarm::Pow), SwarmTest::of_overlay);
+        let mut run = test.with_budget(1_000).run_seed(1);
+        run.report.verdict = Verdict::NoProgress("stuck".to_owned());
+        let mut report = SwarmReport::new(overlay, 1);
+        report.add(&run);
+        let json = serde_json::to_value(&report).expect("a report is valid JSON");
+        [&json, &json["failures"][0]].map(|value| {
+            let mut names = Vec::from_iter(value.as_object().expect("an object").keys().cloned());
+            names.sort();
+            names.join(" ")
+        })
+    }
+
+    #[test]
+    fn only_the_report_of_an_engine_has_the_fields_of_chains() {
+        let of_engine = "blocks commit cut_short events failures forged_refused from interrupted \
+                         payments runs runs_with seeds_per_second slowest verdicts wall_seconds";
+        assert_eq!(fields(None), [of_engine, "reason replay seed step time"]);
+        let of_overlay = "commit failures from interrupted overlay runs seeds_per_second slowest \
+                          verdicts wall_seconds";
+        assert_eq!(fields(Some(Overlay::Index)), [of_overlay, "reason replay seed"]);
+    }
+}

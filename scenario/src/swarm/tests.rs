@@ -1,6 +1,7 @@
 //! Fixed seeds of all engines, and properties of generated scenarios.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use synod_consensus::adversary::Behaviour;
 use synod_sim::model::Topology;
@@ -40,9 +41,9 @@ fn run_all(engine: Swarm, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
     let mut failures = Vec::new();
     let mut occurrences = BTreeMap::new();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    run_seeds(engine, seeds, cores, |run| {
+    SwarmTest::of_engine(engine).run_seeds(seeds, cores, |run| {
         if !run.report.verdict.is_pass() {
-            failures.push(failure(&run, "unknown"));
+            failures.push(run.failure("unknown"));
         }
         for (name, count) in run.report.met {
             *occurrences.entry(name).or_default() += u64::from(count > 0);
@@ -101,7 +102,7 @@ fn pbft_passes_all_oracles_despite_random_faults_and_adversaries() {
 fn results_do_not_depend_on_the_number_of_threads() {
     let digests = |jobs| {
         let mut digests = Vec::new();
-        run_seeds(Swarm::Pow, 0..6, jobs, |run| {
+        SwarmTest::of_engine(Swarm::Pow).run_seeds(0..6, jobs, |run| {
             digests.push((run.seed, run.report.digest));
             true
         });
@@ -118,8 +119,8 @@ fn results_do_not_depend_on_the_number_of_threads() {
 #[test]
 fn a_run_beyond_its_budget_is_cut_short_and_says_so() {
     let scenario = Swarm::Pow.varied_scenario(1, None);
-    let whole = Swarm::Pow.run(&scenario);
-    let within = |budget| Swarm::Pow.run_within(&scenario, budget);
+    let whole = SwarmTest::of_engine(Swarm::Pow).run(&scenario);
+    let within = |budget| SwarmTest::of_engine(Swarm::Pow).with_budget(budget).run(&scenario);
     let short = within(whole.report.events / 4);
     assert!(short.is_cut_short() && short.report.verdict.is_pass(), "{short:?}");
     assert!(short.report.events < whole.report.events, "{short:?}");
@@ -131,7 +132,7 @@ fn a_run_beyond_its_budget_is_cut_short_and_says_so() {
 #[test]
 fn a_swarm_that_is_stopped_reports_no_more_runs() {
     let mut reported = Vec::new();
-    run_seeds(Swarm::Pow, 3..1_000_000, 2, |run| {
+    SwarmTest::of_engine(Swarm::Pow).run_seeds(3..1_000_000, 2, |run| {
         reported.push(run.seed);
         run.seed < 5
     });

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use synod_scenario::oracle::{Verdict, run_with_oracles};
-use synod_scenario::overlay::{Overlay, replay_command};
-use synod_scenario::swarm::run_scenario;
+use synod_scenario::overlay::Overlay;
+use synod_scenario::swarm::{SwarmTest, run_scenario};
 use synod_sim::model::{Distribution, Span};
 
 use crate::plan;
@@ -16,9 +16,9 @@ fn small_networks_recover_from_faults() {
     for overlay in Overlay::ALL {
         let mut runs_with: BTreeMap<&str, u64> = BTreeMap::new();
         for seed in 0..SEEDS {
-            let report = run_scenario(&overlay.scenario(seed), seed);
-            assert_eq!(report.verdict, Verdict::Pass, "{}", replay_command(overlay, seed));
-            for (name, count) in report.met {
+            let run = SwarmTest::of_overlay(overlay).run_seed(seed);
+            assert_eq!(run.report.verdict, Verdict::Pass, "{}", run.failure("this"));
+            for (name, count) in run.report.met {
                 *runs_with.entry(name).or_default() += u64::from(count > 0);
             }
         }

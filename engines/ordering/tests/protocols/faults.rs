@@ -3,19 +3,23 @@
 use synod_scenario::Watch;
 use synod_scenario::check::twins;
 use synod_scenario::measure::{MeasureParams, measure};
-use synod_scenario::swarm::{Swarm, failure};
+use synod_scenario::swarm::{Swarm, SwarmTest};
 
 use crate::{engine, plan, window};
+
+fn swarm_of(name: &str) -> SwarmTest {
+    SwarmTest::of_engine(Swarm::Other(engine(name).about().name))
+}
 
 /// Runs the small networks among the first seeds, whose number `SYNOD_SEEDS` sets. A large one can
 /// take a minute here; `synod swarm --whole` runs these too.
 fn assert_survives(name: &str) {
     let seeds = std::env::var("SYNOD_SEEDS").map_or(20, |count| count.parse().expect("a number"));
-    let swarm = Swarm::Other(engine(name).about().name);
+    let swarm = swarm_of(name);
     let mut timeouts = 0;
     for seed in (1..seeds).filter(|seed| swarm.scenario(*seed).peers <= 6) {
         let run = swarm.run_seed(seed);
-        assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+        assert!(run.report.verdict.is_pass(), "{}", run.failure("this"));
         timeouts += run.report.met.get("timeouts").unwrap_or(&0);
     }
     assert!(timeouts > 0);
@@ -34,8 +38,8 @@ fn hotstuff_survives_the_swarm() {
 /// Three of ten validators are cut off, and the others lose messages. Failed rounds grow long.
 #[test]
 fn a_bare_quorum_of_hotstuff_commits_over_lossy_links() {
-    let run = Swarm::Other(engine("hotstuff").about().name).run_seed(61_001_000);
-    assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+    let run = swarm_of("hotstuff").run_seed(61_001_000);
+    assert!(run.report.verdict.is_pass(), "{}", run.failure("this"));
 }
 
 #[test]
@@ -56,8 +60,8 @@ fn simplex_survives_the_swarm() {
 /// No coin is left for a last payment, and a peer lacks the last block when the backlog ends.
 #[test]
 fn a_run_without_a_last_payment_gets_time_to_agree() {
-    let run = Swarm::Other(engine("jolteon").about().name).run_seed(63_001_529);
-    assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+    let run = swarm_of("jolteon").run_seed(63_001_529);
+    assert!(run.report.verdict.is_pass(), "{}", run.failure("this"));
 }
 
 #[test]
@@ -68,15 +72,15 @@ fn snowman_survives_the_swarm() {
 /// All three validators crash at once, after one of them has accepted a block.
 #[test]
 fn snowman_goes_on_after_a_restart_of_all() {
-    let run = Swarm::Other(engine("snowman").about().name).run_seed(61_000_939);
-    assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+    let run = swarm_of("snowman").run_seed(61_000_939);
+    assert!(run.report.verdict.is_pass(), "{}", run.failure("this"));
 }
 
 /// After restarts, two validators prefer one block and two another.
 #[test]
 fn snowman_leaves_a_tie_between_equal_camps() {
-    let run = Swarm::Other(engine("snowman").about().name).run_seed(62_000_220);
-    assert!(run.report.verdict.is_pass(), "{}", failure(&run, "this"));
+    let run = swarm_of("snowman").run_seed(62_000_220);
+    assert!(run.report.verdict.is_pass(), "{}", run.failure("this"));
 }
 
 #[test]

@@ -17,17 +17,15 @@ use crate::cli::signals::workers;
 /// Runs `work` for every seed on `jobs` threads, and passes the results to `on_result` in the order
 /// of the seeds. After a signal no further seed is run. Returns the first seed without a result, if
 /// there is one.
-pub(in crate::cli) fn batch<T: Send + 'static>(
+pub(super) fn batch<T: Send + 'static>(
     seeds: RangeInclusive<u64>,
     jobs: usize,
     work: impl Fn(u64) -> T + Send + Sync + 'static,
     mut on_result: impl FnMut(u64, Result<T, Broken>),
 ) -> Option<u64> {
-    silence_panics();
     let mut unreported = seeds.clone();
-    let threads = ParallelMap::new(jobs).named(THREAD_NAME);
     let run = move |seed| catch_panic(|| work(seed));
-    workers::map(threads, seeds, run, |result| {
+    workers::map(simulation_threads(jobs), seeds, run, |result| {
         on_result(unreported.next().expect("each result has a seed"), result);
     });
     unreported.next()
@@ -41,6 +39,12 @@ pub(super) fn single<T: Send + 'static>(
     let mut only = None;
     batch(seed..=seed, 1, work, |_, result| only = Some(result));
     only
+}
+
+/// Threads that do not print their panics, for work that reports them as failures.
+pub(in crate::cli) fn simulation_threads(jobs: usize) -> ParallelMap {
+    silence_panics();
+    ParallelMap::new(jobs).named(THREAD_NAME)
 }
 
 /// Runs `work` and converts a panic to a failure at step 0.

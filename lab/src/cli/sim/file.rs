@@ -10,7 +10,7 @@ use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_localnet::scenario::RealScenario;
 use synod_machine::text;
 use synod_scenario::overlay::Overlay;
-use synod_scenario::swarm::Swarm;
+use synod_scenario::swarm::{Swarm, SwarmTest};
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;
 
@@ -56,7 +56,7 @@ impl SeededScenario {
             let swarm = self.swarm.unwrap_or(Swarm::Pow);
             let gossip = self.gossip.as_deref();
             let option = gossip.map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
-            let scenario = crate::cli::swarm::scenario(swarm, self.seed, gossip);
+            let scenario = SwarmTest::of_engine(swarm).with_gossip(gossip).scenario(self.seed);
             (swarm.name(), format!("--swarm {swarm}{option}"), scenario)
         };
         let path = Path::new("swarm").join(name);

@@ -1,0 +1,213 @@
+//! Runs the seeds of a swarm test, and describes their failures.
+
+use std::fmt;
+use std::ops::{ControlFlow, Range};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::{Duration, Instant};
+
+use synod_parallel::ParallelMap;
+
+use super::{Swarm, plan_of};
+use crate::config::{GossipConfig, Scenario};
+use crate::oracle::{CUT_SHORT, RunReport, Verdict, VerdictKind, run_with_budget};
+use crate::overlay::Overlay;
+use crate::run::reason_of;
+
+/// The swarm test of a consensus engine or of an overlay.
+#[derive(Clone, Copy, Debug)]
+pub struct SwarmTest {
+    subject: Subject,
+    /// The name of the gossip of all runs of an engine.
+    gossip: Option<&'static str>,
+    budget: u64,
+}
+
+/// What a swarm tests.
+#[derive(Clone, Copy, Debug)]
+enum Subject {
+    Engine(Swarm),
+    Overlay(Overlay),
+}
+
+impl SwarmTest {
+    /// Tests a consensus engine, with a random kind of gossip for each seed.
+    pub const fn of_engine(engine: Swarm) -> Self {
+        Self { subject: Subject::Engine(engine), gossip: None, budget: u64::MAX }
+    }
+
+    /// Tests an overlay or a search protocol, in networks without a chain.
+    pub const fn of_overlay(overlay: Overlay) -> Self {
+        Self { subject: Subject::Overlay(overlay), gossip: None, budget: u64::MAX }
+    }
+
+    /// Gives all runs of an engine this kind of gossip, if it is one of [`GossipConfig::KINDS`].
+    #[must_use]
+    pub fn with_gossip(self, kind: Option<&str>) -> Self {
+        Self { gossip: GossipConfig::KINDS.into_iter().find(|known| kind == Some(known)), ..self }
+    }
+
+    /// [Cuts a run short](SeedRun::is_cut_short) once it has had this many events, such as
+    /// [`EVENT_BUDGET`](super::EVENT_BUDGET), unless its chain has stopped growing.
+    #[must_use]
+    pub const fn with_budget(self, events: u64) -> Self {
+        Self { budget: events, ..self }
+    }
+
+    /// Generates the scenario of a seed.
+    pub fn scenario(self, seed: u64) -> Scenario {
+        match self.subject {
+            Subject::Engine(engine) => {
+                engine.varied_scenario(seed, self.gossip.and_then(GossipConfig::named).as_ref())
+            }
+            Subject::Overlay(overlay) => overlay.scenario(seed),
+        }
+    }
+
+    /// Runs a generated scenario and checks it with the oracles.
+    pub fn run(self, scenario: &Scenario) -> SeedRun {
+        let started_at = Instant::now();
+        let seed = scenario.seed;
+        let report = run_with_budget(plan_of(scenario, seed), self.budget);
+        SeedRun { test: self, seed, peers: scenario.peers, report, wall: started_at.elapsed() }
+    }
+
+    /// Runs the scenario of a seed. A panic becomes a failed run.
+    pub fn run_seed(self, seed: u64) -> SeedRun {
+        catch_unwind(AssertUnwindSafe(|| self.run(&self.scenario(seed)))).unwrap_or_else(|panic| {
+            let report = RunReport::not_started(Verdict::Broken(reason_of(&*panic)));
+            SeedRun { test: self, seed, peers: 0, report, wall: Duration::ZERO }
+        })
+    }
+
+    /// Runs seeds on `jobs` threads, and passes the runs to `on_run` in the order of seeds. If
+    /// `on_run` returns `false`, no further runs are started or reported.
+    pub fn run_seeds(
+        self,
+        seeds: Range<u64>,
+        jobs: usize,
+        mut on_run: impl FnMut(SeedRun) -> bool,
+    ) {
+        let work = |seed, _: &_| Some(self.run_seed(seed));
+        _ = ParallelMap::new(jobs).run(seeds, work, |run| match run.map(&mut on_run) {
+            Some(false) => ControlFlow::Break(()),
+            Some(true) | None => ControlFlow::Continue(()),
+        });
+    }
+
+    /// The command that repeats the run of a seed.
+    pub fn replay_command(self, seed: u64) -> String {
+        match self.subject {
+            Subject::Engine(engine) => {
+                let gossip =
+                    self.gossip.map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
+                format!("synod sim replay --swarm {engine} --seed {seed}{gossip}")
+            }
+            Subject::Overlay(overlay) => {
+                format!("synod swarm --overlay {overlay} --first-seed {seed} --seeds 1")
+            }
+        }
+    }
+}
+
+/// The name of the engine or overlay.
+impl fmt::Display for SwarmTest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.subject {
+            Subject::Engine(engine) => engine.fmt(f),
+            Subject::Overlay(overlay) => overlay.fmt(f),
+        }
+    }
+}
+
+/// The run of one seed.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SeedRun {
+    /// The test that it belongs to.
+    pub test: SwarmTest,
+    /// The seed.
+    pub seed: u64,
+    /// The number of peers.
+    pub peers: u32,
+    /// The result.
+    pub report: RunReport,
+    /// The wall time of the run.
+    pub wall: Duration,
+}
+
+impl SeedRun {
+    /// Whether the run has used up its budget of events. It has then passed all checks so far, but
+    /// perhaps not those of liveness, which come last.
+    pub fn is_cut_short(&self) -> bool {
+        self.report.met.contains_key(CUT_SHORT)
+    }
+
+    /// The verdict as reports count it, such as `pass` or `no progress`. Those of overlays name no
+    /// oracle, and count exceeded bounds as divergence.
+    pub fn verdict(&self) -> String {
+        match (self.test.subject, self.report.verdict.kind()) {
+            (Subject::Overlay(_), VerdictKind::OverBounds) => VerdictKind::Diverged.to_string(),
+            (Subject::Overlay(_), VerdictKind::Unsafe(_)) => "unsafe".to_owned(),
+            (_, kind) => kind.to_string(),
+        }
+    }
+
+    /// The [`verdict`](Self::verdict), followed by the reason of a failure.
+    pub fn verdict_with_reason(&self) -> String {
+        match &self.report.verdict {
+            Verdict::Broken(reason)
+            | Verdict::Diverged(reason)
+            | Verdict::NoProgress(reason)
+            | Verdict::OverBounds(reason)
+            | Verdict::Unsafe(_, reason) => format!("{}: {reason}", self.verdict()),
+            Verdict::Pass => self.verdict(),
+        }
+    }
+
+    /// Two lines that describe a failure: the run, and the command that repeats it.
+    pub fn failure(&self, commit: &str) -> String {
+        let Self { test, seed, report, .. } = self;
+        let moment = match test.subject {
+            Subject::Engine(_) => format!(" step={} time={}", report.step, report.at),
+            Subject::Overlay(_) => String::new(),
+        };
+        format!(
+            "FAILED scenario=swarm/{test} seed={seed} commit={commit}{moment}: {}\nreplay: {}",
+            self.verdict_with_reason(),
+            test.replay_command(*seed)
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::oracle::Oracle;
+
+    fn unsafe_run(test: SwarmTest) -> SeedRun {
+        let report = RunReport::not_started(Verdict::Unsafe(Oracle::Promise, "lost".to_owned()));
+        SeedRun { test, seed: 7, peers: 4, report, wall: Duration::ZERO }
+    }
+
+    #[test]
+    fn a_failure_names_its_run_and_the_command_that_repeats_it() {
+        let chain = unsafe_run(SwarmTest::of_engine(Swarm::Pbft).with_gossip(Some("mesh")));
+        assert_eq!(
+            chain.failure("abc"),
+            "FAILED scenario=swarm/pbft seed=7 commit=abc step=0 time=0.000000000s: unsafe \
+             (promise): lost\nreplay: synod sim replay --swarm pbft --seed 7 --gossip mesh"
+        );
+        let overlay = unsafe_run(SwarmTest::of_overlay(Overlay::Chord));
+        assert_eq!(
+            overlay.failure("abc"),
+            "FAILED scenario=swarm/chord seed=7 commit=abc: unsafe: lost\nreplay: synod swarm \
+             --overlay chord --first-seed 7 --seeds 1"
+        );
+    }
+
+    #[test]
+    fn a_panic_before_the_run_is_a_failure_of_its_seed() {
+        let run = SwarmTest::of_engine(Swarm::Other("unknown")).run_seed(3);
+        assert_eq!((run.seed, run.verdict().as_str()), (3, "broken"));
+    }
+}
