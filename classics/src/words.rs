@@ -1,19 +1,6 @@
 //! Times, counts and messages as the stories tell them.
 
-use std::time::Duration;
-
-/// A duration with about three digits.
-pub(crate) fn span(span: Duration) -> String {
-    let ms = span.as_secs_f64() * 1e3;
-    let (value, unit) = if ms < 999.5 { (ms, "ms") } else { (ms / 1e3, "s") };
-    let digits = format!("{value:.*}", usize::from(value < 99.95) + usize::from(value < 9.995));
-    let digits = if digits.contains('.') {
-        digits.trim_end_matches('0').trim_end_matches('.')
-    } else {
-        &digits
-    };
-    format!("{digits} {unit}")
-}
+pub(crate) use synod_experiment::duration::format_duration as span;
 
 /// A number with a noun whose plural ends in s.
 pub(crate) fn count(number: usize, noun: &str) -> String {
@@ -39,10 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_and_messages_are_short() {
-        let spans = [0, 1_250, 12_340, 100_000, 999_600, 30_040_000]
-            .map(|us| span(Duration::from_micros(us)));
-        assert_eq!(spans, ["0 ms", "1.25 ms", "12.3 ms", "100 ms", "1 s", "30 s"]);
+    fn messages_are_short() {
         assert_eq!(message("PreCommit { round: 2, value: \"a\" }"), "pre-commit(round 2, value a)");
     }
 }

@@ -12,6 +12,7 @@ mod columns;
 pub mod config;
 mod definition;
 pub mod diff;
+pub mod duration;
 pub mod effort;
 mod error;
 pub mod escape;

@@ -1,7 +1,10 @@
 //! Metrics, quantities and parts of a grid in words.
 
+use std::time::Duration;
+
 use synod_scenario::metrics::Unit;
 
+use crate::duration::format_duration;
 use crate::summary::{Axis, Estimate, Metric, number_with_unit};
 
 /// What people call a metric.
@@ -77,8 +80,8 @@ fn with_prefix(value: f64, unit: &str) -> (f64, String) {
 
 /// A value with a unit, such as `50 ms` or `1 MB`.
 pub(crate) fn amount(value: f64, unit: &str) -> String {
-    if unit == "s" && value >= 120.0 && value % 60.0 == 0.0 {
-        return format!("{} min", number(value / 60.0));
+    if let ("s", Ok(span)) = (unit, Duration::try_from_secs_f64(value)) {
+        return format_duration(span);
     }
     let (factor, unit) = with_prefix(value, unit);
     format!("{}{unit}", number(value * factor))

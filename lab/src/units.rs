@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+pub(crate) use synod_experiment::duration::format_duration;
 use synod_ledger::{Amount, ParseAmountError};
 use synod_machine::Decimal;
 use synod_scenario::input;
@@ -69,20 +70,6 @@ fn number(text: &str) -> Option<f64> {
 
 fn wrong(expected: &'static str, text: &str) -> ModelError {
     ModelError::Form { expected, got: text.to_owned() }
-}
-
-/// Formats a duration for people, such as `12 ms`, `2.35 s` or `1 m 35 s`.
-pub(crate) fn format_duration(span: Duration) -> String {
-    let millis = span.as_millis();
-    match millis {
-        0 if span.is_zero() => "0 s".to_owned(),
-        0 => format!("{} µs", span.as_micros()),
-        1..1_000 => format!("{millis} ms"),
-        1_000..60_000 if millis.is_multiple_of(1_000) => format!("{} s", millis / 1_000),
-        1_000..60_000 => format!("{:.2} s", span.as_secs_f64()),
-        60_000..3_600_000 => format!("{} m {} s", millis / 60_000, millis / 1_000 % 60),
-        _ => format!("{} h {} m", millis / 3_600_000, millis / 60_000 % 60),
-    }
 }
 
 /// Formats a count with a suffix for large ones, such as `48.2k` or `1.25M`.
@@ -174,14 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_and_counts_are_formatted_in_a_suitable_unit() {
-        assert_eq!(format_duration(Duration::ZERO), "0 s");
-        assert_eq!(format_duration(Duration::from_micros(120)), "120 µs");
-        assert_eq!(format_duration(Duration::from_millis(12)), "12 ms");
-        assert_eq!(format_duration(Duration::from_secs(2)), "2 s");
-        assert_eq!(format_duration(Duration::from_millis(2346)), "2.35 s");
-        assert_eq!(format_duration(Duration::from_secs(95)), "1 m 35 s");
-        assert_eq!(format_duration(Duration::from_secs(3_720)), "1 h 2 m");
+    fn counts_are_formatted_in_a_suitable_unit() {
         assert_eq!(format_count(48_213.0), "48.2k");
         assert_eq!(format_count(1_250_000.0), "1.25M");
         assert_eq!(format_count(12.0), "12");

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use synod_experiment::duration::format_duration;
 use synod_ledger::{Amount, KeyFileError, PaymentError, TxId};
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
@@ -213,7 +214,7 @@ pub enum LocalnetError {
         reason: String,
     },
     /// The machines of the network did not start in time.
-    #[error("{what} took longer than {}", humantime::format_duration(*limit))]
+    #[error("{what} took longer than {}", format_duration(*limit))]
     MachinesLate {
         /// What was waited for.
         what: String,
@@ -345,7 +346,7 @@ pub enum LocalnetError {
         timeout: Option<Box<LocalnetError>>,
     },
     /// An operation exceeded its time limit.
-    #[error("{what} took longer than {}{}", humantime::format_duration(*limit), tail(log))]
+    #[error("{what} took longer than {}{}", format_duration(*limit), tail(log))]
     TimedOut {
         /// The operation.
         what: String,

@@ -4,6 +4,7 @@ use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use synod_experiment::duration::format_duration;
 use synod_ledger::{
     Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, PaymentBuilder, Tx, TxId,
 };
@@ -205,7 +206,7 @@ async fn wait_at(
             Ok(info) if info.replies.is_some() => return Ok(info),
             Ok(info) => {
                 on_confirmations(info.confirmations);
-                let timeout = humantime::format_duration(wait.timeout);
+                let timeout = format_duration(wait.timeout);
                 format!(
                     "{} of {} confirmations after {timeout}",
                     info.confirmations, wait.confirmations

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::Makers;
+use synod_experiment::duration::DurationForm;
 use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion, VALIDATORS_MAX};
 use synod_machine::Bytes;
 pub use synod_node::config::GossipKind as Gossip;
@@ -422,7 +423,7 @@ impl Settings {
             return contradiction("params", show(self), show(&with_new_params));
         }
         if new.block_time != self.block_time {
-            let show = |duration| humantime::format_duration(duration).to_string();
+            let show = |duration| DurationForm::Argument.format(duration);
             return contradiction("block_time", show(self.block_time), show(new.block_time));
         }
         // The new settings, except that those that may change have their current values.
@@ -525,13 +526,14 @@ mod duration {
     use std::time::Duration;
 
     use serde::{Deserialize, Deserializer, Serializer};
+    use synod_experiment::duration::DurationForm;
     use synod_sim::model::Span;
 
     pub(super) fn serialize<S: Serializer>(
         duration: &Duration,
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&format_args!("{}ms", duration.as_millis()))
+        serializer.serialize_str(&DurationForm::Millis.format(*duration))
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(

@@ -3,6 +3,7 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use synod_consensus::engine::Makers;
+use synod_experiment::duration::format_duration;
 use synod_node::api::types::{Status, WaitingFor, WaitingInfo};
 
 use crate::status::NetworkStatus;
@@ -10,7 +11,7 @@ use crate::status::NetworkStatus;
 /// What a peer waits for, with the time that is left.
 pub fn describe(waiting: &WaitingInfo) -> String {
     match waiting.until_unix_ms.map(time_left) {
-        Some(left) => format!("{} in {}", waiting.message, format_seconds(left)),
+        Some(left) => format!("{} in {}", waiting.message, format_wait(left)),
         None => waiting.message.clone(),
     }
 }
@@ -99,7 +100,7 @@ fn common_reason(
     if let Some(left) = next_win.filter(|left| is_long(*left)) {
         return Some(format!(
             "no stake wins a block soon: the next block is due in {}",
-            format_seconds(left)
+            format_wait(left)
         ));
     }
     let hashes = waiting.iter().filter_map(|(_, info)| info.hashes).reduce(f64::max)?;
@@ -110,7 +111,7 @@ fn common_reason(
     let expected = Duration::try_from_secs_f64(hashes / hash_rate)
         .ok()
         .filter(|wait| is_measured && is_long(*wait))?;
-    Some(format!("the hash rate has fallen: a block takes {} on average", format_seconds(expected)))
+    Some(format!("the hash rate has fallen: a block takes {} on average", format_wait(expected)))
 }
 
 fn time_left(until_unix_ms: u64) -> Duration {
@@ -118,14 +119,10 @@ fn time_left(until_unix_ms: u64) -> Duration {
     Duration::from_millis(until_unix_ms).saturating_sub(now)
 }
 
-/// Formats a duration in seconds, or in minutes or hours if it is long.
-fn format_seconds(span: Duration) -> String {
+/// Formats a wait in whole seconds.
+fn format_wait(wait: Duration) -> String {
     // A wait of a moment is still a wait.
-    match span.as_secs().max(1) {
-        seconds @ ..120 => format!("{seconds} s"),
-        seconds @ ..7_200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h", seconds / 3_600),
-    }
+    format_duration(Duration::from_secs(wait.as_secs().max(1)))
 }
 
 /// A wait for more than this many block times is worth a reason: by chance, it happens once in 150
@@ -166,10 +163,7 @@ mod tests {
     #[test]
     fn a_deadline_is_shown_as_the_time_that_is_left() {
         let soon = time_left(0);
-        assert_eq!((soon, format_seconds(soon)), (Duration::ZERO, "1 s".to_owned()));
-        assert_eq!(format_seconds(Duration::from_secs(119)), "119 s");
-        assert_eq!(format_seconds(Duration::from_secs(150)), "2 min");
-        assert_eq!(format_seconds(Duration::from_secs(86_399)), "23 h");
+        assert_eq!((soon, format_wait(soon)), (Duration::ZERO, "1 s".to_owned()));
         let leader =
             info(WaitingFor::Leader, "view 2: no block from its leader peer3 yet; next leader");
         let leader = WaitingInfo { until_unix_ms: Some(1), ..leader };

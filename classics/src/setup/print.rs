@@ -1,6 +1,6 @@
 //! Writes a run as the options that repeat it.
 
-use std::time::Duration;
+use synod_experiment::duration::DurationForm::Argument;
 
 use super::Setup;
 use crate::faults::{Arrival, Episode, When};
@@ -40,8 +40,8 @@ impl Setup {
         if faults.delay != calm.delay || (*faults == calm && !self.classic.shown.is_empty()) {
             options.push(format!(
                 "--delay {}..{}",
-                time_text(faults.delay.min),
-                time_text(faults.delay.max)
+                Argument.format(faults.delay.min),
+                Argument.format(faults.delay.max)
             ));
         }
         options.join(" ")
@@ -49,22 +49,15 @@ impl Setup {
 
     fn episode_text(&self, Episode { nodes, begins, lasts }: &Episode) -> String {
         let begins = match begins {
-            When::At(at) => time_text(*at),
+            When::At(at) => Argument.format(*at),
             When::Moment(moment) => (*moment).to_owned(),
         };
-        let lasts = lasts.map_or("forever".to_owned(), time_text);
+        let lasts = lasts.map_or("forever".to_owned(), |lasts| Argument.format(lasts));
         format!("{}@{begins}+{lasts}", self.names(nodes.iter().copied(), ","))
     }
 
     pub(crate) fn arrival_text(&self, Arrival { from, to, kind }: &Arrival) -> String {
         let kind = kind.as_ref().map(|kind| format!(":{kind}"));
         self.names([*from, *to], ":") + &kind.unwrap_or_default()
-    }
-}
-
-fn time_text(time: Duration) -> String {
-    match time.subsec_nanos() {
-        0 if !time.is_zero() => format!("{}s", time.as_secs()),
-        _ => format!("{}ms", time.as_nanos() as f64 / 1e6),
     }
 }
