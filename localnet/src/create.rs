@@ -18,7 +18,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use synod_consensus::{Chain, PaymentRoute};
-use synod_ledger::{Amount, Balance, PublicKey, SecretKey, Validator, VersionedGenesis};
+use synod_ledger::{Amount, Balance, ChainId, PublicKey, SecretKey, Validator, VersionedGenesis};
 use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind,
 };
@@ -26,13 +26,14 @@ use synod_node::net::{Identity, IdentityError, Multiaddr};
 use synod_scenario::Scenario;
 use synod_scenario::config::Founders;
 
+use crate::deployment::Deployment;
 use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::files;
 use crate::lock::{LOCK, NetworkLock};
 use crate::manifest::{MANIFEST, Manifest, PeerEntry, SCHEMA};
 use crate::ports;
-use crate::scenario::RealScenario;
+use crate::scenario::{Layout, RealScenario};
 use crate::settings::{Settings, Transport, peer_name};
 use crate::wallets::{Wallets, new_key};
 
@@ -55,7 +56,21 @@ pub const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// removed.
 pub fn create(dir: &Path, settings: &Settings) -> Result<NetworkLock, LocalnetError> {
     settings.check()?;
-    create_with(dir, |draft| fill(draft, settings, None))
+    let scenario = settings.scenario()?;
+    let deployment = settings.deployment();
+    create_with(dir, |draft| Founded::new(draft, &scenario, &deployment)?.save(settings, None))
+}
+
+/// As [`create`], for a scenario file. `settings` are those that [`Settings::recording`] gives it.
+pub(crate) fn create_from_scenario(
+    dir: &Path,
+    real: &RealScenario,
+    settings: &Settings,
+) -> Result<NetworkLock, LocalnetError> {
+    create_with(dir, |draft| {
+        real.save(draft)?;
+        Founded::new(draft, real.scenario(), real.deployment())?.save(settings, Some(real.layout()))
+    })
 }
 
 /// As [`create`], with files that `fill` writes to the hidden directory.
@@ -259,56 +274,69 @@ fn check_empty(dir: &Path) -> Result<(), LocalnetError> {
     }
 }
 
-/// Creates the files of a network in `dir`. With a scenario, `settings` are its own.
-pub(crate) fn fill(
-    dir: &Path,
-    settings: &Settings,
-    real_scenario: Option<&RealScenario>,
-) -> Result<(), LocalnetError> {
-    let wallets = Wallets::of(dir);
+/// A new network that has its keys, ports and genesis, but no manifest yet.
+struct Founded<'a> {
+    dir: &'a Path,
+    chain_id: ChainId,
+    peers: Vec<PeerEntry>,
+}
+
+impl<'a> Founded<'a> {
+    /// Writes the wallets, the peers' keys and the genesis to `dir`.
+    fn new(
+        dir: &'a Path,
+        scenario: &Scenario,
+        deployment: &Deployment,
+    ) -> Result<Self, LocalnetError> {
+        let wallets = Wallets::of(dir);
+        let balances = make_wallets(deployment, &wallets)?;
+        let peers = make_peers(dir, scenario.peers as usize, deployment, &wallets)?;
+        let validators =
+            peers.iter().map(|(entry, key)| Validator { name: entry.name.clone(), key: *key });
+        let founders = founders(scenario, deployment, balances, validators.collect());
+        let genesis = scenario.chain.genesis(scenario.peers, &founders);
+        let genesis =
+            genesis.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        check_route(&genesis, scenario.chain.payments.map(Into::into))?;
+        let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
+        files::write(&dir.join(GENESIS), text.as_bytes())?;
+        let peers = peers.into_iter().map(|(entry, _)| entry).collect();
+        Ok(Self { dir, chain_id: genesis.chain_id(), peers })
+    }
+
+    /// Writes the manifest, and the peers' configurations. These follow from the manifest alone,
+    /// because a later `synod up` changes them with it.
+    fn save(self, settings: &Settings, layout: Option<Layout>) -> Result<(), LocalnetError> {
+        let Self { dir, chain_id, peers } = self;
+        let chain_id = chain_id.to_string();
+        let settings = settings.clone();
+        let manifest = Manifest { schema: SCHEMA, chain_id, settings, layout, peers };
+        for (index, entry) in manifest.peers.iter().enumerate() {
+            save_config(&dir.join(&entry.name).join(CONFIG), &node_config(&manifest, index))?;
+        }
+        manifest.save(&dir.join(MANIFEST))
+    }
+}
+
+/// Creates the key files of the wallets. Returns their balances in the genesis.
+fn make_wallets(deployment: &Deployment, wallets: &Wallets) -> Result<Vec<Balance>, LocalnetError> {
     let mut balances = Vec::new();
-    for wallet in &settings.wallets {
-        let key = match wallet.key {
-            Some(key) => SecretKey::from_bytes(key.0),
-            None => wallet_key(settings, &wallet.name)?,
+    for wallet in &deployment.wallets {
+        let key = match (wallet.key, deployment.key_seed()) {
+            (Some(key), _) => SecretKey::from_bytes(key.0),
+            (None, Some(seed)) => SecretKey::from_bytes(seeded_key("play key", seed, &wallet.name)),
+            (None, None) => new_key()?,
         };
-        let address = wallets.add_shared(&wallet.name, &key)?.address;
-        let balance = Balance {
+        balances.push(Balance {
             name: wallet.name.clone(),
-            address,
+            address: wallets.add_shared(&wallet.name, &key)?.address,
             amount: wallet.amount,
             coins: wallet.coins,
             stake: Amount::ZERO,
-        };
-        balances.push(balance);
+        });
     }
-    let peers = make_peers(dir, settings, &wallets)?;
-    let validators: Vec<Validator> = peers
-        .iter()
-        .map(|(entry, key)| Validator { name: entry.name.clone(), key: *key })
-        .collect();
-    let peers = peers.into_iter().map(|(entry, _)| entry).collect();
-    // A scenario's hash rate is divided among its miners, so it counts light peers too.
-    let (scenario, miners) = match real_scenario {
-        Some(real_scenario) => (real_scenario.scenario().clone(), settings.nodes),
-        None => (settings.scenario()?, settings.full_count()),
-    };
-    let mut founders = founders(&scenario, settings, balances, validators);
-    founders.hash_rate = Some(settings.hash_rate.saturating_mul(miners as u64));
-    let genesis = scenario.chain.genesis(scenario.peers, &founders);
-    let genesis = genesis.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
-    genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
-    check_route(&genesis, settings.payments)?;
-    let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
-    files::write(&dir.join(GENESIS), text.as_bytes())?;
-    let chain_id = genesis.chain_id().to_string();
-    real_scenario.map_or(Ok(()), |real_scenario| real_scenario.save(dir))?;
-    let layout = real_scenario.map(RealScenario::layout);
-    let manifest = Manifest { schema: SCHEMA, chain_id, settings: settings.clone(), layout, peers };
-    for (index, entry) in manifest.peers.iter().enumerate() {
-        save_config(&dir.join(&entry.name).join(CONFIG), &node_config(&manifest, index))?;
-    }
-    manifest.save(&dir.join(MANIFEST))
+    Ok(balances)
 }
 
 /// Checks that payments can take a route on the chain of this genesis.
@@ -326,14 +354,11 @@ pub(crate) fn check_route(
 /// also owns the peer's block rewards.
 fn make_peers(
     dir: &Path,
-    settings: &Settings,
+    count: usize,
+    deployment: &Deployment,
     wallets: &Wallets,
 ) -> Result<Vec<(PeerEntry, PublicKey)>, LocalnetError> {
-    let count = settings.nodes;
-    let api_ports: Vec<u16> = match settings.play.as_ref().and_then(|play| play.api_port) {
-        Some(first) => (first..=u16::MAX).take(count).collect(),
-        None => Vec::new(),
-    };
+    let api_ports = deployment.api_ports(count);
     for port in &api_ports {
         let in_use = |source: io::Error| LocalnetError::PortInUse {
             port: *port,
@@ -347,7 +372,7 @@ fn make_peers(
         let name = peer_name(index);
         let data = dir.join(&name).join(DATA);
         files::create_dir(&data)?;
-        let identity = match settings.play.as_ref().and_then(|play| play.seed) {
+        let identity = match deployment.key_seed() {
             Some(seed) => {
                 let stored = Identity::store_new(
                     &data.join(IDENTITY_FILE),
@@ -381,14 +406,6 @@ fn identity_error(data: &Path, error: IdentityError) -> LocalnetError {
     }
 }
 
-/// The key of a new wallet.
-fn wallet_key(settings: &Settings, name: &str) -> Result<SecretKey, LocalnetError> {
-    match settings.play.as_ref().and_then(|play| play.seed) {
-        Some(seed) => Ok(SecretKey::from_bytes(seeded_key("play key", seed, name))),
-        None => new_key(),
-    }
-}
-
 /// The secret key that follows from a seed, for a wallet or peer of this name. Anybody can compute
 /// it.
 fn seeded_key(purpose: &'static str, seed: u64, name: &str) -> [u8; 32] {
@@ -408,14 +425,15 @@ pub fn run_file(data: &Path) -> Option<RunFile> {
 /// What the genesis of real nodes has beside their scenario.
 fn founders(
     scenario: &Scenario,
-    settings: &Settings,
+    deployment: &Deployment,
     wallets: Vec<Balance>,
     nodes: Vec<Validator>,
 ) -> Founders {
-    let is_devnet = settings.play.is_some();
+    let is_devnet = deployment.devnet.is_some();
     let time_unix_ms = if is_devnet { PLAY_START_UNIX_MS } else { now_unix_ms() };
     let mut founders = Founders::simulated(&scenario.chain, time_unix_ms);
-    founders.name.clone_from(&settings.name);
+    founders.name.clone_from(&scenario.name);
+    founders.hash_rate = Some(deployment.hash_rate);
     founders.wallets = wallets;
     founders.nodes = nodes;
     founders.stake_prefix = MINER_PREFIX;

@@ -15,6 +15,7 @@ pub mod block_tree;
 pub mod connectivity;
 pub mod content;
 pub mod create;
+mod deployment;
 pub mod episode;
 mod error;
 pub mod faults;

@@ -143,12 +143,11 @@ impl Network {
         placement: &Placement,
         real_scenario: &RealScenario,
     ) -> Result<PreparedNetwork, LocalnetError> {
-        let settings = real_scenario.settings();
+        let settings = Settings::recording(real_scenario);
         settings.check()?;
         placement.check(&settings)?;
         check_open_files(settings.nodes, process::raise_open_files())?;
-        let fill = |draft: &Path| create::fill(draft, &settings, Some(real_scenario));
-        let lock = create::create_with(&with_parents(dir)?, fill)?;
+        let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario, &settings)?;
         let network = Self::open(dir, program)?;
         Ok(PreparedNetwork { network, lock, created: true, new_ports: Vec::new() })
     }

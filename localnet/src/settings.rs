@@ -1,7 +1,9 @@
-//! The settings of a local network, which can be read from a TOML file. Every setting has a
-//! default.
+//! The settings of a local network: the format of `--config`, and of the section `settings` in
+//! `net.toml`. Every setting has a default. To create a network, they are converted to a scenario
+//! and a deployment.
 
 mod consensus;
+mod recording;
 mod scenario;
 
 use std::collections::BTreeMap;

@@ -9,19 +9,22 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use synod_ledger::{
-    Amount, Balance, ChainId, Coin, Engine, Genesis, Height, LedgerParams, OutPoint,
-    PaymentBuilder, PbftParams, PublicKey, SecretKey, State, Tx, Validator, VersionedGenesis,
+    Amount, Balance, ChainId, Coin, Height, OutPoint, PaymentBuilder, PublicKey, SecretKey, State,
+    Tx, Validator, VersionedGenesis,
 };
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
 use synod_node::net::Identity;
+use synod_scenario::config::Founders;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::BenchReport;
 use super::signature_limit::{NODES as VALIDATORS, SignatureLimit};
+use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::files::ScratchDir;
+use crate::settings::{Consensus, LedgerSettings, Settings};
 use crate::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
 
 /// The number of the payer's coins. They are spent in turn, so that the change of a payment is
@@ -402,8 +405,6 @@ impl PaymentSource {
 }
 
 fn genesis(owner: &SecretKey, keys: &[PublicKey]) -> VersionedGenesis {
-    let now =
-        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let validators = keys.iter().zip(1..);
     let validators =
         validators.map(|(key, number)| Validator { name: format!("validator{number}"), key: *key });
@@ -414,25 +415,17 @@ fn genesis(owner: &SecretKey, keys: &[PublicKey]) -> VersionedGenesis {
         coins: COINS,
         stake: Amount::ZERO,
     };
-    VersionedGenesis::newest(Genesis {
-        name: "bench".into(),
-        time_unix_ms: u64::try_from(now.as_millis()).unwrap_or(u64::MAX),
-        // The same batch size as in `synod up`: up to 1,000 payments.
-        engine: Engine::Pbft(PbftParams {
-            validators: validators.collect(),
-            view_timeout_ms: 2_000,
-            batch_delay_ms: 10,
-            batch_max: 1_000,
-            checkpoint_interval: 100,
-            watermark_window: 200,
-        }),
-        ledger: LedgerParams {
-            subsidy: Amount::ZERO,
-            halving_interval: 100_000,
-            maturity: 1,
-            block_bytes_max: 1 << 20,
-            fee_min: FEE,
-        },
-        balances: vec![balance],
-    })
+    // The engine has the parameters that `synod up` gives it.
+    let settings = Settings {
+        consensus: Consensus::Pbft,
+        nodes: keys.len(),
+        ledger: LedgerSettings { subsidy: Amount::ZERO, fee_min: FEE, ..LedgerSettings::default() },
+        ..Settings::default()
+    };
+    let scenario = settings.scenario().expect("the default parameters are valid");
+    let mut founders = Founders::simulated(&scenario.chain, now_unix_ms());
+    founders.name = "bench".into();
+    founders.wallets = vec![balance];
+    founders.nodes = validators.collect();
+    scenario.chain.genesis(scenario.peers, &founders).expect("the default parameters are valid")
 }

@@ -21,7 +21,8 @@ pub(super) fn of(network: &Network) -> Result<Scenario, LocalnetError> {
     settings.lottery = genesis.lottery();
     settings.params = params_of(&genesis);
     let scenario = settings.scenario()?;
-    Ok(Scenario { links: manifest.links().unwrap_or(scenario.links), ..scenario })
+    let links = manifest.links().unwrap_or(scenario.links);
+    Ok(Scenario { name: "episode".to_owned(), links, ..scenario })
 }
 
 #[cfg(test)]
@@ -70,7 +71,7 @@ mod tests {
             assert_eq!(scenario.links.locations, settings.regions);
             let real_scenario =
                 RealScenario::new(&scenario, 1, |_| unreachable!("there are no files"));
-            let again = real_scenario.expect("real nodes can run it").settings();
+            let again = Settings::recording(&real_scenario.expect("real nodes can run it"));
             let essence = |it: Settings| {
                 (
                     it.consensus,

@@ -1,21 +1,17 @@
-//! Translates a scenario into the settings, the genesis and the files of a network.
+//! A scenario file that real nodes can run, with what they need beside it.
 
 use std::io;
 use std::path::Path;
 
-use synod_consensus::engine::params_of;
-use synod_ledger::EngineFields;
-use synod_machine::PeerId;
-use synod_node::config::{DhtKind, SearchKind};
-use synod_scenario::config::{GossipConfig, Retarget};
-use synod_scenario::overlay::Overlay;
+use synod_scenario::config::GossipConfig;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan, real};
 
 use super::{INPUTS, Layout, SCENARIO};
+use crate::deployment::Deployment;
 use crate::error::LocalnetError;
 use crate::files;
-use crate::settings::{Consensus, Gossip, LedgerSettings, Settings, WalletSettings, peer_name};
+use crate::settings::{Gossip, Transport, WalletSettings};
 
 /// The mean hashes per second of a peer. A hundred such peers use a sixth of a core.
 const HASH_RATE: u64 = 20_000;
@@ -28,7 +24,7 @@ pub struct RealScenario {
     /// The path and text of each file that it names.
     inputs: Vec<(String, String)>,
     plan: ScenarioPlan,
-    gossip: Gossip,
+    deployment: Deployment,
 }
 
 impl RealScenario {
@@ -56,17 +52,18 @@ impl RealScenario {
             *name = format!("{INPUTS}/{number}-{}", path.file_name().unwrap_or_default().display());
             inputs.push((name.clone(), text));
         }
-        Ok(Self { gossip: gossip_of(&scenario), scenario, inputs, plan })
+        Ok(Self { deployment: deployment_of(&scenario), scenario, inputs, plan })
     }
 
     /// Lets the nodes use libp2p's gossipsub, which the simulator lacks, if `gossip` names it. Any
     /// other protocol must be the scenario's.
-    pub fn with_gossip(self, gossip: Gossip) -> Result<Self, LocalnetError> {
-        if gossip != self.gossip && gossip != Gossip::Gossipsub {
+    pub fn with_gossip(mut self, gossip: Gossip) -> Result<Self, LocalnetError> {
+        if gossip != self.deployment.gossip && gossip != Gossip::Gossipsub {
             let reason = "`--gossip` names another; `--set gossip.kind=…` changes both hosts";
             return Err(LocalnetError::unreal("gossip", reason));
         }
-        Ok(Self { gossip, ..self })
+        self.deployment.gossip = gossip;
+        Ok(self)
     }
 
     /// The scenario's plan.
@@ -78,7 +75,7 @@ impl RealScenario {
     pub fn approximations(&self) -> Vec<&'static str> {
         let gossipsub = "gossipsub: none of its messages is lost, and cuts stall its connections";
         let mut approximations = real::approximations(&self.scenario);
-        approximations.extend((self.gossip == Gossip::Gossipsub).then_some(gossipsub));
+        approximations.extend((self.deployment.gossip == Gossip::Gossipsub).then_some(gossipsub));
         approximations
     }
 
@@ -94,62 +91,15 @@ impl RealScenario {
         &self.scenario
     }
 
-    /// The settings of the network.
-    pub(crate) fn settings(&self) -> Settings {
-        let Self { scenario, plan, gossip, .. } = self;
-        let chain = &scenario.chain;
-        let wallet = |user| WalletSettings {
-            name: wallet_name(user),
-            amount: chain.balance.0,
-            coins: chain.coins,
-            key: None,
-        };
-        let adversaries = plan.adversaries.iter();
-        let mut settings = Settings {
-            name: scenario.name.clone(),
-            nodes: scenario.peers as usize,
-            light: (0..scenario.peers).filter(|peer| !plan.is_full(PeerId(*peer))).count(),
-            validators: chain.engine.validator_count(scenario.peers) as usize,
-            consensus: Consensus::named(plan.chain.about().name)
-                .expect("the chain has this engine"),
-            params: match chain.engine.added_params() {
-                Some(_) => params_of(plan.chain.genesis()),
-                // The genesis has those of a built-in engine, as in earlier releases.
-                None => EngineFields::new(),
-            },
-            hash_rate: HASH_RATE,
-            block_time: chain.block_time.duration(),
-            lottery: chain.lottery.into(),
-            retarget_window: if let Retarget::Lwma { window } = chain.retarget {
-                window
-            } else {
-                0
-            },
-            gossip: *gossip,
-            payments: chain.payments.map(Into::into),
-            adversaries: adversaries
-                .map(|(peer, behaviour)| (peer_name(peer.0 as usize), behaviour.name().to_owned()))
-                .collect(),
-            ledger: LedgerSettings {
-                subsidy: chain.subsidy.0,
-                halving_interval: chain.halving_interval,
-                maturity: chain.maturity,
-                block_bytes_max: chain.block_bytes_max,
-                fee_min: chain.fee_min.0,
-            },
-            wallets: (0..PEOPLE).map(wallet).collect(),
-            ..Settings::default()
-        };
-        let overlays = plan.overlays().filter(|_| scenario.overlays.is_some());
-        overlays.iter().flat_map(|it| it.modes()).for_each(|overlay| settings.join(*overlay));
-        settings
+    pub(crate) const fn deployment(&self) -> &Deployment {
+        &self.deployment
     }
 
     pub(crate) fn layout(&self) -> Layout {
         let plan = &self.plan;
         let peers = plan.graph.peer_count();
         let neighbours = |peer| plan.graph.neighbours(peer).iter().map(|it| *it as usize).collect();
-        let hash_rate = (HASH_RATE * u64::from(peers)) as f64 * plan.hash_rate;
+        let hash_rate = self.deployment.hash_rate as f64 * plan.hash_rate;
         let per_power = hash_rate / plan.power.iter().sum::<u64>().max(1) as f64;
         let round_ms = |round: synod_sim::model::Span| round.duration().as_millis() as u64;
         Layout {
@@ -173,17 +123,21 @@ impl RealScenario {
     }
 }
 
-impl Settings {
-    /// Lets all peers join an overlay of the simulator. Kademlia is synod's own.
-    pub(crate) fn join(&mut self, overlay: Overlay) {
-        match overlay {
-            Overlay::Chord => self.dht.push(DhtKind::Chord),
-            Overlay::Flood => self.search.push(SearchKind::Flood),
-            Overlay::Index => self.search.push(SearchKind::Index),
-            Overlay::Kademlia => self.dht.push(DhtKind::KademliaLab),
-            Overlay::Other(name) => self.search.push(SearchKind::Other(name)),
-            Overlay::Superpeer => self.search.push(SearchKind::Superpeer),
-        }
+/// What real nodes add to a scenario file: a wallet for each of its users, and real hashing.
+fn deployment_of(scenario: &Scenario) -> Deployment {
+    let wallet = |user| WalletSettings {
+        name: wallet_name(user),
+        amount: scenario.chain.balance.0,
+        coins: scenario.chain.coins,
+        key: None,
+    };
+    Deployment {
+        transport: Transport::Tcp,
+        gossip: gossip_of(scenario),
+        // The miners divide it among themselves, so light peers count too.
+        hash_rate: HASH_RATE * u64::from(scenario.peers),
+        wallets: (0..PEOPLE).map(wallet).collect(),
+        devnet: None,
     }
 }
 

@@ -1,4 +1,4 @@
-//! The scenario that the settings of `synod up` describe. The genesis is made from it.
+//! Converts the settings of `synod up` to the scenario and the deployment that make a network.
 
 use serde_json::json;
 use synod_consensus::PaymentRoute as Route;
@@ -14,12 +14,13 @@ use synod_sim::model::{Span, Topology};
 
 use super::{Consensus, Gossip, Settings, links_between, peer_name};
 use crate::create::overlay_round_ms;
+use crate::deployment::Deployment;
 use crate::error::LocalnetError;
 use crate::faults::selection;
 
 /// What all networks of `synod up` have in common. Without a load, validators would make no blocks.
 const BASE: &str = "
-    name = 'episode'
+    name = 'local'
     peers = 1
     topology.kind = 'complete'
     links.delay = '1 ms'
@@ -31,10 +32,10 @@ const COMPLETE_MAX: usize = 12;
 const DEGREE: u32 = 6;
 
 impl Settings {
-    /// The network as a scenario. That leaves out what only real nodes have: ports, the transport,
-    /// libp2p's own protocols, wallets and machines.
+    /// The network as a scenario. That leaves out its [`deployment`](Self::deployment).
     pub(crate) fn scenario(&self) -> Result<Scenario, LocalnetError> {
         let mut scenario = Scenario::parse(BASE).expect("the base is valid");
+        scenario.name.clone_from(&self.name);
         scenario.peers = self.nodes as u32;
         scenario.light = selection(&Vec::from_iter(self.full_count()..self.nodes));
         scenario.chain = self.chain()?;
@@ -61,8 +62,19 @@ impl Settings {
         Ok(scenario)
     }
 
-    /// The parameters that are set, and the defaults of the others.
-    pub(super) fn all_params(&self) -> Result<EngineFields, EngineError> {
+    /// What only real nodes have.
+    pub(crate) fn deployment(&self) -> Deployment {
+        Deployment {
+            transport: self.transport,
+            gossip: self.gossip,
+            hash_rate: self.hash_rate.saturating_mul(self.full_count() as u64),
+            wallets: self.wallets.clone(),
+            devnet: self.play.clone(),
+        }
+    }
+
+    /// The parameters of the engine: those that are set, and the defaults of the others.
+    pub fn all_params(&self) -> Result<EngineFields, EngineError> {
         self.consensus.about().complete_params(&self.chosen_params())
     }
 
