@@ -95,29 +95,6 @@ impl Network {
         self.note(time_unix_ms, action)
     }
 
-    /// Executes an action on the peers of this machine.
-    pub(crate) async fn apply(&mut self, action: &Action) -> Result<(), LocalnetError> {
-        let indices = self.own(&indices_in(action));
-        match action {
-            Action::Crash { .. } => self.kill_all(&indices).await?,
-            Action::Forge { .. } | Action::Reap { .. } => {
-                return Err(LocalnetError::unreal("actions", "it needs a simulated peer's memory"));
-            }
-            Action::Heal { .. } => {
-                self.change_faults(action).await?;
-                let all = self.own(&self.indices());
-                self.resume(&all).await?;
-                self.start_stopped(&all).await?;
-            }
-            Action::Pause { .. } => self.pause(&indices).await?,
-            Action::Resume { .. } => self.resume(&indices).await?,
-            Action::Start { .. } => self.start_stopped(&indices).await?,
-            Action::Wipe { .. } => self.wipe(&indices).await?,
-            _ => self.change_faults(action).await?,
-        }
-        Ok(())
-    }
-
     /// Checks that the links of these peers can be delayed or limited now.
     pub fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         // A peer cannot delay or limit QUIC connections, so it closes them. In a network that uses

@@ -1,4 +1,4 @@
-//! What an action makes of the faults of each peer.
+//! What each action does on real nodes: to their processes, and to the faults of each peer.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,35 @@ use synod_sim::model::{Rate, Span};
 
 use super::indices_in;
 use crate::episode::now_unix_ms;
+use crate::error::LocalnetError;
 use crate::manifest::Manifest;
+use crate::network::Network;
 use crate::settings::Gossip;
+
+impl Network {
+    /// Executes an action on the peers of this machine.
+    pub(crate) async fn apply(&mut self, action: &Action) -> Result<(), LocalnetError> {
+        let indices = self.own(&indices_in(action));
+        match action {
+            Action::Crash { .. } => self.kill_all(&indices).await?,
+            Action::Forge { .. } | Action::Reap { .. } => {
+                return Err(LocalnetError::unreal("actions", "it needs a simulated peer's memory"));
+            }
+            Action::Heal { .. } => {
+                self.change_faults(action).await?;
+                let all = self.own(&self.indices());
+                self.resume(&all).await?;
+                self.start_stopped(&all).await?;
+            }
+            Action::Pause { .. } => self.pause(&indices).await?,
+            Action::Resume { .. } => self.resume(&indices).await?,
+            Action::Start { .. } => self.start_stopped(&indices).await?,
+            Action::Wipe { .. } => self.wipe(&indices).await?,
+            _ => self.change_faults(action).await?,
+        }
+        Ok(())
+    }
+}
 
 /// An action in a network.
 pub(super) struct Effect<'a> {
