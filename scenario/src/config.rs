@@ -37,6 +37,7 @@ use crate::plan::Roster;
 use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input, twins};
 
 pub use crate::compat::config::*;
+pub(crate) use actions::Impact;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};

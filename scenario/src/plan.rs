@@ -12,7 +12,7 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Graph, LinkModel};
 
 use crate::ChurnSchedule;
-use crate::config::{Action, Arrivals};
+use crate::config::{Action, Arrivals, Impact};
 use crate::overlay::OverlayPlan;
 
 /// The plan of one run.
@@ -100,20 +100,8 @@ impl ScenarioPlan {
 
     /// The time from which the metric `recovery_time` counts, if a run has faults.
     pub fn recovery_start(&self) -> Option<Time> {
-        let ends_faults = |action: &&Action| {
-            matches!(action, Action::Heal { .. } | Action::Reconnect { .. } | Action::Repair { .. })
-        };
-        let is_fault = |action: &&Action| {
-            matches!(
-                action,
-                Action::Crash { .. }
-                    | Action::Cut { .. }
-                    | Action::Omit { .. }
-                    | Action::Partition { .. }
-                    | Action::Pause { .. }
-                    | Action::Wipe { .. }
-            )
-        };
+        let ends_faults = |action: &&Action| action.impact() == Impact::Repairs;
+        let is_fault = |action: &&Action| action.impact() == Impact::Interrupts;
         let actions = &self.actions;
         let start = actions.iter().rfind(ends_faults).or_else(|| actions.iter().find(is_fault))?;
         Some(Time(start.at().nanos()))

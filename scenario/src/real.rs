@@ -60,12 +60,9 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
         }
     }
     for (index, action) in scenario.actions.iter().enumerate() {
-        let reason = match action {
-            Action::Forge { .. } => "forged blocks are made from a simulated peer's memory",
-            Action::Reap { .. } => "rewards are reaped from a simulated peer's memory",
-            _ => continue,
-        };
-        refusals.push((format!("actions[{index}]"), reason));
+        if let Some(reason) = action.why_only_simulated() {
+            refusals.push((format!("actions[{index}]"), reason));
+        }
     }
     refusals
 }

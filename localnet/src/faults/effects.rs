@@ -32,7 +32,18 @@ impl Network {
             Action::Resume { .. } => self.resume(&indices).await?,
             Action::Start { .. } => self.start_stopped(&indices).await?,
             Action::Wipe { .. } => self.wipe(&indices).await?,
-            _ => self.change_faults(action).await?,
+            Action::Bandwidth { .. }
+            | Action::Clock { .. }
+            | Action::Cut { .. }
+            | Action::Delay { .. }
+            | Action::Link { .. }
+            | Action::Loss { .. }
+            | Action::Omit { .. }
+            | Action::Partition { .. }
+            | Action::Reconnect { .. }
+            | Action::Repair { .. }
+            | Action::Rest { .. }
+            | Action::Turn { .. } => self.change_faults(action).await?,
         }
         Ok(())
     }

@@ -56,14 +56,7 @@ impl Starts {
     /// for each of them when it starts.
     pub(super) fn postpone(&mut self, net: &NetOf<Trial>, action: &Action) -> Vec<PeerId> {
         let mut peers = action.peers();
-        let needs_them_up = matches!(
-            action,
-            Action::Forge { .. }
-                | Action::Pause { .. }
-                | Action::Reap { .. }
-                | Action::Resume { .. }
-        );
-        if !needs_them_up {
+        if !action.needs_running_peers() {
             return peers;
         }
         peers.retain(|&peer| {

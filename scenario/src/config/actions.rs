@@ -1,5 +1,8 @@
 //! Actions: faults and other changes at set times. Scenario files, `synod fault` and the page's
 //! buttons all write this type, and both hosts execute it.
+//!
+//! This file has all that the rest of the program knows about a kind of action: its fields, their
+//! bounds, its impact, and what it needs.
 
 mod convert;
 mod draw;
@@ -273,6 +276,20 @@ pub enum Direction {
     Out,
 }
 
+/// What an action does to the health of the peers that it names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Impact {
+    /// They still take part, but slowly or wrongly.
+    Degrades,
+    /// It neither begins a fault nor ends all of them.
+    Harmless,
+    /// They or their messages are gone. The time to recover counts from the first such action,
+    /// unless another repairs the network.
+    Interrupts,
+    /// It ends faults. The time to recover counts from the last such action.
+    Repairs,
+}
+
 impl Action {
     /// The time of the action.
     pub const fn at(&self) -> Span {
@@ -383,6 +400,49 @@ impl Action {
         }
     }
 
+    /// How the oracles and the measurement of recovery regard the action.
+    pub(crate) const fn impact(&self) -> Impact {
+        match self {
+            Self::Forge { .. }
+            | Self::Reap { .. }
+            | Self::Rest { .. }
+            | Self::Resume { .. }
+            | Self::Start { .. }
+            | Self::Turn { behaviour: PeerBehaviour::Honest, .. } => Impact::Harmless,
+            Self::Bandwidth { .. }
+            | Self::Clock { .. }
+            | Self::Delay { .. }
+            | Self::Link { .. }
+            | Self::Loss { .. }
+            | Self::Turn { .. } => Impact::Degrades,
+            Self::Crash { .. }
+            | Self::Cut { .. }
+            | Self::Omit { .. }
+            | Self::Partition { .. }
+            | Self::Pause { .. }
+            | Self::Wipe { .. } => Impact::Interrupts,
+            Self::Heal { .. } | Self::Reconnect { .. } | Self::Repair { .. } => Impact::Repairs,
+        }
+    }
+
+    /// Whether the action would be lost on a peer that is about to start, and so waits for it.
+    pub(crate) const fn needs_running_peers(&self) -> bool {
+        matches!(
+            self,
+            Self::Forge { .. } | Self::Pause { .. } | Self::Reap { .. } | Self::Resume { .. }
+        )
+    }
+
+    /// Why real nodes cannot execute the action, if only the simulator can.
+    pub(crate) const fn why_only_simulated(&self) -> Option<&'static str> {
+        match self {
+            Self::Forge { .. } => Some("forged blocks are made from a simulated peer's memory"),
+            Self::Reap { .. } => Some("rewards are reaped from a simulated peer's memory"),
+            _ => None,
+        }
+    }
+
+    /// Checks the bounds of the fields.
     fn check_values(&self) -> Result<(), ScenarioError> {
         match *self {
             Self::Clock { drift_ppm, .. } if drift_ppm.unsigned_abs() > DRIFT_PPM_MAX as u64 => {

@@ -12,7 +12,7 @@ use synod_sim::{RunStatus, World};
 
 use super::OracleRun;
 use crate::chain_experiment::FullPeers;
-use crate::config::{Action, PeerBehaviour};
+use crate::config::{Action, Impact};
 use crate::oracle::{CheckResult, Verdict};
 use crate::{ScenarioPlan, Trial};
 
@@ -115,19 +115,10 @@ fn faulty_peers(plan: &ScenarioPlan) -> BTreeSet<PeerId> {
             Action::Cut { .. } => cut.extend(peers),
             Action::Partition { .. } => cut = peers.into_iter().collect(),
             Action::Heal { .. } | Action::Reconnect { .. } => cut.clear(),
-            Action::Forge { .. }
-            | Action::Reap { .. }
-            | Action::Repair { .. }
-            | Action::Rest { .. }
-            | Action::Turn { behaviour: PeerBehaviour::Honest, .. } => {}
-            Action::Bandwidth { .. }
-            | Action::Clock { .. }
-            | Action::Delay { .. }
-            | Action::Link { .. }
-            | Action::Loss { .. }
-            | Action::Omit { .. }
-            | Action::Turn { .. }
-            | Action::Wipe { .. } => lasting.extend(peers),
+            other => match other.impact() {
+                Impact::Degrades | Impact::Interrupts => lasting.extend(peers),
+                Impact::Harmless | Impact::Repairs => {}
+            },
         }
     }
     [lasting, down, paused, cut].into_iter().flatten().collect()
