@@ -14,7 +14,7 @@ pub struct HotStuffParams {
     /// The timeout.
     #[serde(flatten)]
     pub round: TimeoutParams,
-    /// Who leads which round.
+    /// Who leads: `in-turn`, for two rounds each, or `random`, for one.
     pub leaders: Leaders,
 }
 

@@ -50,8 +50,8 @@ pub struct RaftParams {
     /// A follower that hears no leader starts an election after one to two times this (section
     /// 5.2). The default is etcd's. It must be far above a round trip (section 5.6).
     pub election_timeout_ms: u64,
-    /// The changes of members (section 6), in the order of their heights. Until the first, all
-    /// validators are members.
+    /// The changes of members (section 6), each with a `height` and the new `members`, in the order
+    /// of their heights. Until the first, all validators are members.
     pub changes: Vec<Change>,
 }
 

@@ -8,6 +8,7 @@ mod commands;
 mod files;
 mod markdown;
 mod metrics;
+mod parameters;
 #[expect(dead_code, reason = "the tests need the program's protocols, but not its `main`")]
 #[path = "../main.rs"]
 pub(super) mod program;
