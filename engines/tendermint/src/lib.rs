@@ -40,7 +40,7 @@ pub struct TendermintParams {
     /// Each of the three timeouts in round 0. The default is CometBFT's for prevotes and
     /// precommits.
     pub timeout_ms: u64,
-    /// What each further round adds to them. The default is CometBFT's.
+    /// What each further round adds to its timeouts. The default is CometBFT's.
     pub timeout_delta_ms: u64,
 }
 
