@@ -1,15 +1,17 @@
 //! Puts a claim to the test: one run that is shown, many seeds with faults, and costs over sizes.
 
+mod costs;
+mod report;
+
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use serde::Serialize;
-use synod_experiment::estimate;
-use synod_experiment::plot::{Plot, Point, Series};
 use synod_parallel::ParallelMap;
 
-use crate::classic::{Axis, Bound, Classic, Cost};
-use crate::diagram::Diagram;
+use self::costs::measure;
+pub use self::costs::{CostRow, CostTable};
+pub use self::report::{Part, PartVerdict, Report, Sweep, Verdict};
+use crate::classic::Classic;
 use crate::process::{Finding, standstill, violation};
 use crate::setup::{Chosen, Setup};
 
@@ -28,142 +30,6 @@ pub struct Effort {
     pub keeps_faults: bool,
     /// Whether the claim must fail. The run that is shown is then the first in which it does.
     pub must_fail: bool,
-}
-
-/// What was claimed, and what was seen.
-#[derive(Debug, Serialize)]
-pub struct Report {
-    /// The classic's name.
-    pub name: &'static str,
-    /// Its claim.
-    pub claim: &'static str,
-    /// The options of the run that is shown.
-    pub options: String,
-    /// What that run has that the claim does not cover.
-    pub excluded: Option<&'static str>,
-    /// What was seen in it.
-    pub seen: String,
-    /// The other seeds.
-    pub seeds: Sweep,
-    /// Whether what must never happen has happened, if the claim tells that from progress.
-    pub safety: Option<Part>,
-    /// Whether what should happen in the end has happened, if the judge looks at that.
-    pub progress: Option<Part>,
-    /// The costs.
-    pub costs: Vec<CostTable>,
-    /// The result of it all.
-    pub verdict: Verdict,
-    /// Whether seeds or costs are missing, because the caller stopped the runs.
-    pub interrupted: bool,
-    /// The run that is shown.
-    #[serde(skip)]
-    pub diagram: Diagram,
-}
-
-/// The result of a [`Report`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Verdict {
-    /// The claim holds in all runs.
-    #[serde(rename = "holds")]
-    Holds,
-    /// The claim fails in the case that is meant to break it.
-    #[serde(rename = "fails as it must")]
-    FailsAsItMust,
-    /// The claim fails with faults that its model excludes.
-    #[serde(rename = "fails, as it may")]
-    FailsAsItMay,
-    /// The claim fails within its model: the program or the claim is wrong.
-    #[serde(rename = "FAILS")]
-    Fails,
-    /// The claim holds in the case that is meant to break it.
-    #[serde(rename = "DOES NOT FAIL")]
-    DoesNotFail,
-    /// The runs were stopped, and those so far decide nothing.
-    #[serde(rename = "interrupted")]
-    Interrupted,
-    /// No run has put the claim to the test, or one was cut off.
-    #[serde(rename = "not tried")]
-    NotTried,
-}
-
-/// The result for the safety of a claim, or for its progress.
-#[derive(Debug, Serialize)]
-#[non_exhaustive]
-pub struct Part {
-    /// What it says.
-    pub claim: &'static str,
-    /// Whether the claim fails if this does.
-    pub promised: bool,
-    /// The result over the seeds and the run that is shown.
-    pub verdict: PartVerdict,
-    /// The number of seeds in which it fails.
-    pub failed: u64,
-    /// The options of the first of these, and what was seen.
-    pub first_failure: Option<(String, String)>,
-}
-
-/// The result of a [`Part`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum PartVerdict {
-    /// It fails in some run.
-    #[serde(rename = "fails")]
-    Fails,
-    /// It holds in all runs, and some have put it to the test.
-    #[serde(rename = "holds")]
-    Holds,
-    /// No run has put it to the test, or one was cut off.
-    #[serde(rename = "not tried")]
-    NotTried,
-}
-
-/// The results of many seeds.
-#[derive(Debug, Default, Serialize)]
-pub struct Sweep {
-    /// The number of runs.
-    pub runs: u64,
-    /// Those in which nothing has happened that could have violated the claim.
-    pub idle: u64,
-    /// Those that had too many events to be judged. No seed is run after such a one.
-    pub cut_off: u64,
-    /// Whether each has drawn its own faults. Otherwise all have those of the run that is shown.
-    pub random_faults: bool,
-    /// Those in which the claim fails.
-    pub failed: u64,
-    /// The options of the first of these, and the violation.
-    pub first_failure: Option<(String, String)>,
-}
-
-/// A measured figure beside its formula.
-#[derive(Debug, Serialize)]
-pub struct CostTable {
-    /// What is measured.
-    pub figure: &'static str,
-    /// The formula.
-    pub formula: &'static str,
-    /// What varies between the rows.
-    pub axis: &'static str,
-    /// Another figure, against which this one is a curve.
-    pub against: Option<&'static str>,
-    /// The rows.
-    pub rows: Vec<CostRow>,
-}
-
-/// A row of a [`CostTable`].
-#[derive(Debug, Serialize)]
-pub struct CostRow {
-    /// The value on the axis.
-    pub at: usize,
-    /// The mean of the other figure.
-    pub against: Option<f64>,
-    /// The mean over the seeds.
-    pub mean: f64,
-    /// Half the width of its 95 % interval.
-    pub error: f64,
-    /// The formula's value.
-    pub theory: f64,
-    /// Whether the two agree.
-    pub holds: bool,
 }
 
 /// Tells whether to stop. Each thread asks before each of its runs.
@@ -257,62 +123,6 @@ fn failure<'a>(classic: &Classic, finding: &'a Finding) -> Option<&'a String> {
     violation(finding).or(standstill(finding).filter(|_| classic.promises_progress))
 }
 
-/// Returns `None` if the runs were stopped.
-fn measure(
-    classic: &'static Classic,
-    cost: &Cost,
-    jobs: usize,
-    must_stop: MustStop<'_>,
-) -> Option<CostTable> {
-    let row = |&at: &usize| {
-        let size = match cost.axis {
-            Axis::Nodes => format!("--nodes {at}"),
-            Axis::Param(name) => format!("--set {name}={at}"),
-        };
-        let options = format!("{size} {}", cost.options);
-        let findings = run_all(cost.seeds as usize, jobs, must_stop, |seed| {
-            Setup::calm(classic, seed as u64).with(&options)
-        });
-        if findings.len() < cost.seeds as usize {
-            return None;
-        }
-        let of = |figure: &str| {
-            let value = |finding: &Finding| {
-                let figures = &finding.as_ref().ok()?.figures;
-                figures.iter().find(|(name, _)| *name == figure).map(|(_, value)| *value)
-            };
-            estimate(
-                &findings
-                    .iter()
-                    .map(|finding| value(finding).unwrap_or(f64::NAN))
-                    .collect::<Vec<_>>(),
-                0.05,
-            )
-        };
-        let measured = of(cost.figure);
-        let theory = (cost.theory)(at as f64);
-        let mean = measured.mean;
-        let error = (measured.high - measured.low) / 2.0;
-        let holds = match cost.bound {
-            // Twice the interval, because all classics together have some hundred rows.
-            Bound::About(share) => (mean - theory).abs() <= 2.0 * error + share * theory,
-            Bound::AtMost => mean <= theory,
-            Bound::Exactly => (mean - theory).abs() + error < 1e-6,
-        };
-        Some(CostRow {
-            at,
-            against: cost.against.map(|figure| of(figure).mean),
-            mean,
-            error,
-            theory,
-            holds,
-        })
-    };
-    let &Cost { figure, formula, axis, against, .. } = cost;
-    let rows = cost.values.iter().map(row).collect::<Option<_>>()?;
-    Some(CostTable { figure, formula, axis: axis.name(), against, rows })
-}
-
 /// The findings of so many runs, in their order; of the first ones only if they were stopped, or if
 /// one was cut off.
 fn run_all(
@@ -338,45 +148,4 @@ fn run_all(
         }
     });
     findings
-}
-
-impl Verdict {
-    /// The verdict in words.
-    pub const fn words(self) -> &'static str {
-        match self {
-            Self::Holds => "holds",
-            Self::FailsAsItMust => "fails as it must",
-            Self::FailsAsItMay => "fails, as it may",
-            Self::Fails => "FAILS",
-            Self::DoesNotFail => "DOES NOT FAIL",
-            Self::Interrupted => "interrupted",
-            Self::NotTried => "not tried",
-        }
-    }
-
-    /// Whether nothing contradicts theory.
-    pub const fn is_expected(self) -> bool {
-        !matches!(self, Self::Fails | Self::DoesNotFail)
-    }
-}
-
-impl CostTable {
-    /// The measured points, and the formula as a line.
-    pub fn plot(&self) -> Plot {
-        let x = |row: &CostRow| row.against.unwrap_or(row.at as f64);
-        let point = |row: &CostRow| Point {
-            x: x(row),
-            y: row.mean,
-            low: row.mean - row.error,
-            high: row.mean + row.error,
-        };
-        let (points, line) = self.rows.iter().map(|row| (point(row), (x(row), row.theory))).unzip();
-        let series = vec![Series { name: self.formula.to_owned(), points, line }];
-        Plot {
-            x: self.against.unwrap_or(self.axis).to_owned(),
-            y: self.figure.to_owned(),
-            series,
-            ..Plot::default()
-        }
-    }
 }
