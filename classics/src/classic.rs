@@ -115,6 +115,10 @@ impl Classic {
     pub const fn has_costs(&self) -> bool {
         !self.costs.is_empty()
     }
+
+    pub(crate) fn param(&self, name: &str) -> Option<&'static Param> {
+        self.params.iter().find(|param| param.name == name)
+    }
 }
 
 /// A parameter of a protocol.

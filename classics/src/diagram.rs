@@ -7,7 +7,7 @@ mod terminal;
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use synod_machine::Time;
+use synod_machine::{PeerId, Time};
 use synod_sim::trace::LossCause;
 use synod_sim::{TraceEvent, TraceEventKind};
 
@@ -46,6 +46,7 @@ pub struct Step {
     pub kind: StepKind,
     /// The message, or the line of the story.
     pub text: String,
+    /// Whether it is a message of little interest, which a shortened diagram leaves out.
     #[serde(skip)]
     is_quiet: bool,
 }
@@ -74,84 +75,43 @@ pub enum StepKind {
     Story,
 }
 
-/// A line of the story, and the number of the trace's events before it.
+/// A line of the story.
 #[derive(Debug)]
-pub(crate) struct Line {
-    pub(crate) after: usize,
+pub(crate) struct StoryLine {
+    /// The number of the trace's events that come before it.
+    pub(crate) events_before: usize,
     pub(crate) at: Time,
     pub(crate) node: Option<usize>,
     pub(crate) text: String,
 }
 
 impl Diagram {
-    /// `quiet` has the first words of messages that are of little interest.
+    /// Merges a trace and a story, both in their order. `quiet` has the names of messages that are
+    /// of little interest.
     pub(crate) fn new(
         names: Vec<String>,
         trace: &[TraceEvent],
-        story: &[Line],
+        story: &[StoryLine],
         quiet: &[&str],
     ) -> Self {
-        let lanes = names.len().min(LANES_MAX);
-        let millis = |at: Time| at.0 as f64 / 1e6;
-        let mut steps: Vec<((usize, bool), Step)> = Vec::new();
+        let mut diagram = Self { names, ..Self::default() };
+        let mut story = story.iter().peekable();
         let mut crashed = BTreeSet::new();
         for (index, event) in trace.iter().enumerate() {
-            let (node, kind) = match event.what {
-                TraceEventKind::Crash => (event.peer, StepKind::Crash),
-                TraceEventKind::Lost { from, to, .. } => {
-                    (to, StepKind::Lost { from: from.0 as usize })
-                }
-                TraceEventKind::Message { from, sent, .. } => (
-                    event.peer,
-                    StepKind::Message {
-                        from: from.0 as usize,
-                        sent_ms: millis(sent.unwrap_or(event.at)),
-                    },
-                ),
-                TraceEventKind::Start if crashed.contains(&event.peer) => {
-                    (event.peer, StepKind::Restart)
-                }
-                _ => continue,
-            };
-            let text = match kind {
-                StepKind::Crash => {
-                    if crashed.insert(node) { "crashes" } else { "crashes again" }.to_owned()
-                }
-                StepKind::Restart => "returns".to_owned(),
-                StepKind::Lost { .. } | StepKind::Message { .. } | StepKind::Story => {
-                    words::message(&event.text)
-                }
-            };
-            let is_quiet = quiet.contains(&text.split('(').next().unwrap_or_default());
-            let is_down = matches!(
-                event.what,
-                TraceEventKind::Lost { to_what: LossCause::Down | LossCause::Closed, .. }
-            );
-            let cause = if is_down { ", lost in the crash" } else { ", lost" };
-            let text = if matches!(kind, StepKind::Lost { .. }) { text + cause } else { text };
-            let step = Step {
-                time_ms: millis(event.at),
-                node: Some(node.0 as usize),
-                kind,
-                text,
-                is_quiet,
-            };
-            if step.sender().max(step.node) < Some(lanes) {
-                steps.push(((index, true), step));
+            while let Some(line) = story.next_if(|line| line.events_before <= index) {
+                diagram.steps.push(Step::of_story(line));
+            }
+            if let Some(step) = Step::of_event(event, &crashed, quiet)
+                && step.fits_in(diagram.lanes())
+            {
+                diagram.steps.push(step);
+            }
+            if matches!(event.what, TraceEventKind::Crash) {
+                crashed.insert(event.peer);
             }
         }
-        for Line { after, at, node, text } in story {
-            let step = Step {
-                time_ms: millis(*at),
-                node: *node,
-                kind: StepKind::Story,
-                text: text.clone(),
-                is_quiet: false,
-            };
-            steps.push(((*after, false), step));
-        }
-        steps.sort_by_key(|(place, _)| *place);
-        Self { names, steps: steps.into_iter().map(|(_, step)| step).collect(), ..Self::default() }
+        diagram.steps.extend(story.map(Step::of_story));
+        diagram
     }
 
     /// A diagram of an example that is not simulated, without steps so far.
@@ -160,57 +120,57 @@ impl Diagram {
     }
 
     /// Adds a line of the story to such a diagram.
-    pub(crate) fn tell(&mut self, time: f64, node: usize, text: String) {
-        let kind = StepKind::Story;
-        self.steps.push(Step { time_ms: time, node: Some(node), kind, text, is_quiet: false });
+    pub(crate) fn add_story(&mut self, time: f64, node: usize, text: String) {
+        self.steps.push(Step::new(time, Some(node), StepKind::Story, text));
     }
 
     /// Makes its last step the end of an arrow, which leaves a node at an earlier time.
-    pub(crate) fn point_from(&mut self, from: usize, time: f64) {
-        let Some(step) = self.steps.last() else { return };
-        if Some(from).max(step.node) < Some(self.lanes()) {
-            let kind = StepKind::Message { from, sent_ms: time };
-            let step = Step { kind, text: self.caption(step), ..step.clone() };
-            self.steps.pop();
-            self.steps.push(step);
-        }
+    pub(crate) fn add_arrow_from(&mut self, from: usize, time: f64) {
+        let Some(last) = self.steps.pop() else { return };
+        let kind = StepKind::Message { from, sent_ms: time };
+        let arrow = Step { kind, text: self.caption(&last), ..last };
+        self.steps.push(if arrow.fits_in(self.lanes()) { arrow } else { last });
     }
 
     /// The diagram with at most `rows` steps: the story's beginning and end, and the first messages
-    /// of interest.
+    /// of interest. A mark stands where either has a gap.
     pub fn shortened(&self, rows: usize) -> Self {
-        let lines = self.steps.iter().filter(|step| step.sender().is_none()).count();
-        let messages =
-            self.steps.iter().filter(|step| step.sender().is_some() && !step.is_quiet).count();
+        let steps_of_interest = || self.steps.iter().filter(|step| !step.is_quiet);
+        let lines = steps_of_interest().filter(|step| !step.is_message()).count();
+        let messages = steps_of_interest().filter(|step| step.is_message()).count();
+        // The story comes first, but leaves up to a third of the rows to messages.
         let lines_kept = lines.min(rows - messages.min(rows / 3));
-        let gap = lines_kept - lines_kept / 3..lines - lines_kept / 3;
         let messages_kept = rows - lines_kept;
+        let last_lines_kept = lines_kept / 3;
+        let line_gap = lines_kept - last_lines_kept..lines - last_lines_kept;
+
         let mut steps = Vec::new();
-        let mut kept = 0;
-        let mut line = 0;
-        let mut message = 0;
-        for step in self.steps.iter().filter(|step| !step.is_quiet) {
-            let (is_kept, mark) = match step.sender() {
-                None => (
-                    !gap.contains(&line),
-                    (line == gap.start)
-                        .then(|| format!("⋮ {} left out", words::count(gap.len(), "line"))),
-                ),
-                Some(_) => (
-                    message < messages_kept,
-                    (message == messages_kept).then(|| "⋮ later messages left out".into()),
-                ),
-            };
-            *if step.sender().is_none() { &mut line } else { &mut message } += 1;
-            kept += usize::from(is_kept);
-            let mark =
-                mark.map(|text| Step { node: None, kind: StepKind::Story, text, ..step.clone() });
-            steps.extend(if is_kept { Some(step.clone()) } else { mark });
+        let mut line_index = 0;
+        let mut message_index = 0;
+        for step in steps_of_interest() {
+            let mark = |text| Step::new(step.time_ms, None, StepKind::Story, text);
+            if step.is_message() {
+                if message_index < messages_kept {
+                    steps.push(step.clone());
+                } else if message_index == messages_kept {
+                    steps.push(mark("⋮ later messages left out".to_owned()));
+                }
+                message_index += 1;
+            } else {
+                if !line_gap.contains(&line_index) {
+                    steps.push(step.clone());
+                } else if line_index == line_gap.start {
+                    steps
+                        .push(mark(format!("⋮ {} left out", words::count(line_gap.len(), "line"))));
+                }
+                line_index += 1;
+            }
         }
+        let kept = lines_kept + messages.min(messages_kept);
         Self {
             names: self.names.clone(),
-            omitted: self.omitted + self.steps.len() - kept,
             steps,
+            omitted: self.omitted + self.steps.len() - kept,
             has_plain_times: self.has_plain_times,
             ..Self::default()
         }
@@ -232,13 +192,18 @@ impl Diagram {
         }
     }
 
+    /// The time of the step in this row, unless the row above shows the same.
+    fn changed_clock(&self, row: usize) -> Option<String> {
+        let clock = self.clock(&self.steps[row]);
+        let is_repeated = row > 0 && self.clock(&self.steps[row - 1]) == clock;
+        (!is_repeated).then_some(clock)
+    }
+
     /// A step in words.
     pub fn caption(&self, step: &Step) -> String {
-        match (step.kind, step.node) {
-            (StepKind::Lost { .. } | StepKind::Message { .. }, _) | (_, None) => step.text.clone(),
-            (StepKind::Crash | StepKind::Restart | StepKind::Story, Some(node)) => {
-                format!("{} {}", self.names[node], step.text)
-            }
+        match step.node {
+            Some(node) if !step.is_message() => format!("{} {}", self.names[node], step.text),
+            Some(_) | None => step.text.clone(),
         }
     }
 }
@@ -251,4 +216,58 @@ impl Step {
             StepKind::Crash | StepKind::Restart | StepKind::Story => None,
         }
     }
+
+    const fn new(time_ms: f64, node: Option<usize>, kind: StepKind, text: String) -> Self {
+        Self { time_ms, node, kind, text, is_quiet: false }
+    }
+
+    fn of_story(line: &StoryLine) -> Self {
+        Self::new(millis(line.at), line.node, StepKind::Story, line.text.clone())
+    }
+
+    /// `None` if diagrams do not show such events. `crashed` has the nodes that crashed before it.
+    fn of_event(event: &TraceEvent, crashed: &BTreeSet<PeerId>, quiet: &[&str]) -> Option<Self> {
+        let step = |node: PeerId, kind: StepKind, text: String| {
+            Self::new(millis(event.at), Some(node.0 as usize), kind, text)
+        };
+        let message = |to: PeerId, kind: StepKind, suffix: &str| {
+            let text = words::message(&event.text);
+            let name = text.split('(').next().unwrap_or_default();
+            Self { is_quiet: quiet.contains(&name), ..step(to, kind, format!("{text}{suffix}")) }
+        };
+        let has_crashed = crashed.contains(&event.peer);
+        match event.what {
+            TraceEventKind::Crash => {
+                let text = if has_crashed { "crashes again" } else { "crashes" };
+                Some(step(event.peer, StepKind::Crash, text.to_owned()))
+            }
+            TraceEventKind::Lost { from, to, to_what: cause, .. } => {
+                let is_down = matches!(cause, LossCause::Down | LossCause::Closed);
+                let suffix = if is_down { ", lost in the crash" } else { ", lost" };
+                Some(message(to, StepKind::Lost { from: from.0 as usize }, suffix))
+            }
+            TraceEventKind::Message { from, sent, .. } => {
+                let sent_ms = millis(sent.unwrap_or(event.at));
+                Some(message(event.peer, StepKind::Message { from: from.0 as usize, sent_ms }, ""))
+            }
+            TraceEventKind::Start if has_crashed => {
+                Some(step(event.peer, StepKind::Restart, "returns".to_owned()))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether it is a message, which may be lost.
+    const fn is_message(&self) -> bool {
+        self.sender().is_some()
+    }
+
+    /// Whether its node and its sender are among the first `lanes` nodes.
+    fn fits_in(&self, lanes: usize) -> bool {
+        [self.node, self.sender()].into_iter().flatten().all(|node| node < lanes)
+    }
+}
+
+fn millis(time: Time) -> f64 {
+    time.0 as f64 / 1e6
 }

@@ -8,11 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use synod_parallel::ParallelMap;
 
-use self::costs::measure;
 pub use self::costs::{CostRow, CostTable};
 pub use self::report::{Part, PartVerdict, Report, Sweep, Verdict};
-use crate::classic::Classic;
-use crate::process::{Finding, standstill, violation};
+use crate::process::{Finding, Seen, liveness_violation, safety_violation};
 use crate::setup::{Chosen, Setup};
 
 /// The usual number of seeds.
@@ -42,74 +40,60 @@ pub type MustStop<'a> = &'a (dyn Fn() -> bool + Sync);
 /// unless the user has chosen those, too. Costs are measured only if nothing is chosen.
 pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report {
     let classic = setup.classic;
-    let random_faults = !effort.keeps_faults && !setup.keeps_faults();
-    let of_seed = |index: usize| {
-        let seed = setup.seed.wrapping_add(index as u64);
-        if random_faults { setup.with_random_faults(seed) } else { Setup { seed, ..setup.clone() } }
+    let wanted_seeds = if setup.chosen == Chosen::Events { 0 } else { effort.seeds };
+    let runs = SeedRuns::run(setup, Effort { seeds: wanted_seeds, ..effort }, must_stop);
+    let violation: Violation =
+        if classic.promises_progress { any_violation } else { safety_violation };
+    let seeds = runs.sweep(violation);
+
+    let shown = match runs.failures(violation).next() {
+        Some((failing, _)) if effort.must_fail => failing,
+        Some(_) | None => setup.clone(),
     };
-    let wanted = if setup.chosen == Chosen::Events { 0 } else { effort.seeds };
-    let findings = run_all(wanted as usize, effort.jobs, must_stop, of_seed);
-    let failures = |failure: &dyn Fn(&Finding) -> Option<&String>| -> Vec<(usize, String)> {
-        let failures = findings.iter().map(failure).enumerate();
-        failures.filter_map(|(index, text)| Some((index, text?.clone()))).collect()
-    };
-    let example = |(index, text): &(usize, String)| (of_seed(*index).options(), text.clone());
-    let failed = failures(&|finding| failure(classic, finding));
-    let first_failing = failed.first().filter(|_| effort.must_fail);
-    let shown = first_failing.map_or_else(|| setup.clone(), |(index, _)| of_seed(*index));
     let outcome = shown.show();
 
-    let has_costs = random_faults && setup.chosen == Chosen::Nothing;
-    let claimed_costs = if has_costs { classic.costs } else { &[] };
-    let costs =
-        claimed_costs.iter().map_while(|cost| measure(classic, cost, effort.jobs, must_stop));
-    let costs: Vec<CostTable> = costs.collect();
-    let seeds = Sweep {
-        runs: findings.len() as u64,
-        idle: findings.iter().flatten().filter(|seen| seen.is_idle).count() as u64,
-        cut_off: findings.iter().flatten().filter(|seen| seen.is_cut_off).count() as u64,
-        random_faults,
-        failed: failed.len() as u64,
-        first_failure: failed.first().map(example),
-    };
-    let interrupted =
-        (seeds.runs < wanted && seeds.cut_off == 0) || costs.len() < claimed_costs.len();
+    let measures_costs = runs.has_random_faults && setup.chosen == Chosen::Nothing;
+    let claimed_costs = if measures_costs { classic.costs } else { &[] };
+    let costs = costs::measure_all(classic, claimed_costs, effort.jobs, must_stop);
 
-    let all = || findings.iter().chain([&outcome.finding]);
-    let is_tried =
-        all().flatten().any(|seen| !seen.is_idle) && !all().flatten().any(|seen| seen.is_cut_off);
-    let part = |claim: &'static str, promised, failure: fn(&Finding) -> Option<&String>| {
-        let failed = failures(&failure);
-        let verdict = match all().find_map(failure) {
-            Some(_) => PartVerdict::Fails,
-            None if is_tried => PartVerdict::Holds,
-            None => PartVerdict::NotTried,
-        };
-        let first_failure = failed.first().map(example);
-        let part = Part { claim, promised, verdict, failed: failed.len() as u64, first_failure };
-        (!claim.is_empty()).then_some(part)
+    let lacks_seeds = seeds.runs < wanted_seeds && seeds.cut_off == 0;
+    let interrupted = lacks_seeds || costs.len() < claimed_costs.len();
+    let shown_fails = violation(&outcome.finding).is_some();
+    let fails_within_model = (shown_fails && shown.is_covered())
+        || runs.failures(violation).any(|(failing, _)| failing.is_covered());
+    let verdict = if fails_within_model || !costs.iter().all(CostTable::holds) {
+        Verdict::Fails
+    } else if shown_fails || seeds.failed > 0 {
+        if effort.must_fail { Verdict::FailsAsItMust } else { Verdict::FailsAsItMay }
+    } else if interrupted {
+        Verdict::Interrupted
+    } else if effort.must_fail {
+        Verdict::DoesNotFail
+    } else if runs.is_tried(&outcome.finding) {
+        Verdict::Holds
+    } else {
+        Verdict::NotTried
     };
-    let shown_fails = failure(classic, &outcome.finding).is_some();
-    let is_wrong = costs.iter().flat_map(|table| &table.rows).any(|row| !row.holds)
-        || failed.iter().any(|(index, _)| of_seed(*index).excluded().is_none())
-        || (shown_fails && shown.excluded().is_none());
-    let verdict = match (shown_fails || !failed.is_empty(), effort.must_fail) {
-        _ if is_wrong => Verdict::Fails,
-        (true, true) => Verdict::FailsAsItMust,
-        (true, false) => Verdict::FailsAsItMay,
-        (false, _) if interrupted => Verdict::Interrupted,
-        (false, true) => Verdict::DoesNotFail,
-        (false, false) if is_tried => Verdict::Holds,
-        (false, false) => Verdict::NotTried,
+
+    let part = |claim: &'static str, promised: bool, violation: Violation| {
+        if claim.is_empty() {
+            return None;
+        }
+        let verdict = runs.part_verdict(violation, &outcome.finding);
+        let Sweep { failed, first_failure, .. } = runs.sweep(violation);
+        Some(Part { claim, promised, verdict, failed, first_failure })
     };
     Report {
         name: classic.name,
         claim: classic.claim,
         options: shown.options(),
         excluded: shown.excluded(),
-        safety: part(classic.safety, true, violation),
-        progress: part(classic.progress, classic.promises_progress, standstill),
-        seen: outcome.finding.map_or_else(|violation| violation, |seen| seen.text),
+        safety: part(classic.safety, true, safety_violation),
+        progress: part(classic.progress, classic.promises_progress, liveness_violation),
+        seen: match outcome.finding {
+            Ok(seen) => seen.text,
+            Err(violation) => violation,
+        },
         seeds,
         costs,
         verdict,
@@ -118,9 +102,78 @@ pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report
     }
 }
 
-/// How a run violates the claim, if it does.
-fn failure<'a>(classic: &Classic, finding: &'a Finding) -> Option<&'a String> {
-    violation(finding).or(standstill(finding).filter(|_| classic.promises_progress))
+/// Tells how a run violates a claim or a part of one, if it does.
+type Violation = fn(&Finding) -> Option<&str>;
+
+fn any_violation(finding: &Finding) -> Option<&str> {
+    safety_violation(finding).or(liveness_violation(finding))
+}
+
+/// The runs of consecutive seeds, from that of `setup`.
+struct SeedRuns<'a> {
+    setup: &'a Setup,
+    /// Whether each seed draws its own faults.
+    has_random_faults: bool,
+    findings: Vec<Finding>,
+}
+
+impl<'a> SeedRuns<'a> {
+    fn run(setup: &'a Setup, effort: Effort, must_stop: MustStop<'_>) -> Self {
+        let has_random_faults = !effort.keeps_faults && !setup.keeps_faults();
+        let mut runs = Self { setup, has_random_faults, findings: Vec::new() };
+        let count = effort.seeds as usize;
+        runs.findings = run_all(count, effort.jobs, must_stop, |index| runs.setup_of(index));
+        runs
+    }
+
+    fn setup_of(&self, index: usize) -> Setup {
+        let seed = self.setup.seed.wrapping_add(index as u64);
+        if self.has_random_faults {
+            self.setup.with_random_faults(seed)
+        } else {
+            Setup { seed, ..self.setup.clone() }
+        }
+    }
+
+    /// The setup of each run with this violation, and what was seen in it.
+    fn failures(&self, violation: Violation) -> impl Iterator<Item = (Setup, &str)> {
+        self.findings.iter().enumerate().filter_map(move |(index, finding)| {
+            let seen = violation(finding)?;
+            Some((self.setup_of(index), seen))
+        })
+    }
+
+    /// Counts the runs, of which those with this violation have failed.
+    fn sweep(&self, violation: Violation) -> Sweep {
+        let safe_runs = || self.findings.iter().flatten();
+        let first_failure = self.failures(violation).next();
+        Sweep {
+            runs: self.findings.len() as u64,
+            idle: safe_runs().filter(|seen| seen.is_idle).count() as u64,
+            cut_off: safe_runs().filter(|seen| seen.is_cut_off).count() as u64,
+            random_faults: self.has_random_faults,
+            failed: self.findings.iter().filter_map(violation).count() as u64,
+            first_failure: first_failure.map(|(setup, seen)| (setup.options(), seen.to_owned())),
+        }
+    }
+
+    /// Whether one of these runs or the shown one has put the claim to the test, and none was cut
+    /// off.
+    fn is_tried(&self, shown: &Finding) -> bool {
+        let safe_runs: Vec<&Seen> = self.findings.iter().chain([shown]).flatten().collect();
+        safe_runs.iter().any(|seen| !seen.is_idle) && !safe_runs.iter().any(|seen| seen.is_cut_off)
+    }
+
+    /// The verdict on a part of the claim, over these runs and the shown one.
+    fn part_verdict(&self, violation: Violation, shown: &Finding) -> PartVerdict {
+        if self.findings.iter().chain([shown]).any(|finding| violation(finding).is_some()) {
+            PartVerdict::Fails
+        } else if self.is_tried(shown) {
+            PartVerdict::Holds
+        } else {
+            PartVerdict::NotTried
+        }
+    }
 }
 
 /// The findings of so many runs, in their order; of the first ones only if they were stopped, or if

@@ -42,6 +42,14 @@ pub(crate) struct Delay {
     pub(crate) max: Duration,
 }
 
+/// What happens to the nodes of an [`Episode`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum FaultKind {
+    Crash,
+    Partition,
+    Pause,
+}
+
 /// A fault that strikes some nodes for some time, or for good.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Episode {
@@ -73,5 +81,39 @@ impl Faults {
             amnesia: false,
             drift: if model.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 },
         }
+    }
+
+    /// The crashes, then the pauses, then the partitions. Faults that are due at the same time
+    /// begin in this order.
+    pub(crate) fn episodes(&self) -> impl Iterator<Item = (FaultKind, &Episode)> {
+        let crashes = self.crashes.iter().map(|episode| (FaultKind::Crash, episode));
+        let pauses = self.pauses.iter().map(|episode| (FaultKind::Pause, episode));
+        let partitions = self.partitions.iter().map(|episode| (FaultKind::Partition, episode));
+        crashes.chain(pauses).chain(partitions)
+    }
+}
+
+impl FaultKind {
+    /// The name of its option.
+    pub(crate) const fn option(self) -> &'static str {
+        match self {
+            Self::Crash => "crash",
+            Self::Partition => "partition",
+            Self::Pause => "pause",
+        }
+    }
+}
+
+impl Episode {
+    /// The time at which it begins, unless it waits for a moment.
+    pub(crate) const fn time(&self) -> Option<Duration> {
+        match self.begins {
+            When::At(time) => Some(time),
+            When::Moment(_) => None,
+        }
+    }
+
+    pub(crate) const fn ends(&self) -> bool {
+        self.lasts.is_some()
     }
 }

@@ -1,17 +1,18 @@
-//! Runs a [`Process`] in the simulator. All classics are one [`Protocol`] there, so the event loop
-//! is compiled once.
+//! Runs a [`Process`] in the simulator, and lets it judge the run. All classics are one
+//! [`Protocol`](synod_machine::Protocol) there, so the event loop is compiled once.
 
-mod arrivals;
+mod arrival_order;
 mod environment;
 mod node;
 mod packet;
 mod run;
 
-use synod_sim::TraceEvent;
+use synod_machine::Time;
+use synod_sim::{RunStatus, TraceEvent, World};
 
-use self::environment::Stage;
-use self::node::Typed;
-pub(crate) use self::node::{Event, Host};
+use self::environment::Environment;
+use self::node::TypedProcess;
+pub(crate) use self::node::{Event, Node};
 pub(crate) use self::packet::Packet;
 pub(crate) use self::run::Crash;
 pub use self::run::{Reported, Run};
@@ -36,28 +37,34 @@ pub(crate) fn simulate<P: Process>(setup: &Setup) -> Outcome {
 
 /// Like [`simulate`], for another claim about the same process.
 pub(crate) fn simulate_with<P: Process>(setup: &Setup, judge: fn(&Run<P>) -> Finding) -> Outcome {
-    let (mut world, is_cut_off) =
-        Stage::run(setup, || Box::new(Typed::<P> { process: None, timers: Vec::new() }));
-    let facts = std::mem::take(&mut world.parts_mut().0.facts).into_iter();
-    let facts = facts
-        .map(|Reported { at, by, fact }| {
-            let fact = *fact.downcast().expect("all nodes are of one type");
-            Reported { at, by, fact }
-        })
-        .collect();
-    let (diagram, trace) = Stage::draw(&world);
-    if is_cut_off {
-        let seen = Seen::idle("the run has too many events, and was cut off");
-        return Outcome { finding: Ok(Seen { is_cut_off, ..seen }), diagram, trace };
-    }
-    let is_silent = world.net().stats().delivered == 0;
-    let finding = match world.experiment().broken_order() {
+    let mut world = Environment::world(setup, || Box::new(TypedProcess::<P>::new()));
+    let is_cut_off = run_to_horizon(&mut world, setup);
+    let (diagram, trace) = Environment::diagram_and_trace(&world);
+    let finding = if is_cut_off {
+        Ok(Seen { is_cut_off, ..Seen::idle("the run has too many events, and was cut off") })
+    } else if let Some(reason) = world.experiment().broken_order() {
         // Messages that wait for ever are no fault of the protocol.
-        Some(reason) => Ok(Seen::idle(reason)),
-        None => judge(&Run { setup: setup.clone(), n: setup.nodes, facts, world }),
+        Ok(Seen::idle(reason))
+    } else {
+        judge_run(&Run::new(setup, world), judge)
     };
-    // Nodes that stop without having heard from each other have had no chance to go wrong.
-    let finding =
-        finding.map(|seen| Seen { is_idle: seen.is_idle || seen.is_stuck && is_silent, ..seen });
     Outcome { finding, diagram, trace }
+}
+
+/// Returns whether the run was cut off after [`EVENTS_MAX`] events.
+fn run_to_horizon(world: &mut World<Environment>, setup: &Setup) -> bool {
+    world.run(Time::ZERO + setup.horizon(), EVENTS_MAX) == RunStatus::Paused
+}
+
+/// Ends a run in which a fault makes messages multiply. The largest run that a classic means to
+/// make has a fifth of it.
+const EVENTS_MAX: u64 = 20_000_000;
+
+fn judge_run<P: Process>(run: &Run<P>, judge: fn(&Run<P>) -> Finding) -> Finding {
+    let mut seen = judge(run)?;
+    // Nodes that stop without having heard from each other have had no chance to go wrong.
+    if seen.is_stuck && !run.has_delivered_messages() {
+        seen.is_idle = true;
+    }
+    Ok(seen)
 }

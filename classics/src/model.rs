@@ -9,9 +9,9 @@ use std::time::Duration;
 use crate::classic::Classic;
 use crate::process::ms;
 
-/// In a synchronous network, each message takes at most this long,
+/// The maximum delay of a message in a synchronous network.
 pub(crate) const DELAY_MAX: Duration = ms(20);
-/// and at least this long.
+/// The minimum delay of a message in a synchronous network.
 pub(crate) const DELAY_MIN: Duration = ms(2);
 /// The maximum drift of a good quartz clock, as a share of the elapsed time.
 pub(crate) const DRIFT_MAX: f64 = 1e-4;
@@ -25,7 +25,7 @@ pub struct Model {
     /// The number of roles, from the first, that never fail.
     pub(crate) spared: usize,
     /// Random faults begin within this time.
-    pub(crate) busy: Duration,
+    pub(crate) fault_window: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,14 +36,17 @@ pub(crate) enum Timing {
     Bounded,
     /// As `Synchronous`, but the clocks differ by up to half a second, and drift.
     Drifting,
+    /// Messages take from [`DELAY_MIN`] to [`DELAY_MAX`], and no node pauses.
     Synchronous,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Links {
+    /// They may lose and reorder messages, or be cut.
     Lossy,
     /// Reliable, and first in, first out.
     Ordered,
+    /// They lose nothing, but may reorder messages.
     Reliable,
 }
 
@@ -90,7 +93,7 @@ impl Model {
         links: Links::Reliable,
         failures: Failures::None,
         spared: 0,
-        busy: ms(200),
+        fault_window: ms(200),
     };
     /// As [`Self::ASYNCHRONOUS`], but a message takes 2 to 20 ms, and no node pauses.
     pub const SYNCHRONOUS: Self = Self { timing: Timing::Synchronous, ..Self::ASYNCHRONOUS };
@@ -113,6 +116,7 @@ impl Model {
         matches!(self.timing, Timing::Drifting | Timing::Synchronous)
     }
 
+    /// The model in words.
     pub(crate) fn describe(&self, classic: &Classic) -> String {
         let timing = match self.timing {
             Timing::Asynchronous => "any delays and pauses",
@@ -128,15 +132,15 @@ impl Model {
             Links::Reliable => "links lose nothing, but may reorder",
         };
         let failures = match self.failures {
-            Failures::Lie(some) => format!("{} may be traitors", some.words()),
+            Failures::Lie(tolerated) => format!("{} may be traitors", tolerated.words()),
             Failures::None => return format!("{timing}; {links}; no node fails"),
-            Failures::Recover(some) if !classic.promises_progress => {
-                format!("{} may crash, for good or to return with the disk", some.words())
+            Failures::Recover(tolerated) if !classic.promises_progress => {
+                format!("{} may crash, for good or to return with the disk", tolerated.words())
             }
-            Failures::Recover(some) => {
-                format!("{} may crash and return with the disk", some.words())
+            Failures::Recover(tolerated) => {
+                format!("{} may crash and return with the disk", tolerated.words())
             }
-            Failures::Stop(some) => format!("{} may crash for good", some.words()),
+            Failures::Stop(tolerated) => format!("{} may crash for good", tolerated.words()),
         };
         let spared = if self.spared == 0 {
             String::new()
@@ -148,6 +152,7 @@ impl Model {
 }
 
 impl Tolerated {
+    /// The maximum number of faulty nodes among so many.
     const fn of(self, nodes: usize) -> usize {
         match self {
             Self::All => nodes,

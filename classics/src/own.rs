@@ -17,7 +17,7 @@ pub use crate::host::{Reported, Run};
 pub use crate::model::{Failures, Model, Tolerated};
 pub use crate::process::{Context, Finding, Id, Process, Seen, ensure, ms};
 pub use crate::setup::Setup;
-use crate::{Effort, Report, Verdict, examine};
+use crate::{Effort, Verdict, examine};
 
 /// Election of the node with the highest number, as in `chang-roberts`. See [`Classic::election`].
 pub mod election {
@@ -53,20 +53,24 @@ pub fn register<P: Addable>() -> &'static Classic {
 /// If its claim fails or is not tried in so many seeds, or if the case that must fail does not.
 pub fn check<P: Addable>(seeds: u64) {
     let classic = register::<P>();
-    let broken = classic.can_break().then_some((true, Verdict::FailsAsItMust));
-    for (must_fail, expected) in [(false, Verdict::Holds)].into_iter().chain(broken) {
-        let setup =
-            Setup::new(classic, 1, must_fail, &[]).unwrap_or_else(|error| panic!("{error}"));
-        let effort = Effort { seeds, jobs: 1, keeps_faults: must_fail, must_fail };
-        let Report { verdict, options, seen, seeds, .. } = examine(&setup, effort, &|| false);
-        let (options, seen) = seeds.first_failure.unwrap_or((options, seen));
-        let name = classic.name;
-        assert!(
-            verdict == expected,
-            "{}: {seen}\n  cargo run -- classic {name} {options}",
-            verdict.words()
-        );
+    check_case(classic, seeds, false);
+    if classic.can_break() {
+        check_case(classic, seeds, true);
     }
+}
+
+fn check_case(classic: &'static Classic, seeds: u64, must_fail: bool) {
+    let setup = Setup::new(classic, 1, must_fail, &[]).unwrap_or_else(|error| panic!("{error}"));
+    let effort = Effort { seeds, jobs: 1, keeps_faults: must_fail, must_fail };
+    let report = examine(&setup, effort, &|| false);
+    let expected = if must_fail { Verdict::FailsAsItMust } else { Verdict::Holds };
+    let (options, seen) = report.seeds.first_failure.unwrap_or((report.options, report.seen));
+    assert!(
+        report.verdict == expected,
+        "{}: {seen}\n  cargo run -- classic {} {options}",
+        report.verdict.words(),
+        classic.name
+    );
 }
 
 pub(crate) static ADDED: Registry<Classic> = Registry::new();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use synod_machine::{Bytes, Key, Out, PeerId, Rng, Time};
 
-use crate::host::{Event, Host, Packet, Run};
+use crate::host::{Event, Node, Packet, Run};
 use crate::setup::Setup;
 
 /// The number of a node, from 0.
@@ -88,20 +88,32 @@ impl Seen {
         self
     }
 
+    /// The figure that was noted under this name.
+    pub(crate) fn figure(&self, name: &str) -> Option<f64> {
+        self.figures.iter().find(|(noted, _)| *noted == name).map(|(_, value)| *value)
+    }
+
     /// The finding that the claim holds, or else that this is its violation.
-    pub(crate) fn if_only(self, holds: bool) -> Finding {
+    pub(crate) fn holds_if(self, holds: bool) -> Finding {
         Ok(Self { is_violation: !holds, ..self })
     }
 }
 
 /// How a run violates safety, if it does.
-pub(crate) fn violation(finding: &Finding) -> Option<&String> {
-    finding.as_ref().map_or_else(Some, |seen| seen.is_violation.then_some(&seen.text))
+pub(crate) fn safety_violation(finding: &Finding) -> Option<&str> {
+    match finding {
+        Err(violation) => Some(violation),
+        Ok(seen) if seen.is_violation => Some(&seen.text),
+        Ok(_) => None,
+    }
 }
 
 /// How a run lacks progress, if it does.
-pub(crate) fn standstill(finding: &Finding) -> Option<&String> {
-    finding.as_ref().ok().filter(|seen| seen.is_stuck).map(|seen| &seen.text)
+pub(crate) fn liveness_violation(finding: &Finding) -> Option<&str> {
+    match finding {
+        Ok(seen) if seen.is_stuck => Some(&seen.text),
+        Ok(_) | Err(_) => None,
+    }
 }
 
 /// Returns the violation as an error, unless the condition holds.
@@ -129,7 +141,7 @@ pub struct Context<'a, P: Process> {
     pub(crate) disk: &'a Option<Packet>,
     /// The timers that are set, by the numbers under which the host has them.
     pub(crate) timers: &'a mut Vec<Option<P::Timer>>,
-    pub(crate) out: &'a mut Out<Host>,
+    pub(crate) out: &'a mut Out<Node>,
 }
 
 impl<P: Process> Context<'_, P> {
@@ -193,9 +205,7 @@ impl<P: Process> Context<'_, P> {
 
     /// Sets a timer, in place of an earlier one of that name.
     pub fn set(&mut self, timer: P::Timer, after: Duration) {
-        let find = |wanted| self.timers.iter().position(|set| *set == wanted);
-        let number = find(Some(timer)).or_else(|| find(None)).unwrap_or(self.timers.len());
-        self.timers.resize(self.timers.len().max(number + 1), None);
+        let number = self.timer_number(timer).unwrap_or_else(|| self.free_timer_number());
         self.timers[number] = Some(timer);
         self.out.set(number, self.now + after);
     }
@@ -208,7 +218,7 @@ impl<P: Process> Context<'_, P> {
 
     /// Cancels a timer, if it is set.
     pub fn cancel(&mut self, timer: P::Timer) {
-        if let Some(number) = self.timers.iter().position(|set| *set == Some(timer)) {
+        if let Some(number) = self.timer_number(timer) {
             self.timers[number] = None;
             self.out.cancel(number);
         }
@@ -243,5 +253,18 @@ impl<P: Process> Context<'_, P> {
             "the classic must list the moment {name}"
         );
         self.out.emit(Event::Moment(name));
+    }
+
+    /// The number of a timer that is set.
+    fn timer_number(&self, timer: P::Timer) -> Option<usize> {
+        self.timers.iter().position(|set| *set == Some(timer))
+    }
+
+    fn free_timer_number(&mut self) -> usize {
+        if let Some(number) = self.timers.iter().position(Option::is_none) {
+            return number;
+        }
+        self.timers.push(None);
+        self.timers.len() - 1
     }
 }

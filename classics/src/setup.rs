@@ -14,9 +14,11 @@ use synod_machine::Rng;
 
 pub use self::example::{Example, ExampleError};
 pub(crate) use self::list::{List, Mistake};
+#[cfg(test)]
 pub(crate) use self::parse::split;
+use self::parse::{OptionKind, RunOption};
 use crate::classic::Classic;
-use crate::faults::{Episode, Faults, When};
+use crate::faults::{Episode, Faults};
 use crate::host::Outcome;
 use crate::order::clocks::Subject;
 use crate::process::Id;
@@ -42,9 +44,11 @@ pub struct Setup {
 /// How much of a run the user has chosen. The seeds vary the rest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Chosen {
+    /// The run is the one that is shown by default.
     Nothing,
     /// The size or parameters.
     Size,
+    /// The faults, and perhaps the size and parameters.
     Faults,
     /// All events, so that nothing is left to a seed.
     Events,
@@ -63,61 +67,33 @@ pub struct SetupError {
 
 impl SetupError {
     fn reason(&self) -> String {
-        let item = self.item.as_ref().map(|item| format!("`{item}` is wrong; "));
-        format!("{}expected {}", item.unwrap_or_default(), self.expected)
+        match &self.item {
+            Some(item) => format!("`{item}` is wrong; expected {}", self.expected),
+            None => format!("expected {}", self.expected),
+        }
     }
 }
 
-/// Random faults are drawn again so often if the parameters put them outside the claim.
+/// The maximum number of attempts to draw faults that the claim covers. Parameters can exclude
+/// faults that the model allows.
 const DRAWS_MAX: usize = 50;
+/// A random size is one of so many smallest sizes of the classic.
+const RANDOM_SIZES: u64 = 6;
 
 impl Setup {
     /// A run without faults.
     pub fn calm(classic: &'static Classic, seed: u64) -> Self {
-        let nodes = classic.nodes;
-        let faults = Faults::none(&classic.model);
-        Self {
+        let setup = Self {
             classic,
             seed,
             subject: None,
-            nodes,
+            nodes: classic.nodes,
             params: BTreeMap::new(),
-            faults,
+            faults: Faults::none(&classic.model),
             chosen: Chosen::Nothing,
             is_traced: false,
-        }
-        .with(classic.always)
-    }
-
-    /// A run with another seed, and with random faults that the claim allows. It has the user's
-    /// size and parameters, or else a random size.
-    pub(crate) fn with_random_faults(&self, seed: u64) -> Self {
-        let classic = self.classic;
-        let rng = &mut Rng::new(seed, 0, "faults");
-        let mut setup = Self::calm(classic, seed);
-        setup.nodes = (classic.sizes.start() + rng.below(6) as usize).min(*classic.sizes.end());
-        if self.chosen > Chosen::Nothing {
-            setup.nodes = self.nodes;
-            setup.params = self.params.clone();
-        }
-        if classic.has_one_schedule {
-            return setup;
-        }
-        let is_covered = setup.excluded().is_none();
-        for _ in 0..DRAWS_MAX {
-            setup.faults = classic.model.draw(setup.nodes, classic, rng);
-            if !is_covered || setup.excluded().is_none() {
-                break;
-            }
-        }
-        setup
-    }
-
-    /// Whether other seeds repeat this run's faults: the user has chosen them, or a size or
-    /// parameter at which the claim no longer covers the usual ones.
-    pub(crate) fn keeps_faults(&self) -> bool {
-        let calm = Self { faults: Self::calm(self.classic, self.seed).faults, ..self.clone() };
-        self.chosen >= Chosen::Faults || (self.excluded().is_some() && calm.excluded().is_none())
+        };
+        setup.with_options(classic.always)
     }
 
     /// The run that these options describe, each by its name without `--`. They change the case
@@ -129,74 +105,89 @@ impl Setup {
         is_broken: bool,
         options: &[(&str, &str)],
     ) -> Result<Self, SetupError> {
-        let is_size = |(name, _): &(&str, &str)| ["nodes", "set"].contains(name);
-        let is_given = |option: &str| options.iter().any(|(name, _)| *name == option);
-        let mut preset = split(if is_broken { classic.broken } else { classic.shown });
-        preset.retain(|(name, _)| *name == "set" || !is_given(name));
+        let given: Vec<RunOption<'_>> = options.iter().copied().map(RunOption::new).collect();
+        let is_given = |kind: OptionKind| given.iter().any(|option| option.kind == kind);
+        // A given option replaces those of its kind, but a parameter only the one with its name.
+        let mut preset = RunOption::all_of(if is_broken { classic.broken } else { classic.shown });
+        preset.retain(|option| option.kind == OptionKind::Set || !is_given(option.kind));
+        let (preset_faults, preset_params): (Vec<_>, Vec<_>) =
+            preset.into_iter().partition(RunOption::is_fault);
+        let (given_faults, given_params): (Vec<_>, Vec<_>) =
+            given.iter().copied().partition(RunOption::is_fault);
+
+        // Faults name nodes, and the names depend on the size, so that comes first.
         let mut setup = Self::calm(classic, seed);
+        setup.apply_all(&preset_params)?;
+        setup.apply_all(&given_params)?;
+        setup
+            .take_size_from_lists(is_given(OptionKind::Nodes))
+            .map_err(|mistake| setup.error(mistake))?;
 
-        // The names of nodes depend on their number.
-        for (name, value) in preset.iter().chain(options).filter(|option| is_size(option)) {
-            setup.set(name, value)?;
-        }
-        setup.take_size_from_lists(is_given("nodes")).map_err(|it| setup.error(it))?;
-
-        let has_own_faults = !options.iter().all(is_size)
-            || (is_given("set") && setup.lists().any(|(_, list)| list.is_fault));
-        for (name, value) in preset.iter().filter(|option| !is_size(option)) {
-            if is_broken {
-                setup.set(name, value)?;
-            } else if !has_own_faults {
-                // The fault may name a node that a smaller run does not have.
-                setup
-                    .set(name, value)
-                    .or_else(|it| if options.is_empty() { Err(it) } else { Ok(()) })?;
+        let has_fault_list = setup.lists().any(|(_, list)| list.is_fault);
+        let has_own_faults =
+            !given_faults.is_empty() || (is_given(OptionKind::Set) && has_fault_list);
+        if is_broken || given.is_empty() {
+            setup.apply_all(&preset_faults)?;
+        } else if !has_own_faults {
+            for fault in preset_faults {
+                // A fault is left out if it names a node that a smaller run does not have.
+                _ = setup.apply(fault);
             }
         }
-        for (name, value) in options.iter().filter(|option| !is_size(option)) {
-            setup.set(name, value)?;
-        }
+        setup.apply_all(&given_faults)?;
+
         if is_broken || has_own_faults {
             setup.chosen = Chosen::Faults;
-        } else if !options.is_empty() {
+        } else if !given.is_empty() {
             setup.chosen = Chosen::Size;
         }
-        for (_, list) in setup.lists().collect::<Vec<_>>() {
-            (list.read)(&mut setup).map_err(|it| setup.error(it))?;
-        }
-        (classic.check)(&setup).map_err(|it| setup.error(it))?;
+        setup.check_params().map_err(|mistake| setup.error(mistake))?;
         Ok(setup)
     }
 
-    fn take_size_from_lists(&mut self, mut is_fixed: bool) -> Result<(), Mistake> {
-        for (name, list) in self.lists().collect::<Vec<_>>() {
-            let items = self.items(name, Ok)?;
-            let Some(size) = (list.size)(&items).filter(|_| !items.is_empty()) else { continue };
-            let sizes = &self.classic.sizes;
-            self.require(name, sizes.contains(&size), || {
-                format!("a list for {} to {} nodes, not {size}", sizes.start(), sizes.end())
-            })?;
-            self.require(name, !is_fixed || size == self.nodes, || {
-                format!("a list for the {} nodes that are asked for, not {size}", self.nodes)
-            })?;
-            self.nodes = size;
-            is_fixed = true;
-        }
-        Ok(())
-    }
-
-    fn error(&self, Mistake { param, item, expected }: Mistake) -> SetupError {
-        let value = self.params.get(param).map_or("…", String::as_str);
-        SetupError { option: "set".to_owned(), got: format!("{param}={value}"), item, expected }
-    }
-
     /// This run with options from the file of its classic.
-    pub(crate) fn with(mut self, options: &str) -> Self {
-        let result = split(options).into_iter().try_for_each(|(name, value)| self.set(name, value));
-        result.unwrap_or_else(|error| {
-            panic!("the options of {} are wrong: {error}", self.classic.name)
-        });
+    pub(crate) fn with_options(mut self, options: &str) -> Self {
+        if let Err(error) = self.apply_all(&RunOption::all_of(options)) {
+            panic!("the options of {} are wrong: {error}", self.classic.name);
+        }
         self
+    }
+
+    /// A run with another seed, and with random faults that the claim allows. It has the user's
+    /// size and parameters, or else a random size.
+    pub(crate) fn with_random_faults(&self, seed: u64) -> Self {
+        let classic = self.classic;
+        let mut rng = Rng::new(seed, 0, "faults");
+        // The size is always drawn, so that the faults do not depend on who has chosen it.
+        let random_size = classic.sizes.start() + rng.below(RANDOM_SIZES) as usize;
+        let mut setup = Self::calm(classic, seed);
+        if self.chosen == Chosen::Nothing {
+            setup.nodes = random_size.min(*classic.sizes.end());
+        } else {
+            setup.nodes = self.nodes;
+            setup.params = self.params.clone();
+        }
+        if classic.has_one_schedule {
+            return setup;
+        }
+        let is_covered_without_faults = setup.is_covered();
+        for _ in 0..DRAWS_MAX {
+            setup.faults = classic.model.draw(setup.nodes, classic, &mut rng);
+            if !is_covered_without_faults || setup.is_covered() {
+                break;
+            }
+        }
+        setup
+    }
+
+    /// Whether other seeds repeat this run's faults: the user has chosen them, or a size or
+    /// parameter at which the claim no longer covers the usual ones.
+    pub(crate) fn keeps_faults(&self) -> bool {
+        if self.chosen >= Chosen::Faults {
+            return true;
+        }
+        let calm = Self { faults: Self::calm(self.classic, self.seed).faults, ..self.clone() };
+        calm.is_covered() && !self.is_covered()
     }
 
     /// Runs it, and draws what happens.
@@ -209,19 +200,25 @@ impl Setup {
         self.classic.model.excluded(self).or_else(|| (self.classic.excluded)(self))
     }
 
+    /// Whether the claim covers this run.
+    pub(crate) fn is_covered(&self) -> bool {
+        self.excluded().is_none()
+    }
+
     /// When the run ends at the latest. After its last fault it gets its whole time, and with slow
     /// messages, more.
     pub(crate) fn horizon(&self) -> Duration {
-        let Faults { crashes, pauses, partitions, delay, .. } = &self.faults;
-        let end = |it: &Episode| {
-            it.lasts.unwrap_or_default()
-                + if let When::At(at) = it.begins { at } else { Duration::ZERO }
+        let end = |episode: &Episode| {
+            episode.time().unwrap_or_default() + episode.lasts.unwrap_or_default()
         };
-        // The others never rest, and end by the clock.
-        let ends_by_itself = self.classic.until >= Classic::USUAL.until;
-        let slowness = if ends_by_itself { delay.max.as_millis() as u32 / 100 } else { 0 };
-        self.classic.until * (1 + slowness)
-            + crashes.iter().chain(pauses).chain(partitions).map(end).max().unwrap_or_default()
+        let last_fault = self.faults.episodes().map(|(_, episode)| end(episode)).max();
+        let mut time = self.classic.until;
+        // A classic with less than the usual time never rests, and would use up any extension.
+        if time >= Classic::USUAL.until {
+            // The whole time again for each 100 ms that a message may take.
+            time *= 1 + self.faults.delay.max.as_millis() as u32 / 100;
+        }
+        last_fault.unwrap_or_default() + time
     }
 
     /// The name of a node.
@@ -245,5 +242,40 @@ impl Setup {
 
     pub(crate) fn is_traitor(&self, node: Id) -> bool {
         self.faults.traitors.contains(&node)
+    }
+
+    /// Sets the number of nodes to the one that the lists imply. All must imply the same, and with
+    /// `is_fixed` the present one.
+    fn take_size_from_lists(&mut self, mut is_fixed: bool) -> Result<(), Mistake> {
+        for (name, list) in self.lists().collect::<Vec<_>>() {
+            let items = self.items(name, Ok)?;
+            if items.is_empty() {
+                continue;
+            }
+            let Some(size) = (list.size)(&items) else { continue };
+            let sizes = &self.classic.sizes;
+            self.require(name, sizes.contains(&size), || {
+                format!("a list for {} to {} nodes, not {size}", sizes.start(), sizes.end())
+            })?;
+            self.require(name, !is_fixed || size == self.nodes, || {
+                format!("a list for the {} nodes that are asked for, not {size}", self.nodes)
+            })?;
+            self.nodes = size;
+            is_fixed = true;
+        }
+        Ok(())
+    }
+
+    /// Lets the lists and the classic check the parameters, once all options are applied.
+    fn check_params(&mut self) -> Result<(), Mistake> {
+        for (_, list) in self.lists().collect::<Vec<_>>() {
+            (list.read)(self)?;
+        }
+        (self.classic.check)(self)
+    }
+
+    fn error(&self, Mistake { param, item, expected }: Mistake) -> SetupError {
+        let value = self.params.get(param).map_or("…", String::as_str);
+        SetupError { option: "set".to_owned(), got: format!("{param}={value}"), item, expected }
     }
 }

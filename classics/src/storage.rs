@@ -19,7 +19,7 @@ pub(crate) const ALL: &[&crate::Classic] = &[
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use crate::process::{standstill, violation};
+    use crate::process::{liveness_violation, safety_violation};
     use crate::setup::{Setup, split};
 
     /// What the judge finds in the run with these options.
@@ -29,7 +29,7 @@ pub(crate) mod tests {
             Ok(setup) => setup.show().finding,
             Err(error) => return format!("refused: {error}"),
         };
-        let holds = violation(&finding).or(standstill(&finding)).is_none();
+        let holds = safety_violation(&finding).or(liveness_violation(&finding)).is_none();
         let text = finding.map_or_else(|violation| violation, |seen| seen.text);
         format!("{}: {text}", if holds { "holds" } else { "fails" })
     }

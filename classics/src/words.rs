@@ -14,11 +14,18 @@ pub(crate) fn message(debug: &str) -> String {
     let mut text = String::new();
     let mut is_in_word = false;
     for letter in debug.chars() {
-        text.extend((is_in_word && letter.is_uppercase()).then_some('-'));
+        if is_in_word && letter.is_uppercase() {
+            text.push('-');
+        }
         text.extend(letter.to_lowercase());
         is_in_word = letter.is_lowercase();
     }
     text
+}
+
+/// The kind of a [`message()`], which is its first word.
+pub(crate) fn message_kind(message: &str) -> &str {
+    message.split(['(', ' ']).next().unwrap_or_default()
 }
 
 #[cfg(test)]

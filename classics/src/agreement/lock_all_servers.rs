@@ -20,7 +20,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             commands, in one order",
     safety: SAFETY,
     progress: PROGRESS,
-    model: Model { busy: ms(50), ..Model::ASYNCHRONOUS },
+    model: Model { fault_window: ms(50), ..Model::ASYNCHRONOUS },
     params: &[
         X,
         ADD,

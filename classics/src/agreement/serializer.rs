@@ -22,7 +22,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             one order",
     safety: SAFETY,
     progress: PROGRESS,
-    model: Model { busy: ms(50), ..Model::ASYNCHRONOUS },
+    model: Model { fault_window: ms(50), ..Model::ASYNCHRONOUS },
     excluded: |setup| setup.is("forward", "at-once").then_some("forwarding without waiting"),
     params: &[
         X,

@@ -156,7 +156,7 @@ mod tests {
     fn thousands_of_nodes_take_the_polls_of_the_formula() {
         for ((n, expected), seeds) in POLLS.into_iter().zip([80, 30]) {
             let polls = |seed| {
-                let setup = Setup::calm(&CLASSIC, seed).with(&format!("--nodes {n}"));
+                let setup = Setup::calm(&CLASSIC, seed).with_options(&format!("--nodes {n}"));
                 simulate::<Node>(&setup).finding.expect("all agree").figures[0].1
             };
             let mean = (0..seeds).map(polls).sum::<f64>() / seeds as f64;

@@ -204,7 +204,8 @@ mod tests {
     fn a_small_stake_stalls_two_thousand_nodes() {
         let stalled = |options: &str| {
             let is_stalled = |seed: &u64| {
-                let setup = Setup::calm(&CLASSIC, *seed).with(&format!("--nodes 2000 {options}"));
+                let setup =
+                    Setup::calm(&CLASSIC, *seed).with_options(&format!("--nodes 2000 {options}"));
                 simulate::<Node>(&setup).finding.expect("no two decide differently").is_stuck
             };
             let stalled = (0..4).filter(is_stalled).count();

@@ -20,7 +20,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     safety: "no two decide differently, and a commit has all votes",
     progress: "no participant that is alive stays blocked",
     promises_progress: false,
-    model: Model { busy: ms(50), ..Model::HARSH },
+    model: Model { fault_window: ms(50), ..Model::HARSH },
     params: &[VOTES],
     roles: &["coordinator"],
     moments: &["after-votes", "after-first-decision", "after-preparing"],

@@ -23,7 +23,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "after a drift, a node that takes parts of a similar peer's model makes fewer mistakes \
             than it would in isolation",
-    model: Model { busy: ms(60_000), ..Model::BOUNDED },
+    model: Model { fault_window: ms(60_000), ..Model::BOUNDED },
     excluded: |setup| {
         let drifted = classes(setup, EDGE, DRIFT);
         let has_peer = (EDGE + 1..setup.nodes).any(|peer| classes(setup, peer, 0) == drifted);
@@ -194,7 +194,7 @@ impl Process for Node {
         if 10 * alone[0] <= REQUESTS {
             return Ok(Seen::idle(text));
         }
-        Seen::new(text).if_only(total(&helped) < total(&alone))
+        Seen::new(text).holds_if(total(&helped) < total(&alone))
     }
 }
 

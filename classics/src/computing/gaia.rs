@@ -26,7 +26,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "data centres that send only significant updates learn as well as one machine with all \
             the data, to 2 % of the first loss, with less than half the bytes of sending all",
-    model: Model { busy: ms(400), ..Model::ORDERED },
+    model: Model { fault_window: ms(400), ..Model::ORDERED },
     excluded: |setup| {
         (setup.is("barrier", "off").then_some("links without a barrier"))
             .or((staleness(setup) > 2).then_some("a mirror clock that allows more than 2"))
@@ -171,7 +171,7 @@ impl Process for Node {
              one machine; {:.0} % of the bytes of all updates were sent",
             100.0 * share
         );
-        Seen::new(text).if_only(worst <= central + 0.02 * first && share < 0.5)
+        Seen::new(text).holds_if(worst <= central + 0.02 * first && share < 0.5)
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "an app's state commits only if its sensors' readings were fresh, and its devices have \
             done what it says",
     promises_progress: false,
-    model: Model { timing: Timing::Bounded, busy: ms(2_000), ..Model::HARSH },
+    model: Model { timing: Timing::Bounded, fault_window: ms(2_000), ..Model::HARSH },
     excluded: |setup| {
         let is_trusting = setup.is("trust", "fans") || setup.is("trust", "sensors");
         is_trusting.then_some("a hub that trusts silent devices")

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use synod_machine::Time;
 
-use super::{Diagram, Step, StepKind};
+use super::{Diagram, Step, StepKind, millis};
+use crate::words;
 
 /// The factor on time at which a message of 10 ms takes half a second.
 const SPEED: f64 = 0.02;
@@ -21,9 +22,28 @@ pub(crate) struct ZoneChange {
 impl Diagram {
     /// The lines of a recording with this name and description.
     pub fn recording(&self, name: &str, about: &str) -> String {
-        let node = |(node, name): (usize, &String)| json!({ "name": name, "role": self.traitors.contains(&node).then_some("traitor") });
-        let nodes: Vec<Value> = self.names[..self.lanes()].iter().enumerate().map(node).collect();
-        let mut records = vec![json!({
+        let mut records = vec![self.network_record(name, about)];
+        for node in 0..self.lanes() {
+            let record =
+                json!({ "event": "state", "time_ms": 0, "node": node, "state": "running" });
+            records.push(record);
+        }
+        records.extend(self.connection_records());
+        let zones = self.zones.iter().filter(|change| change.node < self.lanes());
+        records.extend(zones.map(ZoneChange::record));
+        records.extend(self.steps.iter().map(|step| self.step_record(step)));
+        let end_ms = self.steps.last().map_or(0.0, |step| step.time_ms) + 1.0;
+        records.push(json!({ "event": "end", "time_ms": end_ms, "text": "The run is over" }));
+        records.iter().map(|record| format!("{record}\n")).collect()
+    }
+
+    fn network_record(&self, name: &str, about: &str) -> Value {
+        let mut nodes = Vec::new();
+        for (node, name) in self.names[..self.lanes()].iter().enumerate() {
+            let role = self.traitors.contains(&node).then_some("traitor");
+            nodes.push(json!({ "name": name, "role": role }));
+        }
+        json!({
             "event": "network",
             "format": 1,
             "name": name,
@@ -38,41 +58,19 @@ impl Diagram {
             "behaviours": [],
             "scenario": "",
             "theory": [],
-        })];
-        let links: BTreeSet<(usize, usize)> =
-            self.steps.iter().filter_map(|step| step.sender().zip(step.node)).collect();
-        records.extend((0..self.lanes()).map(
-            |node| json!({ "event": "state", "time_ms": 0, "node": node, "state": "running" }),
-        ));
-        for (node, peer) in links.into_iter().filter(|(from, to)| from != to) {
-            records.push(json!({
-                "event": "connection",
-                "time_ms": 0,
-                "node": node,
-                "peer": peer,
-                "up": true,
-            }));
-        }
-        for ZoneChange { at, node, zones } in self.zones.iter().filter(|it| it.node < self.lanes())
-        {
-            records.push(json!({
-                "event": "tables",
-                "time_ms": at.0 as f64 / 1e6,
-                "node": node,
-                "id": "0",
-                "is_superpeer": false,
-                "keys": 0,
-                "roles": {},
-                "zones": zones,
-            }));
-        }
-        records.extend(self.steps.iter().map(|step| self.record(step)));
-        let end = self.steps.last().map_or(0.0, |step| step.time_ms) + 1.0;
-        records.push(json!({ "event": "end", "time_ms": end, "text": "The run is over" }));
-        records.iter().map(|record| format!("{record}\n")).collect()
+        })
     }
 
-    fn record(&self, step: &Step) -> Value {
+    /// A connection from each sender to each of its receivers, which is up from the start.
+    fn connection_records(&self) -> impl Iterator<Item = Value> {
+        let links: BTreeSet<(usize, usize)> =
+            self.steps.iter().filter_map(|step| step.sender().zip(step.node)).collect();
+        links.into_iter().filter(|(from, to)| from != to).map(|(from, to)| {
+            json!({ "event": "connection", "time_ms": 0, "node": from, "peer": to, "up": true })
+        })
+    }
+
+    fn step_record(&self, step: &Step) -> Value {
         let Step { time_ms, node, text, .. } = step;
         let state = |state: &str| {
             json!({
@@ -96,11 +94,7 @@ impl Diagram {
             StepKind::Crash => state("stopped"),
             StepKind::Lost { from } => story(format!("From {}: {text}", self.names[from])),
             StepKind::Message { from, sent_ms } => {
-                let kind = if step.is_quiet {
-                    "upkeep"
-                } else {
-                    text.split(['(', ' ']).next().unwrap_or_default()
-                };
+                let kind = if step.is_quiet { "upkeep" } else { words::message_kind(text) };
                 json!({
                     "event": "receive",
                     "time_ms": time_ms,
@@ -115,5 +109,20 @@ impl Diagram {
             StepKind::Restart => state("running"),
             StepKind::Story => story(self.caption(step)),
         }
+    }
+}
+
+impl ZoneChange {
+    fn record(&self) -> Value {
+        json!({
+            "event": "tables",
+            "time_ms": millis(self.at),
+            "node": self.node,
+            "id": "0",
+            "is_superpeer": false,
+            "keys": 0,
+            "roles": {},
+            "zones": self.zones,
+        })
     }
 }

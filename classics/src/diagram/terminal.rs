@@ -2,87 +2,115 @@
 
 use super::{Diagram, Step, StepKind};
 
-/// The least width of the column of times.
-const CLOCK: usize = 10;
-/// Captions are not wrapped to less.
-const CAPTION_MIN: usize = 20;
+/// The minimum width of the column of times.
+const CLOCK_WIDTH_MIN: usize = 10;
+/// The minimum width to which captions are wrapped.
+const CAPTION_WIDTH_MIN: usize = 20;
 
 impl Diagram {
     /// The diagram for a terminal of this width.
     pub fn text(&self, width: usize) -> String {
         let lanes = self.lanes();
-        let gap = if lanes * 4 + CLOCK + 2 * CAPTION_MIN <= width { 4 } else { 3 };
-        let caption_width = width.saturating_sub(CLOCK + gap * lanes + 1).max(CAPTION_MIN);
-        let clocks = self.steps.iter().map(|step| self.clock(step).len() + 1);
-        let margin = clocks.fold(CLOCK, usize::max);
-        let mut rows = self.heading(gap, margin);
+        let is_wide = lanes * 4 + CLOCK_WIDTH_MIN + 2 * CAPTION_WIDTH_MIN <= width;
+        let lane_width = if is_wide { 4 } else { 3 };
+        let caption_width =
+            width.saturating_sub(CLOCK_WIDTH_MIN + lane_width * lanes + 1).max(CAPTION_WIDTH_MIN);
+        let clock_widths = self.steps.iter().map(|step| self.clock(step).len() + 1);
+        let clock_width = clock_widths.fold(CLOCK_WIDTH_MIN, usize::max);
+        let row = |clock: &str, rest: &str| format!("{:>clock_width$} {rest}", format!("{clock} "));
+
+        let mut rows: Vec<String> =
+            self.heading(lane_width).iter().map(|names| row("", names.trim_end())).collect();
         let mut is_down = vec![false; lanes];
-        let mut last_clock = String::new();
-        for step in &self.steps {
-            if let Some(is_down) = step.node.and_then(|node| is_down.get_mut(node)) {
-                *is_down =
-                    step.kind == StepKind::Crash || (*is_down && step.kind != StepKind::Restart);
+        for (index, step) in self.steps.iter().enumerate() {
+            if let Some(node) = step.node.filter(|&node| node < lanes) {
+                match step.kind {
+                    StepKind::Crash => is_down[node] = true,
+                    StepKind::Restart => is_down[node] = false,
+                    StepKind::Lost { .. } | StepKind::Message { .. } | StepKind::Story => {}
+                }
             }
-            let empty: Vec<char> = (0..gap * lanes)
-                .map(|at| if at % gap > 0 || is_down[at / gap] { ' ' } else { '│' })
-                .collect();
-            let clock = Some(self.clock(step)).filter(|clock| *clock != last_clock);
-            last_clock = self.clock(step);
-            let mut left = format!(
-                "{:>margin$} {}",
-                clock.unwrap_or_default() + " ",
-                draw(step, empty.clone(), gap)
-            );
-            for line in wrap(&self.caption(step), caption_width) {
-                rows.push(format!("{left}{line}"));
-                left = format!("{:margin$} {}", "", String::from_iter(&empty));
+            let lifelines = lifelines(&is_down, lane_width);
+            let clock = self.changed_clock(index).unwrap_or_default();
+            let drawing = draw(step, &lifelines, lane_width);
+            let caption = wrap(&self.caption(step), caption_width);
+            rows.push(row(&clock, &format!("{drawing}{}", caption[0])));
+            for line in &caption[1..] {
+                rows.push(row("", &format!("{lifelines}{line}")));
             }
         }
         rows.join("\n")
     }
 
-    /// The names above their lines. One that is too long for its place gets a row of its own.
-    fn heading(&self, gap: usize, margin: usize) -> Vec<String> {
+    /// The names above their lanes. After one that is too long for its place, a new row begins.
+    fn heading(&self, lane_width: usize) -> Vec<String> {
         let mut rows = Vec::new();
         let mut row = String::new();
         for (lane, name) in self.names[..self.lanes()].iter().enumerate() {
-            if row.chars().count() > gap * lane {
-                rows.push(std::mem::replace(&mut row, format!("{:gap$}", "│").repeat(lane)));
+            let column = lane_width * lane;
+            if row.chars().count() > column {
+                rows.push(row);
+                row = lifelines(&vec![false; lane], lane_width);
             }
-            row = format!("{row:width$}{name} ", width = gap * lane);
+            row = format!("{row:column$}{name} ");
         }
         rows.push(row);
-        rows.iter().map(|row| format!("{:margin$} {}", "", row.trim_end())).collect()
+        rows
     }
 }
 
-fn draw(step: &Step, mut row: Vec<char>, gap: usize) -> String {
-    let Some(at) = step.node.map(|node| gap * node).filter(|at| *at < row.len()) else {
-        return String::from_iter(row);
-    };
-    match step.sender().map(|from| gap * from) {
-        Some(from) if from == at => row[at] = '↺',
-        Some(from) => {
-            (from.min(at) + 1..from.max(at)).for_each(|between| row[between] = '─');
-            let (head, side) = if from < at { ('▶', at - 1) } else { ('◀', at + 1) };
-            row[from] = if from < at { '├' } else { '┤' };
-            row[side] = if matches!(step.kind, StepKind::Lost { .. }) { '×' } else { head };
+/// The lines of a text, broken between words. There is at least one.
+pub fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    for word in text.split(' ') {
+        if line.is_empty() {
+            line.push_str(word);
+        } else if line.chars().count() + 1 + word.chars().count() <= width {
+            line.push(' ');
+            line.push_str(word);
+        } else {
+            lines.push(line);
+            line = word.to_owned();
         }
-        None => row[at] = if step.kind == StepKind::Crash { '✕' } else { '●' },
+    }
+    lines.push(line);
+    lines
+}
+
+/// A row in which nothing happens: a vertical line for each node that is up.
+fn lifelines(is_down: &[bool], lane_width: usize) -> String {
+    let lane = |&is_down: &bool| format!("{:lane_width$}", if is_down { ' ' } else { '│' });
+    is_down.iter().map(lane).collect()
+}
+
+/// Draws a step over the lifelines.
+fn draw(step: &Step, lifelines: &str, lane_width: usize) -> String {
+    let mut row: Vec<char> = lifelines.chars().collect();
+    let column = step.node.map(|node| lane_width * node);
+    let Some(column) = column.filter(|&column| column < row.len()) else {
+        return lifelines.to_owned();
+    };
+    match step.kind {
+        StepKind::Crash => row[column] = '✕',
+        StepKind::Lost { from } => draw_arrow(&mut row, lane_width * from, column, Some('×')),
+        StepKind::Message { from, .. } => draw_arrow(&mut row, lane_width * from, column, None),
+        StepKind::Restart | StepKind::Story => row[column] = '●',
     }
     String::from_iter(row)
 }
 
-/// The lines of a text, broken between words.
-pub fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is a first line");
-        match line.chars().count() {
-            0 => *line = word.to_owned(),
-            used if used + 1 + word.chars().count() <= width => *line = format!("{line} {word}"),
-            _ => lines.push(word.to_owned()),
-        }
+/// Draws an arrow from one column to another. `head` replaces the usual arrowhead.
+fn draw_arrow(row: &mut [char], from: usize, to: usize, head: Option<char>) {
+    if from < to {
+        row[from] = '├';
+        row[from + 1..to].fill('─');
+        row[to - 1] = head.unwrap_or('▶');
+    } else if from > to {
+        row[from] = '┤';
+        row[to + 1..from].fill('─');
+        row[to + 1] = head.unwrap_or('◀');
+    } else {
+        row[to] = '↺';
     }
-    lines
 }

@@ -23,7 +23,7 @@ pub(crate) const CLASSIC: Classic = Classic {
         links: Links::Lossy,
         failures: Failures::Stop(Tolerated::AllButOne),
         spared: 1,
-        busy: ms(1_500),
+        fault_window: ms(1_500),
         ..Model::BOUNDED
     },
     excluded: |setup| {

@@ -19,7 +19,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     safety: "no term has two leaders",
     progress: "a leader is elected before the run ends",
     promises_progress: false,
-    model: Model { busy: ms(600), ..Model::HARSH },
+    model: Model { fault_window: ms(600), ..Model::HARSH },
     nodes: 5,
     sizes: 3..=100,
     until: ms(1_500),

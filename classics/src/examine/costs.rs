@@ -3,6 +3,7 @@
 use serde::Serialize;
 use synod_experiment::estimate;
 use synod_experiment::plot::{Plot, Point, Series};
+use synod_experiment::summary::Estimate;
 
 use super::{MustStop, run_all};
 use crate::classic::{Axis, Bound, Classic, Cost};
@@ -51,7 +52,8 @@ impl CostTable {
             low: row.mean - row.error,
             high: row.mean + row.error,
         };
-        let (points, line) = self.rows.iter().map(|row| (point(row), (x(row), row.theory))).unzip();
+        let points = self.rows.iter().map(point).collect();
+        let line = self.rows.iter().map(|row| (x(row), row.theory)).collect();
         let series = vec![Series { name: self.formula.to_owned(), points, line }];
         Plot {
             x: self.against.unwrap_or(self.axis).to_owned(),
@@ -60,60 +62,63 @@ impl CostTable {
             ..Plot::default()
         }
     }
+
+    /// Whether all rows agree with the formula.
+    pub(super) fn holds(&self) -> bool {
+        self.rows.iter().all(|row| row.holds)
+    }
 }
 
-/// Returns `None` if the runs were stopped.
-pub(super) fn measure(
+/// Measures the costs in their order. If the runs are stopped, it returns the complete tables.
+pub(super) fn measure_all(
     classic: &'static Classic,
-    cost: &Cost,
+    costs: &[Cost],
     jobs: usize,
     must_stop: MustStop<'_>,
-) -> Option<CostTable> {
-    let row = |&at: &usize| {
-        let size = match cost.axis {
-            Axis::Nodes => format!("--nodes {at}"),
-            Axis::Param(name) => format!("--set {name}={at}"),
-        };
-        let options = format!("{size} {}", cost.options);
-        let findings = run_all(cost.seeds as usize, jobs, must_stop, |seed| {
-            Setup::calm(classic, seed as u64).with(&options)
-        });
-        if findings.len() < cost.seeds as usize {
-            return None;
-        }
-        let of = |figure: &str| {
-            let value = |finding: &Finding| {
-                let figures = &finding.as_ref().ok()?.figures;
-                figures.iter().find(|(name, _)| *name == figure).map(|(_, value)| *value)
+) -> Vec<CostTable> {
+    let mut tables = Vec::new();
+    for cost in costs {
+        let mut rows = Vec::new();
+        for &at in cost.values {
+            let options = match cost.axis {
+                Axis::Nodes => format!("--nodes {at} {}", cost.options),
+                Axis::Param(name) => format!("--set {name}={at} {}", cost.options),
             };
-            estimate(
-                &findings
-                    .iter()
-                    .map(|finding| value(finding).unwrap_or(f64::NAN))
-                    .collect::<Vec<_>>(),
-                0.05,
-            )
-        };
-        let measured = of(cost.figure);
-        let theory = (cost.theory)(at as f64);
-        let mean = measured.mean;
-        let error = (measured.high - measured.low) / 2.0;
-        let holds = match cost.bound {
-            // Twice the interval, because all classics together have some hundred rows.
-            Bound::About(share) => (mean - theory).abs() <= 2.0 * error + share * theory,
-            Bound::AtMost => mean <= theory,
-            Bound::Exactly => (mean - theory).abs() + error < 1e-6,
-        };
-        Some(CostRow {
-            at,
-            against: cost.against.map(|figure| of(figure).mean),
-            mean,
-            error,
-            theory,
-            holds,
-        })
-    };
-    let &Cost { figure, formula, axis, against, .. } = cost;
-    let rows = cost.values.iter().map(row).collect::<Option<_>>()?;
-    Some(CostTable { figure, formula, axis: axis.name(), against, rows })
+            let setup = |seed: usize| Setup::calm(classic, seed as u64).with_options(&options);
+            let findings = run_all(cost.seeds as usize, jobs, must_stop, setup);
+            if findings.len() < cost.seeds as usize {
+                return tables;
+            }
+            rows.push(row(cost, at, &findings));
+        }
+        let &Cost { figure, formula, axis, against, .. } = cost;
+        tables.push(CostTable { figure, formula, axis: axis.name(), against, rows });
+    }
+    tables
 }
+
+/// Compares the runs at one value of the axis with the formula.
+fn row(cost: &Cost, at: usize, findings: &[Finding]) -> CostRow {
+    let Estimate { mean, low, high, .. } = estimate_figure(cost.figure, findings);
+    let error = (high - low) / 2.0;
+    let theory = (cost.theory)(at as f64);
+    let holds = match cost.bound {
+        // Twice the interval, because all classics together have some hundred rows.
+        Bound::About(share) => (mean - theory).abs() <= 2.0 * error + share * theory,
+        Bound::AtMost => mean <= theory,
+        Bound::Exactly => (mean - theory).abs() + error < 1e-6,
+    };
+    let against = cost.against.map(|figure| estimate_figure(figure, findings).mean);
+    CostRow { at, against, mean, error, theory, holds }
+}
+
+/// The mean of a figure over the runs. A run that lacks it counts as NaN.
+fn estimate_figure(figure: &str, findings: &[Finding]) -> Estimate {
+    let value = |finding: &Finding| finding.as_ref().ok()?.figure(figure);
+    let values: Vec<f64> =
+        findings.iter().map(|finding| value(finding).unwrap_or(f64::NAN)).collect();
+    estimate(&values, SIGNIFICANCE_LEVEL)
+}
+
+/// It gives intervals of 95 %.
+const SIGNIFICANCE_LEVEL: f64 = 0.05;

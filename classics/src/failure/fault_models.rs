@@ -22,7 +22,11 @@ pub(crate) const CLASSIC: Classic = Classic {
             lateness (--pause) or lies (--traitors)",
     safety: "no two correct nodes decide differently",
     progress: "every correct node decides",
-    model: Model { failures: Failures::Stop(Tolerated::One), busy: ms(50), ..Model::SYNCHRONOUS },
+    model: Model {
+        failures: Failures::Stop(Tolerated::One),
+        fault_window: ms(50),
+        ..Model::SYNCHRONOUS
+    },
     has_traitors: true,
     params: &[Param {
         name: "values",

@@ -22,7 +22,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     model: Model {
         failures: Failures::Stop(Tolerated::All),
         spared: 1,
-        busy: ms(2_000),
+        fault_window: ms(2_000),
         ..Model::SYNCHRONOUS
     },
     excluded: |setup| (timeout(setup) <= INTERVAL + DELAY_MAX).then_some("such a short timeout"),
@@ -122,6 +122,6 @@ impl Process for Node {
             noticed.len() < run.crashes().len() || slowest > timeout(&run.setup) + DELAY_MAX;
         let seen = Seen { is_stuck, ..Seen::new(text) }
             .with(CLASSIC.costs[0].figure, 1e3 * false_alarms as f64 / run.messages() as f64);
-        seen.with("ms to notice a crash", slowest.as_secs_f64() * 1e3).if_only(false_alarms == 0)
+        seen.with("ms to notice a crash", slowest.as_secs_f64() * 1e3).holds_if(false_alarms == 0)
     }
 }

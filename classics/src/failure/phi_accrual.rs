@@ -25,7 +25,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     model: Model {
         failures: Failures::Stop(Tolerated::One),
         spared: 1,
-        busy: ms(60_000),
+        fault_window: ms(60_000),
         ..Model::SYNCHRONOUS
     },
     params: &[Param { name: "phi", about: "the threshold; 2", values: Values::Numbers(1..=12) }],
@@ -164,6 +164,6 @@ impl Process for Node {
         // A count of rare events is almost never five standard deviations and three above its mean.
         let is_plausible = false_alarms as f64 <= expected + 5.0 * expected.sqrt() + 3.0;
         seen.with(CLASSIC.costs[0].figure, 1e3 * false_alarms as f64 / heartbeats as f64)
-            .if_only(is_plausible)
+            .holds_if(is_plausible)
     }
 }

@@ -34,11 +34,11 @@ impl History {
                 (false, true) => format!("begins to read {key}"),
                 (false, false) => format!("reads {key} = {value}"),
             };
-            diagram.tell(time, lane(operation), text);
+            diagram.add_story(time, lane(operation), text);
             let source = self.sources[index].flatten().filter(|write| has_begun[*write]);
             let write = source.map(|write| &self.operations[write]);
             if let Some(write) = write.filter(|it| !is_open && it.process != operation.process) {
-                diagram.point_from(lane(write), write.begin);
+                diagram.add_arrow_from(lane(write), write.begin);
             }
             has_begun[index] = true;
         }

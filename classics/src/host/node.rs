@@ -6,117 +6,145 @@ use std::rc::Rc;
 use synod_machine::{Input, Key, Out, Protocol, Rng, Time};
 
 use super::Packet;
-use super::arrivals::Waiting;
+use super::arrival_order::HeldMessage;
 use crate::process::{Context, Id, Process};
 use crate::setup::Setup;
 
 /// A node of any classic.
-pub(crate) struct Host {
-    node: Node,
-    pub(super) process: Box<dyn Erased>,
-}
-
-/// What a node has besides its process.
 pub(crate) struct Node {
-    pub(super) me: Id,
-    pub(super) setup: Rc<Setup>,
-    pub(super) rng: Rng,
-    pub(super) disk: Option<Packet>,
+    resources: Resources,
+    process: Box<dyn AnyProcess>,
 }
 
+/// What a node lends to its process in a [`Context`].
+pub(super) struct Resources {
+    me: Id,
+    setup: Rc<Setup>,
+    rng: Rng,
+    /// The record that was on the disk when the node started.
+    disk: Option<Packet>,
+}
+
+/// What the environment tells a node.
 #[derive(Debug)]
 pub(crate) enum Command {
-    /// All nodes are up, so the first messages can arrive.
-    Begin,
+    /// A held message has its turn in the order of arrivals.
+    Deliver(HeldMessage),
     /// See [`Process::on_down`].
     Down(Id),
-    /// It is this message's turn in the order of arrivals.
-    Pass(Waiting),
+    /// Starts the process. All nodes are up by then, so its first messages can arrive.
+    Start,
 }
 
+/// What a node tells the environment.
 #[derive(Debug)]
 pub(crate) enum Event {
+    /// A held message was delivered. It had reached the node at this index of the trace.
+    Delivered { reached_index: usize },
+    /// See [`Context::report`].
     Fact(Box<dyn Any>),
+    /// A message must wait for its turn in the order of arrivals.
+    Held { from: Id, message: Packet },
+    /// See [`Context::moment`].
     Moment(&'static str),
-    /// The message of this event of the trace has had its turn.
-    Passed(usize),
-    /// A message from this node must wait for its turn.
-    Reached(Id, Packet),
+    /// See [`Context::say`].
     Say(String),
     /// The first bits of the keys that the node answers for from now on.
     Zones(Vec<String>),
 }
 
-impl Protocol for Host {
-    type Params = (Node, Box<dyn Erased>);
+impl Node {
+    pub(super) fn new(me: Id, setup: Rc<Setup>, rng: Rng, process: Box<dyn AnyProcess>) -> Self {
+        Self { resources: Resources { me, setup, rng, disk: None }, process }
+    }
+
+    /// The state of the process, unless it has not started.
+    pub(super) fn process<P: Process>(&self) -> Option<&P> {
+        let process: &dyn Any = &*self.process;
+        process.downcast_ref::<TypedProcess<P>>()?.state.as_ref()
+    }
+}
+
+impl Protocol for Node {
+    /// The node, without its disk.
+    type Params = Self;
     type Message = Packet;
     type Timer = usize;
     type Command = Command;
     type Event = Event;
     type Record = Packet;
 
-    fn restore(
-        (node, process): Self::Params,
-        mut disk: impl Iterator<Item = (Key, Packet)>,
-    ) -> Self {
-        Self { node: Node { disk: disk.next().map(|(_, record)| record), ..node }, process }
+    fn restore(mut node: Self, mut disk: impl Iterator<Item = (Key, Packet)>) -> Self {
+        node.resources.disk = disk.next().map(|(_, record)| record);
+        node
     }
 
+    /// The process waits for [`Command::Start`].
     fn start(&mut self, _: Time, _: &mut Out<Self>) {}
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {
-        self.process.handle(&mut self.node, now, input, out);
+        self.process.handle(&mut self.resources, now, input, out);
     }
 }
 
-/// A process without its types.
-pub(crate) trait Erased: Any {
-    fn handle(&mut self, node: &mut Node, now: Time, input: Input<Host>, out: &mut Out<Host>);
+/// A [`TypedProcess`] without its type parameter.
+pub(super) trait AnyProcess: Any {
+    fn handle(&mut self, node: &mut Resources, now: Time, input: Input<Node>, out: &mut Out<Node>);
 }
 
-pub(super) struct Typed<P: Process> {
-    pub(super) process: Option<P>,
-    pub(super) timers: Vec<Option<P::Timer>>,
+/// A process with its timers.
+pub(super) struct TypedProcess<P: Process> {
+    /// `None` before the first input.
+    state: Option<P>,
+    /// The timers that are set, by the numbers that they have in the simulator.
+    timers: Vec<Option<P::Timer>>,
 }
 
-impl<P: Process> Erased for Typed<P> {
-    fn handle(
-        &mut self,
-        Node { me, setup, rng, disk }: &mut Node,
-        now: Time,
-        input: Input<Host>,
-        out: &mut Out<Host>,
-    ) {
-        let cx = &mut Context {
-            me: *me,
-            n: setup.nodes,
-            now,
-            setup,
-            rng,
-            disk,
-            timers: &mut self.timers,
-            out,
-        };
+impl<P: Process> TypedProcess<P> {
+    pub(super) const fn new() -> Self {
+        Self { state: None, timers: Vec::new() }
+    }
+}
+
+impl<P: Process> AnyProcess for TypedProcess<P> {
+    fn handle(&mut self, node: &mut Resources, now: Time, input: Input<Node>, out: &mut Out<Node>) {
+        // Processes know nothing of connections, which therefore do not start them either.
         if matches!(input, Input::PeerDown(_) | Input::PeerUp(_)) {
             return;
         }
-        let process = self.process.get_or_insert_with(|| P::start(cx));
+        let cx = &mut Context {
+            me: node.me,
+            n: node.setup.nodes,
+            now,
+            setup: &node.setup,
+            rng: &mut node.rng,
+            disk: &node.disk,
+            timers: &mut self.timers,
+            out,
+        };
+        let process = self.state.get_or_insert_with(|| P::start(cx));
         match input {
+            Input::Command(Command::Deliver(held)) => {
+                if let Some(reached_index) = held.reached_index {
+                    cx.out.emit(Event::Delivered { reached_index });
+                }
+                process.on_message(held.from, held.message.open(), cx);
+            }
             Input::Command(Command::Down(node)) => process.on_down(node, cx),
-            Input::Command(Command::Pass(Waiting { from, message, traced, .. })) => {
-                traced.into_iter().for_each(|index| cx.out.emit(Event::Passed(index)));
-                process.on_message(from, message.open(), cx)
-            }
-            Input::Message { from, message } if !cx.setup.faults.arrivals.is_empty() => {
-                cx.out.emit(Event::Reached(from.0 as Id, message))
-            }
             Input::Message { from, message } => {
-                process.on_message(from.0 as Id, message.open(), cx)
+                let from = from.0 as Id;
+                if cx.setup.faults.arrivals.is_empty() {
+                    process.on_message(from, message.open(), cx);
+                } else {
+                    cx.out.emit(Event::Held { from, message });
+                }
             }
             Input::Timer(number) => {
-                cx.timers[number].take().into_iter().for_each(|timer| process.on_timer(timer, cx))
+                if let Some(timer) = cx.timers[number].take() {
+                    process.on_timer(timer, cx);
+                }
             }
-            Input::Command(Command::Begin) | Input::PeerDown(_) | Input::PeerUp(_) => {}
+            Input::Command(Command::Start) | Input::PeerDown(_) | Input::PeerUp(_) => {}
         }
     }
 }

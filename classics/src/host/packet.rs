@@ -11,6 +11,7 @@ use synod_machine::Wire;
 /// encoding.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Packet {
+    /// `None` only after decoding, which the simulator does not do for classics.
     #[serde(skip)]
     value: Option<Rc<dyn Value>>,
 }
@@ -24,6 +25,7 @@ impl Packet {
         Self { value: Some(Rc::new(value)) }
     }
 
+    /// A copy of the value.
     pub(crate) fn open<T: Any + Clone>(&self) -> T {
         let value = self.value.as_deref().and_then(|value| (value as &dyn Any).downcast_ref());
         value.cloned().expect("a process reads the type that it writes")
@@ -32,7 +34,10 @@ impl Packet {
 
 impl Debug for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.value.iter().try_for_each(|value| value.fmt(f))
+        match &self.value {
+            Some(value) => value.fmt(f),
+            None => Ok(()),
+        }
     }
 }
 

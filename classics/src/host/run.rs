@@ -1,12 +1,9 @@
 //! [`Run`]: what a judge may know of a run.
 
-use std::any::Any;
-
-use synod_machine::{PeerId, Time};
+use synod_machine::Time;
 use synod_sim::World;
 
-use super::environment::Stage;
-use super::node::Typed;
+use super::environment::{Environment, peer};
 use crate::process::{Id, Process};
 use crate::setup::Setup;
 
@@ -18,7 +15,7 @@ pub struct Run<P: Process> {
     pub n: usize,
     /// What the nodes have reported, in order.
     pub facts: Vec<Reported<P::Fact>>,
-    pub(super) world: World<Stage>,
+    world: World<Environment>,
 }
 
 /// A fact that a node has reported to the judge.
@@ -40,20 +37,27 @@ pub(crate) struct Crash {
 }
 
 impl<P: Process> Run<P> {
+    pub(super) fn new(setup: &Setup, mut world: World<Environment>) -> Self {
+        let (environment, _) = world.parts_mut();
+        let mut facts = Vec::new();
+        for Reported { at, by, fact } in std::mem::take(&mut environment.facts) {
+            let fact = *fact.downcast().expect("all nodes are of one type");
+            facts.push(Reported { at, by, fact });
+        }
+        Self { setup: setup.clone(), n: setup.nodes, facts, world }
+    }
+
     /// The nodes that are up at the end and are no traitors.
     pub fn alive(&self) -> impl Iterator<Item = Id> {
-        let is_up = |node: &Id| self.world.net().is_up(PeerId(*node as u32));
-        (0..self.n).filter(is_up).filter(|node| !self.setup.is_traitor(*node))
+        let net = self.world.net();
+        (0..self.n).filter(move |&node| net.is_up(peer(node)) && !self.setup.is_traitor(node))
     }
 
     /// Those of them that have taken a step, with their states. A node has not if it has been
     /// paused from the start.
     pub fn correct(&self) -> impl Iterator<Item = (Id, &P)> {
-        let state = |node: Id| {
-            let process: &dyn Any = &*self.world.net().protocol(PeerId(node as u32))?.process;
-            Some((node, process.downcast_ref::<Typed<P>>()?.process.as_ref()?))
-        };
-        self.alive().filter_map(state)
+        let net = self.world.net();
+        self.alive().filter_map(move |node| Some((node, net.protocol(peer(node))?.process()?)))
     }
 
     /// When nodes have crashed.
@@ -68,11 +72,12 @@ impl<P: Process> Run<P> {
 
     /// The number of messages that were sent.
     pub fn messages(&self) -> usize {
-        self.world
-            .net()
-            .peers()
-            .map(|peer| self.world.net().traffic(peer).sent.messages as usize)
-            .sum()
+        let net = self.world.net();
+        net.peers().map(|peer| net.traffic(peer).sent.messages as usize).sum()
+    }
+
+    pub(super) fn has_delivered_messages(&self) -> bool {
+        self.world.net().stats().delivered > 0
     }
 
     /// The name that a node has in diagrams and options.

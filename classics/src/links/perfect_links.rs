@@ -18,7 +18,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             once",
     safety: "no message is delivered twice, or without being sent",
     progress: "each message is delivered",
-    model: Model { spared: 1, busy: ms(100), ..Model::HARSH },
+    model: Model { spared: 1, fault_window: ms(100), ..Model::HARSH },
     excluded: super::unfair,
     params: &[
         Param {

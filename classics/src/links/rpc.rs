@@ -18,7 +18,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "retries execute a call at least once, and with stored results at most once",
     safety: "no call is executed twice, and each returns its own result",
     progress: "each call returns",
-    model: Model { busy: ms(100), ..Model::HARSH },
+    model: Model { fault_window: ms(100), ..Model::HARSH },
     excluded: |setup| {
         let forgets = setup.is("results", "forgotten").then_some("a server that stores no results");
         let gives_up = setup.is("timeout", "0").then_some("clients that never retry");

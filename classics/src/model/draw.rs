@@ -1,8 +1,11 @@
-//! Draws the faults of a seed from a [`Model`].
+//! Draws the faults of a seed from a [`Model`]. The order of the draws decides which run a seed
+//! gives, so it must stay.
+
+use std::ops::Range;
 
 use synod_machine::Rng;
 
-use super::{Failures, Links, Model};
+use super::{DELAY_MAX, DELAY_MIN, Failures, Links, Model};
 use crate::classic::Classic;
 use crate::faults::{Delay, Episode, Faults, When};
 use crate::process::{Id, ms};
@@ -11,54 +14,94 @@ impl Model {
     /// Random faults that the model allows.
     pub(crate) fn draw(&self, nodes: usize, classic: &Classic, rng: &mut Rng) -> Faults {
         let mut faults = Faults::none(self);
-        let is_timed = self.is_synchronous();
-        let least = 2 + rng.below(9);
-        let spread = if is_timed { 20 - least } else { [5, 50, 200][rng.below(3) as usize] };
-        faults.delay = Delay { min: ms(least), max: ms(least + rng.below(spread + 1)) };
-        let some = |from: usize, most: usize, rng: &mut Rng| {
-            let mut chosen: Vec<Id> = (from..nodes).collect();
-            rng.shuffle(&mut chosen);
-            // The last node is often special: the highest, or the tail.
-            let favours_last = rng.below(2) == 0;
-            chosen.sort_by_key(|node| favours_last && *node != nodes - 1);
-            // Mostly as many as are allowed.
-            chosen.truncate(most.min(rng.below(2 * most as u64 + 1) as usize));
-            chosen
-        };
-        let episode = |nodes: Vec<Id>, ends: bool, rng: &mut Rng| {
-            let at = When::At(ms(1 + rng.below(self.busy.as_millis() as u64)));
-            let begins = rng
-                .pick(classic.moments)
-                .copied()
-                .filter(|_| rng.below(2) == 0)
-                .map_or(at, When::Moment);
-            let longest = [10, 100, 1_000][rng.below(3) as usize];
-            Episode { nodes, begins, lasts: ends.then(|| ms(1 + rng.below(longest))) }
-        };
+        faults.delay = self.draw_delay(rng);
+
+        let fallible = self.spared..nodes;
         match self.failures {
-            Failures::Lie(most) => {
-                faults.traitors = some(self.spared, most.of(nodes - self.spared), rng)
+            Failures::Lie(tolerated) => {
+                faults.traitors = draw_nodes(fallible, tolerated.of(nodes - self.spared), rng);
             }
             Failures::None => {}
-            Failures::Recover(most) | Failures::Stop(most) => {
-                let returns = matches!(self.failures, Failures::Recover(_));
-                let crashed = some(self.spared, most.of(nodes - self.spared), rng);
-                let crash = |node| {
-                    let ends = returns && (classic.promises_progress || rng.below(8) > 0);
-                    episode(vec![node], ends, rng)
-                };
-                faults.crashes = crashed.into_iter().map(crash).collect();
+            Failures::Recover(tolerated) => {
+                for node in draw_nodes(fallible, tolerated.of(nodes - self.spared), rng) {
+                    // A claim about safety alone also covers a node that stays away.
+                    let returns = classic.promises_progress || rng.below(8) > 0;
+                    let end = if returns { End::Random } else { End::Never };
+                    faults.crashes.push(self.draw_episode(vec![node], end, classic, rng));
+                }
+            }
+            Failures::Stop(tolerated) => {
+                for node in draw_nodes(fallible, tolerated.of(nodes - self.spared), rng) {
+                    faults.crashes.push(self.draw_episode(vec![node], End::Never, classic, rng));
+                }
             }
         }
-        if !is_timed {
-            faults.pauses =
-                some(0, 2, rng).into_iter().map(|node| episode(vec![node], true, rng)).collect();
+
+        if !self.is_synchronous() {
+            for node in draw_nodes(0..nodes, PAUSES_MAX, rng) {
+                faults.pauses.push(self.draw_episode(vec![node], End::Random, classic, rng));
+            }
         }
         if self.links == Links::Lossy {
-            faults.loss = [0.0, 0.05, 0.2][rng.below(3) as usize];
-            let side = some(0, nodes / 2, rng);
-            faults.partitions.extend((!side.is_empty()).then(|| episode(side, true, rng)));
+            faults.loss = one_of([0.0, 0.05, 0.2], rng);
+            let cut_off = draw_nodes(0..nodes, nodes / 2, rng);
+            if !cut_off.is_empty() {
+                faults.partitions.push(self.draw_episode(cut_off, End::Random, classic, rng));
+            }
         }
         faults
     }
+
+    fn draw_delay(&self, rng: &mut Rng) -> Delay {
+        let min = DELAY_MIN + ms(rng.below(9));
+        let spread_ms_max = if self.is_synchronous() {
+            (DELAY_MAX - min).as_millis() as u64
+        } else {
+            one_of([5, 50, 200], rng)
+        };
+        Delay { min, max: min + ms(rng.below(spread_ms_max + 1)) }
+    }
+
+    /// A fault of these nodes. If the classic has moments, half of the faults begin at one.
+    fn draw_episode(&self, nodes: Vec<Id>, end: End, classic: &Classic, rng: &mut Rng) -> Episode {
+        let time = ms(1 + rng.below(self.fault_window.as_millis() as u64));
+        let begins = match rng.pick(classic.moments) {
+            Some(moment) if rng.below(2) == 0 => When::Moment(moment),
+            Some(_) | None => When::At(time),
+        };
+        let length_ms_max = one_of([10, 100, 1_000], rng);
+        let lasts = match end {
+            End::Never => None,
+            End::Random => Some(ms(1 + rng.below(length_ms_max))),
+        };
+        Episode { nodes, begins, lasts }
+    }
+}
+
+/// The maximum number of nodes that pause in a run.
+const PAUSES_MAX: usize = 2;
+
+/// When a random fault ends.
+#[derive(Clone, Copy)]
+enum End {
+    Never,
+    Random,
+}
+
+/// Up to `count_max` of the candidates, and in more than half of the draws that many.
+fn draw_nodes(candidates: Range<Id>, count_max: usize, rng: &mut Rng) -> Vec<Id> {
+    let last = candidates.end - 1;
+    let mut nodes: Vec<Id> = candidates.collect();
+    rng.shuffle(&mut nodes);
+    // The last node is often special: the highest, or the tail. Half of the draws put it first.
+    if rng.below(2) == 0 {
+        nodes.sort_by_key(|&node| node != last);
+    }
+    let count = rng.below(2 * count_max as u64 + 1) as usize;
+    nodes.truncate(count.min(count_max));
+    nodes
+}
+
+fn one_of<T: Copy>(choices: [T; 3], rng: &mut Rng) -> T {
+    *rng.pick(&choices).expect("there are three choices")
 }

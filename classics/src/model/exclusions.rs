@@ -1,4 +1,8 @@
-//! Finds the faults of a run that a [`Model`] excludes.
+//! Finds the faults of a run that a [`Model`] excludes. Each function returns the first one, in
+//! words.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::{DELAY_MAX, DELAY_MIN, DRIFT_MAX, Failures, Links, Model, Timing};
 use crate::faults::{Episode, Faults};
@@ -8,80 +12,105 @@ use crate::setup::Setup;
 impl Model {
     /// The first of a setup's faults that the model excludes.
     pub(crate) fn excluded(&self, setup: &Setup) -> Option<&'static str> {
-        let Faults {
-            crashes,
-            pauses,
-            partitions,
-            omitters,
-            traitors,
-            loss,
-            delay,
-            reorder,
-            arrivals,
-            amnesia,
-            drift,
-        } = &setup.faults;
-        let mut crashed: Vec<Id> =
-            crashes.iter().flat_map(|crash| crash.nodes.iter().copied()).collect();
-        crashed.sort_unstable();
-        crashed.dedup();
-        let returns = |crash: &Episode| crash.lasts.is_some();
-        let (crashes_max, traitors_max) = match self.failures {
-            Failures::Lie(some) => (0, some.of(setup.nodes - self.spared)),
-            Failures::None => (0, 0),
-            Failures::Recover(some) | Failures::Stop(some) => {
-                (some.of(setup.nodes - self.spared), 0)
+        if self.timing == Timing::Bounded && exceeds_wide_bounds(&setup.faults) {
+            return Some("such delays, pauses or clocks");
+        }
+        self.excluded_failures(setup)
+            .or_else(|| self.excluded_links(&setup.faults))
+            .or_else(|| self.excluded_timing(setup))
+    }
+
+    fn excluded_failures(&self, setup: &Setup) -> Option<&'static str> {
+        let Faults { crashes, traitors, amnesia, .. } = &setup.faults;
+        if *amnesia {
+            return Some("lost disks");
+        }
+        let crashed: BTreeSet<Id> =
+            crashes.iter().flat_map(|crash| &crash.nodes).copied().collect();
+        if crashed.iter().chain(traitors).any(|&node| node < self.spared) {
+            return Some("a fault of this node");
+        }
+        let crashes_max = self.crashes_max(setup.nodes);
+        if crashed.len() > crashes_max {
+            return Some(if crashes_max == 0 { "crashes" } else { "so many crashes" });
+        }
+        let traitors_max = self.traitors_max(setup.nodes);
+        if traitors.len() > traitors_max {
+            return Some(if traitors_max == 0 { "traitors" } else { "so many traitors" });
+        }
+        match self.failures {
+            Failures::Lie(_) | Failures::None => None,
+            Failures::Recover(_) => lasts_too_long(crashes, setup).then_some("crashes for good"),
+            Failures::Stop(_) => crashes.iter().any(Episode::ends).then_some("restarts"),
+        }
+    }
+
+    fn excluded_links(&self, faults: &Faults) -> Option<&'static str> {
+        if self.links == Links::Lossy {
+            return None;
+        }
+        if !faults.partitions.is_empty() {
+            return Some("partitions");
+        }
+        if faults.loss > 0.0 || !faults.omitters.is_empty() {
+            return Some("lost messages");
+        }
+        if faults.reorder && self.links == Links::Ordered {
+            return Some("messages that overtake each other");
+        }
+        None
+    }
+
+    fn excluded_timing(&self, setup: &Setup) -> Option<&'static str> {
+        let Faults { crashes, pauses, delay, arrivals, drift, .. } = &setup.faults;
+        let is_synchronous = self.is_synchronous();
+        if is_synchronous && (delay.min < DELAY_MIN || delay.max > DELAY_MAX) {
+            return Some("such delays");
+        }
+        if (is_synchronous && !pauses.is_empty()) || lasts_too_long(pauses, setup) {
+            return Some("such pauses");
+        }
+        // A message that is held back outlasts any bound, and also the notice of a crash.
+        let has_bounds = self.timing != Timing::Asynchronous;
+        let detects_a_crash = matches!(self.failures, Failures::Stop(_)) && !crashes.is_empty();
+        if !arrivals.is_empty() && (has_bounds || detects_a_crash) {
+            return Some("messages that are held back");
+        }
+        let drift_max = if self.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 };
+        if is_synchronous && *drift > drift_max {
+            return Some("such clocks");
+        }
+        None
+    }
+
+    const fn crashes_max(&self, nodes: usize) -> usize {
+        match self.failures {
+            Failures::Lie(_) | Failures::None => 0,
+            Failures::Recover(tolerated) | Failures::Stop(tolerated) => {
+                tolerated.of(nodes - self.spared)
             }
-        };
-        let is_timed = self.is_synchronous();
-        // For safety, a fault that never ends is no worse than one that lasts long.
-        let must_end = setup.classic.promises_progress;
-        let is_lossy = self.links == Links::Lossy;
-        let is_slow = delay.max > ms(250)
-            || *drift > 0.0
-            || pauses.iter().any(|pause| pause.lasts > Some(ms(1_000)));
-        let cases = [
-            (self.timing == Timing::Bounded && is_slow, "such delays, pauses or clocks"),
-            (*amnesia, "lost disks"),
-            (
-                crashed.iter().chain(traitors).any(|node| *node < self.spared),
-                "a fault of this node",
-            ),
-            (
-                crashed.len() > crashes_max,
-                if crashes_max == 0 { "crashes" } else { "so many crashes" },
-            ),
-            (
-                traitors.len() > traitors_max,
-                if traitors_max == 0 { "traitors" } else { "so many traitors" },
-            ),
-            (matches!(self.failures, Failures::Stop(_)) && crashes.iter().any(returns), "restarts"),
-            (
-                matches!(self.failures, Failures::Recover(_))
-                    && must_end
-                    && !crashes.iter().all(returns),
-                "crashes for good",
-            ),
-            (!is_lossy && !partitions.is_empty(), "partitions"),
-            (!is_lossy && (*loss > 0.0 || !omitters.is_empty()), "lost messages"),
-            (*reorder && self.links == Links::Ordered, "messages that overtake each other"),
-            (is_timed && (delay.min < DELAY_MIN || delay.max > DELAY_MAX), "such delays"),
-            (
-                pauses.iter().any(|pause| is_timed || (must_end && pause.lasts.is_none())),
-                "such pauses",
-            ),
-            // A message that is held back outlasts any bound, and also the notice of a crash.
-            (
-                !arrivals.is_empty()
-                    && (self.timing != Timing::Asynchronous
-                        || (matches!(self.failures, Failures::Stop(_)) && !crashes.is_empty())),
-                "messages that are held back",
-            ),
-            (
-                is_timed && *drift > if self.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 },
-                "such clocks",
-            ),
-        ];
-        cases.into_iter().find_map(|(applies, what)| applies.then_some(what))
+        }
+    }
+
+    const fn traitors_max(&self, nodes: usize) -> usize {
+        match self.failures {
+            Failures::Lie(tolerated) => tolerated.of(nodes - self.spared),
+            Failures::None | Failures::Recover(_) | Failures::Stop(_) => 0,
+        }
     }
 }
+
+/// Whether one of the episodes never ends although the claim promises progress. For safety, that
+/// is no worse than one that lasts long.
+fn lasts_too_long(episodes: &[Episode], setup: &Setup) -> bool {
+    setup.classic.promises_progress && !episodes.iter().all(Episode::ends)
+}
+
+/// Whether the faults exceed the bounds of [`Timing::Bounded`].
+fn exceeds_wide_bounds(faults: &Faults) -> bool {
+    let is_long = |pause: &Episode| pause.lasts.is_some_and(|lasts| lasts > BOUNDED_PAUSE_MAX);
+    faults.delay.max > BOUNDED_DELAY_MAX || faults.drift > 0.0 || faults.pauses.iter().any(is_long)
+}
+
+const BOUNDED_DELAY_MAX: Duration = ms(250);
+const BOUNDED_PAUSE_MAX: Duration = ms(1_000);

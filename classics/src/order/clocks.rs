@@ -7,7 +7,7 @@ use std::fmt::Display;
 use synod_sim::{TraceEvent, TraceEventKind};
 
 use super::figure::{CUT, EVENTS, Figure, MESSAGES};
-use crate::diagram::{Diagram, LANES_MAX, Line};
+use crate::diagram::{Diagram, LANES_MAX, StoryLine};
 use crate::host::Outcome;
 use crate::prelude::*;
 
@@ -28,7 +28,7 @@ pub(super) const CLOCKS: Classic = Classic {
     is_clock: true,
     params: &[
         Param {
-            name: "telephone",
+            name: TELEPHONE,
             about: "off, or on: some messages go outside the system",
             values: Values::Words(&["off", "on"]),
         },
@@ -37,7 +37,7 @@ pub(super) const CLOCKS: Classic = Classic {
         CUT,
     ],
     check: |setup| Figure::read(setup).map(drop),
-    excluded: |setup| setup.is("telephone", "on").then_some("messages without a clock"),
+    excluded: |setup| has_telephone(setup).then_some("messages without a clock"),
     model: Model { links: Links::Lossy, ..Model::ASYNCHRONOUS },
     nodes: 3,
     sizes: 2..=LANES_MAX,
@@ -45,6 +45,13 @@ pub(super) const CLOCKS: Classic = Classic {
     broken_by: "a telephone call, which carries no clock (the anomalous behaviour of Lamport 1978)",
     ..Classic::USUAL
 };
+
+const TELEPHONE: &str = "telephone";
+
+/// Whether some messages go outside the system, and so carry no clock.
+pub(super) fn has_telephone(setup: &Setup) -> bool {
+    setup.is(TELEPHONE, "on")
+}
 
 pub(super) trait Clock: Clone + Display {
     fn new(nodes: usize) -> Self;
@@ -99,9 +106,9 @@ fn stamp_figure<C: Clock>(figure: &Figure) -> Outcome {
             event.sending.map(|it| format!(", receiving from {}", figure.events[it].name));
         let cut = if figure.ends_cut(index) { "; the cut follows" } else { "" };
         let text = format!("has {}{}{cut}", stamped.name, receipt.unwrap_or_default());
-        diagram.tell((index + 1) as f64, event.node, text);
+        diagram.add_story((index + 1) as f64, event.node, text);
         if let Some(sending) = event.sending {
-            diagram.point_from(events[sending].node, (sending + 1) as f64);
+            diagram.add_arrow_from(events[sending].node, (sending + 1) as f64);
         }
         events.push(stamped);
     }
@@ -126,7 +133,9 @@ fn next<C: Clock>(
     // transitivity.
     let mut past = vec![false; events.len()];
     for cause in previous.into_iter().chain(sending) {
-        past.iter_mut().zip(&events[cause].past).for_each(|(own, inherited)| *own |= inherited);
+        for (own, inherited) in past.iter_mut().zip(&events[cause].past) {
+            *own |= inherited;
+        }
         past[cause] = true;
     }
     let mut clock = previous.map_or_else(|| C::new(nodes), |it| events[it].clock.clone());
@@ -160,7 +169,7 @@ fn stamp_run<C: Clock>(setup: &Setup) -> Outcome {
             .filter(|_| is_receipt)
             .and_then(|step| trace.binary_search_by_key(&step, |it| it.step).ok());
         let nodes = names.len().min(LANES_MAX);
-        let stamped = next(&events, nodes, me, sending, event.text != "Telephone");
+        let stamped = next(&events, nodes, me, sending, !is_telephone_call(event));
         let clock = &stamped.clock;
         let text = format!("{} at {clock}", if is_receipt { "receives it" } else { "sends" });
         let name = format!(
@@ -168,7 +177,7 @@ fn stamp_run<C: Clock>(setup: &Setup) -> Outcome {
             names[me],
             if is_receipt { "receiving" } else { "sending" }
         );
-        story.push(Line { after: index + 1, at: event.at, node: Some(me), text });
+        story.push(StoryLine { events_before: index + 1, at: event.at, node: Some(me), text });
         events.push(Stamped { name, ..stamped });
     }
     let finding = if events.is_empty() {
@@ -177,6 +186,11 @@ fn stamp_run<C: Clock>(setup: &Setup) -> Outcome {
         C::judge(&events)
     };
     Outcome { finding, diagram: Diagram::new(names, &trace, &story, &[]), trace }
+}
+
+/// A trace keeps only the `Debug` text of a message.
+fn is_telephone_call(event: &TraceEvent) -> bool {
+    event.text == format!("{:?}", Message::Telephone)
 }
 
 /// The run that is stamped by default: each node sends three messages, at random times.
@@ -194,7 +208,9 @@ impl Process for Chatter {
     type Fact = ();
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
-        (0..3).for_each(|timer| cx.set_within(timer, ms(0), ms(100)));
+        for timer in 0..3 {
+            cx.set_within(timer, ms(0), ms(100));
+        }
         Self
     }
 
@@ -202,14 +218,8 @@ impl Process for Chatter {
 
     fn on_timer(&mut self, timer: usize, cx: &mut Context<'_, Self>) {
         let to = cx.any_other();
-        cx.send(
-            to,
-            if timer == 0 && cx.setup.is("telephone", "on") {
-                Message::Telephone
-            } else {
-                Message::Letter
-            },
-        );
+        let is_call = timer == 0 && has_telephone(cx.setup);
+        cx.send(to, if is_call { Message::Telephone } else { Message::Letter });
     }
 
     /// The clock is the judge.

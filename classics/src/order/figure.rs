@@ -1,5 +1,6 @@
 //! [`Figure`]: a space-time diagram that a user has entered, and a cut through it.
 
+use super::clocks::has_telephone;
 use crate::diagram::LANES_MAX;
 use crate::prelude::*;
 use crate::setup::Chosen;
@@ -13,7 +14,7 @@ pub(super) const EVENTS: Param = Param {
             Some(processes.collect::<BTreeSet<_>>().len()).filter(|size| *size > 0)
         },
         read: |setup| {
-            let is_calm = setup.chosen < Chosen::Faults && !setup.is("telephone", "on");
+            let is_calm = setup.chosen < Chosen::Faults && !has_telephone(setup);
             setup.chosen = Chosen::Events;
             setup.require("events", is_calm, || "no faults or telephone beside the events".into())
         },

@@ -1,18 +1,28 @@
 //! [`Example`]: the options of a run, in a small file.
 
 use super::list::split_items;
+use super::parse::OptionKind;
 use super::{Setup, SetupError};
 use crate::classic::Classic;
 
-/// The options that a file can have besides parameters. Each line adds one more of these,
-const EPISODES: [&str; 3] = ["crash", "partition", "pause"];
-/// these have no value,
-const SWITCHES: [&str; 2] = ["amnesia", "reorder"];
-/// Enough for several lists with an item on each line.
+/// The options that a file can have besides parameters.
+const OPTIONS: [(&str, Form); 13] = [
+    ("arrivals", Form::List),
+    ("delay", Form::Value),
+    ("drift", Form::Value),
+    ("loss", Form::Value),
+    ("nodes", Form::Value),
+    ("omit", Form::Value),
+    ("seed", Form::Seed),
+    ("traitors", Form::Value),
+    ("crash", Form::Episode),
+    ("partition", Form::Episode),
+    ("pause", Form::Episode),
+    ("amnesia", Form::Switch),
+    ("reorder", Form::Switch),
+];
+/// The maximum number of lines, which is enough for several lists with an item on each line.
 const LINES_MAX: usize = 2_000;
-/// and these have one.
-const OPTIONS: [&str; 8] =
-    ["arrivals", "delay", "drift", "loss", "nodes", "omit", "seed", "traitors"];
 
 /// An example of the user's own: lines of `NAME = VALUE`, each with a parameter or an option of
 /// the command line. A list may go on in further lines with its name, and `#` begins a comment.
@@ -24,11 +34,27 @@ pub struct Example {
     pub seed: Option<u64>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Line {
     number: usize,
     name: String,
+    form: Form,
     value: String,
+}
+
+/// How a file gives an option or a parameter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Form {
+    /// Each line adds a fault.
+    Episode,
+    /// Each line adds items.
+    List,
+    /// One line with the seed.
+    Seed,
+    /// One line without a value.
+    Switch,
+    /// One line with a value.
+    Value,
 }
 
 /// Why an [`Example`] gives no run.
@@ -74,37 +100,28 @@ impl Example {
         is_broken: bool,
         further: &[(&str, &str)],
     ) -> Result<Setup, ExampleError> {
-        let is_replaced = |name: &str| further.iter().any(|(it, value)| key(it, value) == name);
-        let lines = || self.lines.iter().filter(|it| it.name != "seed" && !is_replaced(&it.name));
-        let mut own: Vec<(&str, String)> = Vec::new();
-        for Line { name, value, .. } in lines() {
-            let is_list = |(option, value): &&mut (&str, String)| {
-                self.is_list(name) && key(option, value) == *name
-            };
-            match own.iter_mut().find(is_list) {
-                Some((_, list)) => *list += &format!(",{value}"),
-                None if self.is_param(name) => own.push(("set", format!("{name}={value}"))),
-                None => own.push((name, value.clone())),
-            }
-        }
+        let is_replaced = |line: &Line| {
+            further.iter().any(|(name, value)| name_in_file(name, value) == line.name)
+        };
+        let lines: Vec<&Line> = self
+            .lines
+            .iter()
+            .filter(|line| line.form != Form::Seed && !is_replaced(line))
+            .collect();
+        let joined = join_lists(&lines);
+        let own: Vec<(&str, String)> = joined.iter().map(|line| self.option(line)).collect();
         let mut options: Vec<_> = own.iter().map(|(name, value)| (*name, value.as_str())).collect();
         options.extend(further);
-        Setup::new(self.classic, seed, is_broken, &options).map_err(|error| {
-            let name = key(&error.option, &error.got);
-            let named = || lines().filter(|line| line.name == name);
-            // Of two equal items, the second is the mistake.
-            let is_wrong = |line: &&Line| match &error.item {
-                Some(item) => split_items(&line.value).contains(item),
-                None => line.value == error.got,
-            };
-            match named().rfind(is_wrong).or(named().next()) {
-                Some(Line { number, name, value }) => ExampleError::Line {
-                    line: *number,
-                    reason: format!("`{name} = {value:.60}`: {}", error.reason()),
-                },
-                None => ExampleError::Option(error),
-            }
-        })
+        Setup::new(self.classic, seed, is_broken, &options).map_err(|error| locate(error, &lines))
+    }
+
+    /// The name and the value of the option that a line stands for.
+    fn option<'a>(&self, line: &'a Line) -> (&'a str, String) {
+        if self.classic.param(&line.name).is_some() {
+            ("set", format!("{}={}", line.name, line.value))
+        } else {
+            (&line.name, line.value.clone())
+        }
     }
 
     /// The error says what was expected.
@@ -112,49 +129,86 @@ impl Example {
         if self.lines.len() == LINES_MAX {
             return Err(format!("an example has at most {LINES_MAX} lines"));
         }
-        let content = content.strip_prefix("--set ").unwrap_or(content).trim_start_matches('-');
-        let end = content.find(['=', ':', ' ', '\t']).unwrap_or(content.len());
-        let name = content[..end].to_lowercase();
-        let value = content[end..].trim_start().trim_start_matches(['=', ':']).replace('"', "");
-        let value = value.trim().to_owned();
-        let is_episode = EPISODES.contains(&name.as_str());
-        let is_switch = SWITCHES.contains(&name.as_str());
-        if !(is_episode || is_switch || OPTIONS.contains(&name.as_str()) || self.is_param(&name)) {
+        let (name, value) = name_and_value(content);
+        let Some(form) = self.form(&name) else {
             return Err(format!("unknown name `{name:.40}`; {}", self.expected()));
+        };
+        if form == Form::Switch && !value.is_empty() {
+            return Err(format!("expected {name} alone in its line"));
         }
-        if is_switch != value.is_empty() {
-            let form = if is_switch { "alone in its line" } else { "= VALUE" };
-            return Err(format!("expected {name} {form}"));
+        if form != Form::Switch && value.is_empty() {
+            return Err(format!("expected {name} = VALUE"));
         }
-        let earlier = self.lines.iter().find(|line| line.name == name);
-        if let Some(earlier) = earlier.filter(|_| !is_episode && !self.is_list(&name)) {
+        let may_repeat = matches!(form, Form::Episode | Form::List);
+        if !may_repeat && let Some(earlier) = self.lines.iter().find(|line| line.name == name) {
             return Err(format!("line {} has `{name}`, too; expected it once", earlier.number));
         }
-        if name == "seed" {
+        if form == Form::Seed {
             self.seed = Some(value.parse().map_err(|_| "expected a whole number as the seed")?);
         }
-        self.lines.push(Line { number, name, value });
+        self.lines.push(Line { number, name, form, value });
         Ok(())
+    }
+
+    /// `None` if no option or parameter has this name.
+    fn form(&self, name: &str) -> Option<Form> {
+        if let Some((_, form)) = OPTIONS.iter().find(|(option, _)| *option == name) {
+            return Some(*form);
+        }
+        let param = self.classic.param(name)?;
+        Some(if param.list().is_some() { Form::List } else { Form::Value })
     }
 
     fn expected(&self) -> String {
         let params = self.classic.params.iter().map(|param| param.name);
-        let names: Vec<&str> = params.chain(OPTIONS).chain(EPISODES).chain(SWITCHES).collect();
+        let names: Vec<&str> = params.chain(OPTIONS.map(|(name, _)| name)).collect();
         format!("expected NAME = VALUE with one of {}", names.join(", "))
-    }
-
-    fn is_param(&self, name: &str) -> bool {
-        self.classic.params.iter().any(|param| param.name == name)
-    }
-
-    fn is_list(&self, name: &str) -> bool {
-        name == "arrivals"
-            || self.classic.params.iter().any(|it| it.name == name && it.list().is_some())
     }
 }
 
-/// The name that an option has in a file.
-fn key(option: &str, value: &str) -> String {
-    let name = if option == "set" { value.split('=').next().unwrap_or(value) } else { option };
+/// Reads `NAME = VALUE`, `NAME: VALUE`, or an option as it is written on the command line.
+fn name_and_value(content: &str) -> (String, String) {
+    let content = content.strip_prefix("--set ").unwrap_or(content).trim_start_matches('-');
+    let name_end = content.find(['=', ':', ' ', '\t']).unwrap_or(content.len());
+    let (name, rest) = content.split_at(name_end);
+    let value = rest.trim_start().trim_start_matches(['=', ':']).replace('"', "");
+    (name.to_lowercase(), value.trim().to_owned())
+}
+
+/// Appends the further lines of each list to its first one.
+fn join_lists(lines: &[&Line]) -> Vec<Line> {
+    let mut joined: Vec<Line> = Vec::new();
+    for &line in lines {
+        match joined.iter_mut().find(|first| first.form == Form::List && first.name == line.name) {
+            Some(first) => first.value += &format!(",{}", line.value),
+            None => joined.push(line.clone()),
+        }
+    }
+    joined
+}
+
+/// Blames the line that has caused an error, if there is one.
+fn locate(error: SetupError, lines: &[&Line]) -> ExampleError {
+    let name = name_in_file(&error.option, &error.got);
+    let lines: Vec<&Line> = lines.iter().copied().filter(|line| line.name == name).collect();
+    let has_wrong_value = |line: &&&Line| match &error.item {
+        Some(item) => split_items(&line.value).contains(item),
+        None => line.value == error.got,
+    };
+    // Of two equal items, the second is the mistake.
+    let Some(line) = lines.iter().rfind(has_wrong_value).or(lines.first()) else {
+        return ExampleError::Option(error);
+    };
+    let reason = format!("`{name} = {:.60}`: {}", line.value, error.reason());
+    ExampleError::Line { line: line.number, reason }
+}
+
+/// The name that an option has in a file. For `--set`, it is that of the parameter.
+fn name_in_file(option: &str, value: &str) -> String {
+    let name = if OptionKind::of(option) == OptionKind::Set {
+        value.split('=').next().unwrap_or(value)
+    } else {
+        option
+    };
     name.trim().to_lowercase()
 }

@@ -1,6 +1,8 @@
 //! Parameters whose value is a list. With these, users enter the example from their own slides.
 
 use super::Setup;
+use super::parse::ValueError;
+use crate::classic::Param;
 use crate::process::Id;
 
 /// The maximum number of items in a list.
@@ -55,24 +57,29 @@ impl Setup {
         param: &'static str,
         mut read: impl FnMut(&'a str) -> Result<T, String>,
     ) -> Result<Vec<T>, Mistake> {
-        let is_word = |value: &&String| {
-            self.lists().any(|(name, list)| name == param && list.words.contains(&value.as_str()))
-        };
-        let value = self.params.get(param).filter(|value| !is_word(value));
+        let Some(value) = self.params.get(param) else { return Ok(Vec::new()) };
+        let list = self.classic.param(param).and_then(Param::list);
+        if list.is_some_and(|list| list.words.contains(&value.as_str())) {
+            return Ok(Vec::new());
+        }
         let read = |item: &'a str| {
             read(item).map_err(|expected| Mistake { param, item: Some(item.to_owned()), expected })
         };
-        value.into_iter().flat_map(|value| value.split(',')).map(read).collect()
+        value.split(',').map(read).collect()
     }
 
-    /// The node with this name. The error says what was expected.
+    /// The node with this name, or `last`. The error says what was expected.
     pub(crate) fn node(&self, name: &str) -> Result<Id, String> {
         let last = self.nodes - 1;
-        let node = (0..=last).find(|node| self.name(*node) == name);
-        node.or((name == "last").then_some(last)).ok_or_else(|| {
-            let first = self.names(0..last.min(self.classic.roles.len() + 1), ", ");
-            format!("nodes among {first} … {}", self.name(last))
-        })
+        if let Some(node) = (0..=last).find(|&node| self.name(node) == name) {
+            return Ok(node);
+        }
+        if name == "last" {
+            return Ok(last);
+        }
+        // All roles, and the first node without one.
+        let examples = self.names(0..last.min(self.classic.roles.len() + 1), ", ");
+        Err(format!("nodes among {examples} … {}", self.name(last)))
     }
 
     /// The lists among the parameters that are set.
@@ -98,9 +105,8 @@ pub(crate) fn split_items(text: &str) -> Vec<String> {
     text.split(is_separator).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
 
-/// The list in the form in which it is kept and printed. The error has the wrong item, if one is
-/// to blame, and what was expected.
-pub(super) fn normalised(text: &str) -> Result<String, (Option<String>, String)> {
+/// The list in the form in which it is kept and printed.
+pub(super) fn normalised(text: &str) -> Result<String, ValueError> {
     let items = split_items(text);
     let is_plain = |item: &&String| {
         item.chars().count() <= LETTERS_MAX
@@ -109,10 +115,10 @@ pub(super) fn normalised(text: &str) -> Result<String, (Option<String>, String)>
     };
     if let Some(wrong) = items.iter().find(|item| !is_plain(item)) {
         let expected = format!("items of up to {LETTERS_MAX} letters, digits and : - _ .");
-        return Err((Some(wrong.clone()), expected));
+        return Err(ValueError { item: Some(wrong.clone()), expected });
     }
     if !(1..=ITEMS_MAX).contains(&items.len()) {
-        return Err((None, format!("a list of 1 to {ITEMS_MAX} items")));
+        return Err(format!("a list of 1 to {ITEMS_MAX} items").into());
     }
     Ok(items.join(","))
 }

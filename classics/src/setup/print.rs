@@ -3,61 +3,78 @@
 use synod_experiment::duration::DurationForm::Argument;
 
 use super::Setup;
-use crate::faults::{Arrival, Episode, When};
+use crate::faults::{Arrival, Delay, Episode, When};
+use crate::process::Id;
 
 impl Setup {
     /// The options that give this run.
     pub fn options(&self) -> String {
-        let faults = &self.faults;
-        let calm = Self::calm(self.classic, self.seed).faults;
         let mut options = vec![format!("--seed {} --nodes {}", self.seed, self.nodes)];
-        options.extend(self.params.iter().map(|(name, value)| format!("--set {name}={value}")));
-        for (name, episodes) in [
-            ("crash", &faults.crashes),
-            ("pause", &faults.pauses),
-            ("partition", &faults.partitions),
-        ] {
-            options.extend(
-                episodes.iter().map(|episode| format!("--{name} {}", self.episode_text(episode))),
-            );
+        for (name, value) in &self.params {
+            options.push(format!("--set {name}={value}"));
         }
-        for (name, nodes) in [("omit", &faults.omitters), ("traitors", &faults.traitors)] {
-            options.extend(
-                (!nodes.is_empty())
-                    .then(|| format!("--{name} {}", self.names(nodes.iter().copied(), ","))),
-            );
-        }
-        options.extend((faults.loss > 0.0).then(|| format!("--loss {}", faults.loss)));
-        options.extend((faults.drift != calm.drift).then(|| format!("--drift {}", faults.drift)));
-        options.extend((faults.reorder != calm.reorder).then(|| "--reorder".to_owned()));
-        if !faults.arrivals.is_empty() {
-            let arrivals = faults.arrivals.iter().map(|arrival| self.arrival_text(arrival));
-            options.push(format!("--arrivals {}", arrivals.collect::<Vec<_>>().join(",")));
-        }
-        options.extend(faults.amnesia.then(|| "--amnesia".to_owned()));
-        // Without any fault, the options would bring back those of the run that is shown by
-        // default.
-        if faults.delay != calm.delay || (*faults == calm && !self.classic.shown.is_empty()) {
-            options.push(format!(
-                "--delay {}..{}",
-                Argument.format(faults.delay.min),
-                Argument.format(faults.delay.max)
-            ));
-        }
+        options.extend(self.fault_options());
         options.join(" ")
     }
 
-    fn episode_text(&self, Episode { nodes, begins, lasts }: &Episode) -> String {
-        let begins = match begins {
-            When::At(at) => Argument.format(*at),
-            When::Moment(moment) => (*moment).to_owned(),
-        };
-        let lasts = lasts.map_or("forever".to_owned(), |lasts| Argument.format(lasts));
-        format!("{}@{begins}+{lasts}", self.names(nodes.iter().copied(), ","))
+    /// An item of `--arrivals`.
+    pub(crate) fn arrival_text(&self, arrival: &Arrival) -> String {
+        let link = self.names([arrival.from, arrival.to], ":");
+        match &arrival.kind {
+            Some(kind) => format!("{link}:{kind}"),
+            None => link,
+        }
     }
 
-    pub(crate) fn arrival_text(&self, Arrival { from, to, kind }: &Arrival) -> String {
-        let kind = kind.as_ref().map(|kind| format!(":{kind}"));
-        self.names([*from, *to], ":") + &kind.unwrap_or_default()
+    fn fault_options(&self) -> Vec<String> {
+        let faults = &self.faults;
+        let calm = Self::calm(self.classic, self.seed).faults;
+        let mut options = Vec::new();
+        for (kind, episode) in faults.episodes() {
+            options.push(format!("--{} {}", kind.option(), self.episode_text(episode)));
+        }
+        if !faults.omitters.is_empty() {
+            options.push(format!("--omit {}", self.nodes_text(&faults.omitters)));
+        }
+        if !faults.traitors.is_empty() {
+            options.push(format!("--traitors {}", self.nodes_text(&faults.traitors)));
+        }
+        if faults.loss > 0.0 {
+            options.push(format!("--loss {}", faults.loss));
+        }
+        if faults.drift != calm.drift {
+            options.push(format!("--drift {}", faults.drift));
+        }
+        if faults.reorder != calm.reorder {
+            options.push("--reorder".to_owned());
+        }
+        if !faults.arrivals.is_empty() {
+            let arrivals: Vec<String> =
+                faults.arrivals.iter().map(|arrival| self.arrival_text(arrival)).collect();
+            options.push(format!("--arrivals {}", arrivals.join(",")));
+        }
+        if faults.amnesia {
+            options.push("--amnesia".to_owned());
+        }
+        // Options without any fault would bring back those of the run that is shown by default.
+        let needs_an_option = *faults == calm && !self.classic.shown.is_empty();
+        if faults.delay != calm.delay || needs_an_option {
+            let Delay { min, max } = faults.delay;
+            options.push(format!("--delay {}..{}", Argument.format(min), Argument.format(max)));
+        }
+        options
+    }
+
+    fn episode_text(&self, episode: &Episode) -> String {
+        let begins = match episode.begins {
+            When::At(time) => Argument.format(time),
+            When::Moment(moment) => moment.to_owned(),
+        };
+        let lasts = episode.lasts.map_or("forever".to_owned(), |lasts| Argument.format(lasts));
+        format!("{}@{begins}+{lasts}", self.nodes_text(&episode.nodes))
+    }
+
+    fn nodes_text(&self, nodes: &[Id]) -> String {
+        self.names(nodes.iter().copied(), ",")
     }
 }

@@ -20,7 +20,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     model: Model {
         failures: Failures::Recover(Tolerated::One),
         spared: 1,
-        busy: ms(1_000),
+        fault_window: ms(1_000),
         ..Model::ASYNCHRONOUS
     },
     roles: &["coordinator"],

@@ -17,7 +17,11 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "with uncoordinated checkpoints at the wrong places, one crash rolls everybody back to \
             the start",
-    model: Model { failures: Failures::Recover(Tolerated::One), busy: ms(1_000), ..Model::ORDERED },
+    model: Model {
+        failures: Failures::Recover(Tolerated::One),
+        fault_window: ms(1_000),
+        ..Model::ORDERED
+    },
     excluded: |setup| {
         setup.is("checkpoint", "after-send").then_some("checkpoints at other places").or((setup
             .faults

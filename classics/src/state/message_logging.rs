@@ -15,7 +15,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "a node that logs its messages recovers exactly the state that it had, and nobody else \
             rolls back",
-    model: Model { busy: ms(100), ..Model::HARSH },
+    model: Model { fault_window: ms(100), ..Model::HARSH },
     excluded: |setup| setup.is("steps", "timed").then_some("steps that are not deterministic"),
     params: &[Param {
         name: "steps",

@@ -24,7 +24,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     progress: "each output that is not undone leaves",
     model: Model {
         failures: Failures::Recover(Tolerated::One),
-        busy: ms(150),
+        fault_window: ms(150),
         ..Model::ASYNCHRONOUS
     },
     excluded: |setup| setup.is("output", "early").then_some("output that does not wait"),

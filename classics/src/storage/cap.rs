@@ -26,7 +26,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             as y does",
     safety: "a register that must be linearizable is so",
     progress: "a register that must be available answers every request",
-    model: Model { links: Links::Lossy, busy: ms(400), ..Model::ASYNCHRONOUS },
+    model: Model { links: Links::Lossy, fault_window: ms(400), ..Model::ASYNCHRONOUS },
     excluded: |setup| setup.is("demand", "both").then_some("both at once"),
     check: |setup| script::listed("ops", setup).map(drop),
     nodes: 2,

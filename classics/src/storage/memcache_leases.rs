@@ -22,7 +22,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     model: Model {
         failures: Failures::Stop(Tolerated::AllButOne),
         spared: FIRST_READER,
-        busy: ms(100),
+        fault_window: ms(100),
         ..Model::ASYNCHRONOUS
     },
     excluded: |setup| {
@@ -237,7 +237,7 @@ impl Process for Node {
             "queries with leases"
         };
         let seen = if is_idle { Seen::idle(text) } else { Seen::new(text) };
-        seen.with(figure, queries as f64).if_only(holds)
+        seen.with(figure, queries as f64).holds_if(holds)
     }
 }
 

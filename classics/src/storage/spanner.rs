@@ -21,7 +21,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "if no clock is off by more than ε, a transaction that begins after another has \
             committed gets a later timestamp",
     promises_progress: false,
-    model: Model { spared: CLIENTS, busy: ms(2_000), ..Model::HARSH },
+    model: Model { spared: CLIENTS, fault_window: ms(2_000), ..Model::HARSH },
     excluded: |setup| {
         let is_beyond = error_max_ms(setup) > epsilon_ms(setup) || setup.faults.drift > 0.0;
         (is_beyond.then_some("an error beyond ε"))

@@ -91,7 +91,7 @@ fn the_judge_of_mutual_exclusion_notices_a_coordinator_that_serves_the_latest_re
     assert!(seen.starts_with("unfair: "), "{seen}");
 
     // It never lets two in, and it does not follow the ring either.
-    let setup = Setup::calm(&STACK, 1).with("--delay 2ms --set wants=p1:0,p2:5,p3:10");
+    let setup = Setup::calm(&STACK, 1).with_options("--delay 2ms --set wants=p1:0,p2:5,p3:10");
     let any = simulate_with::<Stack>(&setup, |run| exclusion::judge(run, Fairness::Any));
     assert!(any.finding.is_ok_and(|seen| !seen.is_stuck));
     let ring = simulate_with::<Stack>(&setup, |run| exclusion::judge(run, Fairness::Ring));
