@@ -5,7 +5,6 @@
 //! their blocks form a private branch; ending the partition publishes it.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use futures::future::try_join_all;
 use synod_ledger::{Address, Amount};
@@ -21,7 +20,7 @@ use crate::error::LocalnetError;
 
 /// The attacker's nodes.
 pub(super) struct Attacker {
-    /// All nodes, at least one.
+    /// The nodes that run.
     nodes: Vec<ControlledNode>,
     /// The addresses that the rewards of their blocks go to.
     payees: BTreeSet<Address>,
@@ -51,6 +50,11 @@ pub(super) struct AttackerResources {
 }
 
 impl ControlledNode {
+    fn additional(node: &AttackerNode) -> Self {
+        let name = super::attacker_node::NAME.to_owned();
+        Self { name, client: node.client().clone(), peer_index: None }
+    }
+
     fn api_error(&self, error: ClientError) -> LocalnetError {
         LocalnetError::api(&self.name, error)
     }
@@ -77,25 +81,14 @@ impl ControlledNode {
 }
 
 impl Attacker {
-    /// Starts an additional node that mines with `share` of the total hash power. The total
-    /// includes the node's own.
-    pub(super) async fn with_work(
-        target: &AttackedNetwork,
-        program: &Path,
-        share: f64,
-    ) -> Result<Self, LocalnetError> {
-        let miner = AttackerNode::start(target, program, share).await?;
-        let controlled = ControlledNode {
-            name: super::attacker_node::NAME.to_owned(),
-            client: miner.client().clone(),
-            peer_index: None,
-        };
-        Ok(Self {
-            nodes: vec![controlled],
+    /// An attacker with an additional node. If that does not run yet, [`Self::turn`] starts it.
+    pub(super) fn with_work(target: &AttackedNetwork, node: AttackerNode) -> Self {
+        Self {
+            nodes: Vec::from_iter(node.is_running().then(|| ControlledNode::additional(&node))),
             payees: BTreeSet::from([target.attacker()]),
-            additional_node: Some(miner),
+            additional_node: Some(node),
             used_earlier: AttackerResources::default(),
-        })
+        }
     }
 
     /// Takes control of some of the network's peers.
@@ -130,7 +123,7 @@ impl Attacker {
         let used = self.resources(target).await?;
         if let Some(node) = &mut self.additional_node {
             node.restart(target, adversary).await?;
-            self.nodes[0].client = node.client().clone();
+            self.nodes = vec![ControlledNode::additional(node)];
             self.used_earlier = used;
             return Ok(());
         }
@@ -147,7 +140,7 @@ impl Attacker {
 
     /// The indices of the nodes. The additional node has the index `own`.
     pub(super) fn nodes(&self, own: usize) -> Vec<usize> {
-        self.nodes.iter().map(|node| node.peer_index.unwrap_or(own)).collect()
+        if self.additional_node.is_some() { vec![own] } else { self.peers() }
     }
 
     /// The client of the additional node, if there is one.

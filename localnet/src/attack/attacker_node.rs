@@ -36,9 +36,8 @@ fn folder_of(network: &Network) -> PathBuf {
 
 /// The attacker's node. Dropping it ends the process and removes its files.
 pub(super) struct AttackerNode {
-    client: Client,
-    /// The running process; `None` during a restart. It is dropped before its folder.
-    process: Option<StandaloneNode>,
+    /// The process with its client, while it runs. It is dropped before its folder.
+    running: Option<(StandaloneNode, Client)>,
     folder: NodeFolder,
     program: PathBuf,
     mining: MiningConfig,
@@ -67,46 +66,54 @@ impl Drop for NodeFolder {
 }
 
 impl AttackerNode {
-    /// Starts a node that joins the network and mines with `share` of the total hash power. The
-    /// total includes the node's own. Waits until the node has the network's tip.
+    /// A node that will mine with `share` of the total hash power. The total includes its own.
+    pub(super) fn new(target: &AttackedNetwork, program: &Path, share: f64) -> Self {
+        let peer_hash_rate = target.network.manifest().settings.hash_rate;
+        let honest_hash_rate = peer_hash_rate.saturating_mul(target.miner_count() as u64);
+        let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
+        Self {
+            running: None,
+            folder: NodeFolder::of(&target.network, "miner"),
+            program: program.to_owned(),
+            mining: MiningConfig { address: target.attacker(), hash_rate, threads: 1 },
+        }
+    }
+
+    /// Starts an honest node that mines, and waits until it has the network's tip.
     pub(super) async fn start(
         target: &AttackedNetwork,
         program: &Path,
         share: f64,
     ) -> Result<Self, LocalnetError> {
-        let peer_hash_rate = target.network.manifest().settings.hash_rate;
-        let honest_hash_rate = peer_hash_rate.saturating_mul(target.miner_count() as u64);
-        let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
-        let mining = MiningConfig { address: target.attacker(), hash_rate, threads: 1 };
-        let folder = NodeFolder::of(&target.network, "miner");
-        let (process, client) =
-            launch(&folder.0, target, program, Some(mining.clone()), None).await?;
-        let program = program.to_owned();
-        let node = Self { client, process: Some(process), folder, program, mining };
-        target.wait_until_connected(NAME, &node.client).await?;
-        target.wait_for_common_tip(&[&node.client], JOIN_TIMEOUT).await?;
+        let mut node = Self::new(target, program, share);
+        let mining = Some(node.mining.clone());
+        node.running = Some(launch(&node.folder.0, target, program, mining, None).await?);
+        target.wait_until_connected(NAME, node.client()).await?;
+        target.wait_for_common_tip(&[node.client()], JOIN_TIMEOUT).await?;
         Ok(node)
     }
 
-    /// Restarts the node with its stored chain, as the adversary of this name. Without one it mines
-    /// no more, and only publishes the blocks that it withheld.
+    /// Starts the node, or restarts it with its stored chain, as the adversary of this name.
+    /// Without one it mines no more, and only publishes the blocks that it withheld.
     pub(super) async fn restart(
         &mut self,
         target: &AttackedNetwork,
         adversary: Option<&str>,
     ) -> Result<(), LocalnetError> {
-        drop(self.process.take());
+        self.running = None;
         let mining = adversary.map(|_| self.mining.clone());
-        let (process, client) =
-            launch(&self.folder.0, target, &self.program, mining, adversary).await?;
-        self.process = Some(process);
-        self.client = client;
+        self.running =
+            Some(launch(&self.folder.0, target, &self.program, mining, adversary).await?);
         Ok(())
     }
 
-    /// The client of the node's API.
+    pub(super) const fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
+    /// The client of the API of a node that runs.
     pub(super) const fn client(&self) -> &Client {
-        &self.client
+        &self.running.as_ref().expect("the attacker's node has been started").1
     }
 }
 

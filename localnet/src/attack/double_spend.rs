@@ -9,6 +9,7 @@ use synod_scenario::attack::script::{Attack, Outcome};
 
 use super::attacked_network::AttackedNetwork;
 use super::attacker::Attacker;
+use super::attacker_node::AttackerNode;
 use super::far_side::FarSide;
 use super::host::{AttackProgress, Host};
 use super::journal::Journal;
@@ -139,7 +140,10 @@ impl Series {
         let mut journal = Journal::begin(network.network.dir(), attack, attackers, is_on_copy);
         let mut attacker = match attack.needs.makes_blocks {
             true if !attackers.is_empty() => Some(Attacker::with_stakes(network, attackers)),
-            true => Some(Attacker::with_work(network, program, attack.params.share).await?),
+            true => {
+                let node = AttackerNode::start(network, program, attack.params.share).await?;
+                Some(Attacker::with_work(network, node))
+            }
             false => None,
         };
         for number in 1..=options.tries {

@@ -4,7 +4,6 @@
 mod report;
 
 use std::path::Path;
-use std::pin::pin;
 use std::time::Duration;
 
 use synod_consensus::engine::Makers;
@@ -14,6 +13,7 @@ use synod_scenario::attack::script::{Attack, Params, Strategy};
 pub use self::report::{PoolFigures, RewardsReport, StakerFigures};
 use super::attacked_network::AttackedNetwork;
 use super::attacker::Attacker;
+use super::attacker_node::AttackerNode;
 use super::far_side::FarSide;
 use super::host::{AttackProgress, Host};
 use crate::error::LocalnetError;
@@ -57,14 +57,10 @@ pub async fn attack_rewards(
 
     let _lock = network.lock()?;
     let _restarts = has_stakers.then(|| network.lock_against_up()).transpose()?;
-    let mut stop = pin!(stop);
     let mut attacker = if has_stakers {
         take_over(&mut network, &options.minter).await?
     } else {
-        tokio::select! {
-            pool = start_pool(&network, program, options.share) => pool?,
-            () = &mut stop => return Err(LocalnetError::Interrupted),
-        }
+        pool(&network, program, options.share)?
     };
     let mut far_side = FarSide::default();
     let host = Host::new(&mut network, &attack, Some(&mut attacker), &mut far_side, None);
@@ -91,17 +87,13 @@ async fn take_over(network: &mut AttackedNetwork, minter: &str) -> Result<Attack
     Ok(Attacker::with_stakes(network, &[index]))
 }
 
-async fn start_pool(
-    network: &AttackedNetwork,
-    program: &Path,
-    share: f64,
-) -> Result<Attacker, LocalnetError> {
+fn pool(network: &AttackedNetwork, program: &Path, share: f64) -> Result<Attacker, LocalnetError> {
     if network.network.manifest().settings.hash_rate == 0 {
         let message = "this network has no miners; create one with a `--hash-rate` above 0";
         return Err(invalid(message.to_owned()));
     }
     network.check_honest()?;
-    Attacker::with_work(network, program, share).await
+    Ok(Attacker::with_work(network, AttackerNode::new(network, program, share)))
 }
 
 const fn invalid(message: String) -> LocalnetError {

@@ -11,7 +11,7 @@ use synod_experiment::plot::Plot;
 use synod_localnet::files;
 use synod_scenario::Watch;
 use synod_scenario::attack::script::Strategy;
-use synod_scenario::attack::{Axis, Grid, GridProgress, Model, StudyError};
+use synod_scenario::attack::{Axis, Grid, GridProgress, Model};
 use synod_scenario::stats::Interval;
 
 use crate::cli::signals::workers;
@@ -77,10 +77,7 @@ impl SimulationArgs {
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         let jobs = self.jobs.map_or_else(cores, usize::from);
         let found = workers::compute(move || study.run(jobs, &mut progress_callback(shell)))?;
-        let found = found.map_err(|StudyError { field, expected, got, .. }| {
-            let option = field.replace('_', "-");
-            CommandError::usage(format!("`--{option} {got}`: expected {expected}"))
-        })?;
+        let found = found.map_err(CommandError::usage)?;
 
         let attack = strategy.family.name();
         write_plot(choices.depth_svg, || depths::plot(&found))?;

@@ -39,8 +39,9 @@ pub struct DoubleSpendGrid {
     /// The minimum number of runs per cell; above 0.
     pub runs_min: u64,
     /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are
-    /// needed to expect [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes, but at least `runs_min`. If it would need more
-    /// than the maximum, it gets `runs_min` runs and is marked as untested.
+    /// needed to expect [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes, but at least
+    /// `runs_min`. If it would need more than the maximum, it gets `runs_min` runs and is marked as
+    /// untested.
     pub runs_max: u64,
     /// The seed from which the seeds of all runs are derived.
     pub seed: u64,
@@ -178,8 +179,8 @@ pub struct DoubleSpendCell {
     /// ([`theory::success_without_end`]). With one block mined in advance, this is Rosenfeld's
     /// value or, for [`Wait::Held`], Nakamoto's.
     pub expected_without_end: f64,
-    /// Whether fewer than [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes were expected. Such a cell is not compared
-    /// with theory.
+    /// Whether fewer than [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes were expected.
+    /// Such a cell is not compared with theory.
     pub is_untested: bool,
     /// The number of successful runs by the number of blocks that the merchant's replica
     /// disconnected.

@@ -27,8 +27,9 @@ pub struct StakeAttackGrid {
     /// The minimum number of runs per cell; above 0.
     pub runs_min: u64,
     /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are
-    /// needed to expect [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes, but at least `runs_min`.
-    /// If it would need more than the maximum, it gets `runs_min` runs and is marked as untested.
+    /// needed to expect [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes, but at least
+    /// `runs_min`. If it would need more than the maximum, it gets `runs_min` runs and is marked as
+    /// untested.
     pub runs_max: u64,
     /// The seed from which the seeds of all runs are derived.
     pub seed: u64,
@@ -147,8 +148,8 @@ pub struct StakeAttackCell {
     pub interval_together: Interval,
     /// The theoretical success probability.
     pub expected: f64,
-    /// Whether fewer than [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes were expected. Such a
-    /// cell is not compared with theory.
+    /// Whether fewer than [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes were expected.
+    /// Such a cell is not compared with theory.
     pub is_untested: bool,
     /// The number of runs after which the attacker had lost its stake. All of them are successes.
     pub stakes_lost: u64,

@@ -64,8 +64,8 @@ pub struct StrategyGrid {
     /// The minimum number of runs per cell; above 0.
     pub runs_min: u64,
     /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are
-    /// needed to expect [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes. If that exceeds the
-    /// maximum, the cell gets `runs_min` runs and is marked as untested.
+    /// needed to expect [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes. If that exceeds
+    /// the maximum, the cell gets `runs_min` runs and is marked as untested.
     pub runs_max: u64,
     /// The seed from which the seeds of all runs are derived.
     pub seed: u64,
@@ -222,8 +222,8 @@ pub struct StrategyCell {
     /// confirmations ([`theory::rosenfeld`]). For a share of one half or more, it is 1.
     pub expected_of_majority: f64,
     /// Whether the cell is not compared with theory, because no closed form exists or fewer than
-    /// [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes were expected. Cells in which success is
-    /// impossible are compared.
+    /// [`SUCCESSES_MIN`](crate::attack::SUCCESSES_MIN) successes were expected. Cells in which
+    /// success is impossible are compared.
     pub is_untested: bool,
     /// The number of successful attacks for each depth of the deepest reorganisation of the
     /// merchant's replica.

@@ -14,7 +14,8 @@ pub(super) const STRATEGY: Strategy = Strategy {
         needs: |target, _| {
             target.require_work(STRATEGY.name)?;
             Ok(Needs::blocks(
-                "An attacker needs all of the merchant's connections, and time. Any hash rate will do.",
+                "An attacker needs all of the merchant's connections, and time. Any hash rate \
+                 will do.",
             ))
         },
         steps: |stage| Box::pin(steps(stage)),

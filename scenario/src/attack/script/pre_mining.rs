@@ -17,8 +17,8 @@ pub(super) const STRATEGY: Strategy = Strategy {
         needs: |target, _| {
             target.require_work(STRATEGY.name)?;
             Ok(Needs::blocks(
-                "An attacker needs more than half of the hash rate, or luck. A lead from before the \
-                 payment counts, too.",
+                "An attacker needs more than half of the hash rate, or luck. A lead from before \
+                 the payment counts, too.",
             ))
         },
         steps: |stage| Box::pin(steps(stage)),

@@ -103,7 +103,7 @@ enum End {
 impl End {
     const fn text(self) -> &'static str {
         match self {
-            Self::CalledOff => "the attack is stopped, and the withheld blocks are discarded",
+            Self::CalledOff => "the attack is stopped",
             Self::Grown => "the attack ends, and the withheld blocks are published",
             Self::Renewed => "all peers have the attacker's tip, and the attack ends",
             Self::TimedOut => "the time limit is reached, and the withheld blocks are published",
