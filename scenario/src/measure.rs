@@ -31,7 +31,7 @@ use self::simulated::SimulatedRun;
 pub use self::throughput::{Throughput, carried_per_second};
 pub use crate::compat::measure::*;
 use crate::energy::EnergyModel;
-use crate::metrics::Figures;
+use crate::metrics::{ChainMetric, Figures};
 use crate::reach::Reach;
 use crate::run::EVENTS_PER_REPORT;
 use crate::{Broken, ScenarioPlan, Trial, Watch, advance};
@@ -155,6 +155,7 @@ impl Measurement {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Measured {
     /// The values by the names of their [metrics](crate::metrics), as far as they were measured.
+    /// Processor time that was not counted is 0 here.
     pub figures: BTreeMap<&'static str, f64>,
     /// The messages and bytes sent within the window, by kind of message.
     pub sent: BTreeMap<&'static str, MessageCount>,
@@ -165,7 +166,12 @@ pub struct Measured {
 impl From<Measurement> for Measured {
     fn from(measurement: Measurement) -> Self {
         let payments = measurement.payments();
-        Self { figures: measurement.figures.values(), sent: measurement.sent, payments }
+        let mut figures = measurement.figures.values();
+        // Programs index this map, which has always had the key once a payment is committed.
+        if measurement.log.committed_count() > 0 {
+            figures.entry(ChainMetric::CpuSecondsPerPayment.spec().name).or_default();
+        }
+        Self { figures, sent: measurement.sent, payments }
     }
 }
 

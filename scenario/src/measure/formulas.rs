@@ -209,7 +209,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn why_no_latency(&self) -> &'static str {
-        self.committed().err().unwrap_or("no commit was observed at a client's own peer")
+        self.committed().err().unwrap_or("the run did not follow commits at the clients' peers")
     }
 
     fn recovery_time(&self) -> Figure {
@@ -340,7 +340,10 @@ mod tests {
     #[test]
     fn a_metric_that_was_not_measured_says_why() {
         let expected = [
-            (ChainMetric::ClientLatencyMean, "no commit was observed at a client's own peer"),
+            (
+                ChainMetric::ClientLatencyMean,
+                "the run did not follow commits at the clients' peers",
+            ),
             (ChainMetric::CpuSecondsPerPayment, "the run did not count processor time"),
             (ChainMetric::MemoryPeak, "the operating system does not report it"),
             (ChainMetric::RecoveryTime, "the run has no fault to recover from"),
