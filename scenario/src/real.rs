@@ -26,6 +26,11 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
     };
     let fields = [
         (scenario.peers as usize > PEERS_MAX, "peers", "a network has at most 500 nodes"),
+        (
+            scenario.links.tcp().is_some_and(|tcp| !tcp.lanes.is_empty()),
+            "links.transport.lanes",
+            "two nodes have one connection",
+        ),
         (!chain.enabled, "chain.enabled", "every node has a chain"),
         (
             !(0.1..=86_400.0).contains(&chain.block_time.secs()),
@@ -128,6 +133,10 @@ pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
             "adversaries: which peers get which of two messages depends on the order of connections",
         ),
         (has_downloads, "download: the limit holds for each link of a peer, not for all together"),
+        (
+            scenario.links.tcp().is_some(),
+            "transport: nodes have this machine's TCP, whose window does not see the links' delay",
+        ),
         (
             scenario.links.reorder > 0.0,
             "links.reorder: such a message is held back by a second draw of the jitter",

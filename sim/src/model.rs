@@ -15,6 +15,7 @@ mod quantiles;
 mod random;
 mod regions;
 mod topology;
+mod transport;
 mod units;
 
 pub use crate::compat::model::*;
@@ -29,4 +30,5 @@ pub use quantiles::QuantileTable;
 pub use random::{Chance, CounterRng};
 pub use regions::{LatencyKind, Region, Regions};
 pub use topology::Topology;
+pub use transport::{Tcp, Transport};
 pub use units::{Rate, Span, number_or_text};

@@ -6,6 +6,7 @@ mod faults;
 mod links;
 mod prefetch;
 mod shapes;
+mod tcp;
 mod transmit;
 
 use std::collections::BTreeMap;
@@ -30,6 +31,7 @@ pub use faults::{CutId, Direction};
 use prefetch::LOOKAHEAD;
 use shapes::ShapedPeer;
 pub use shapes::{LinkShape, Shapes};
+use tcp::{Connections, LinkId};
 pub(crate) use transmit::encode_and_decode;
 
 /// The configuration of a [`Net`].
@@ -61,6 +63,8 @@ pub(crate) enum Action<P: Protocol, A> {
         peer: u32,
         other: u32,
     },
+    /// A message may have passed a shared uplink or downlink.
+    LinkTimer(LinkId),
     Resume(u32),
     Start(u32),
     /// A disk sync of the peer is complete, and the effects that waited for it are released.
@@ -119,6 +123,8 @@ pub struct Net<P: Protocol, A> {
     pub(crate) regions: Vec<u8>,
     /// The line of each peer. Empty if no line has a limit.
     pub(crate) lines: Vec<Line>,
+    /// `None` if each line carries one message at a time.
+    tcp: Option<Box<Connections>>,
     /// `None` if steps take no time and their work is not counted.
     pub(crate) processors: Option<Box<Processors<P>>>,
     pub(crate) seed: u64,
@@ -154,7 +160,9 @@ impl<P: Protocol, A> Net<P, A> {
         let has_processors = links.places().iter().any(|place| place.processor.is_some());
         let processors =
             has_processors.then(|| Box::new(Processors::new(regions.len(), links.places())));
-        let duplicates = Duplicates::new(lines.is_empty() && !has_processors && !codec);
+        let tcp = links.tcp.clone().map(|it| Box::new(Connections::new(it, regions.len(), &lines)));
+        let duplicates =
+            Duplicates::new(lines.is_empty() && tcp.is_none() && !has_processors && !codec);
         let mut net = Self {
             now: Time::ZERO,
             sequence: 0,
@@ -166,6 +174,7 @@ impl<P: Protocol, A> Net<P, A> {
             link_model: links,
             regions,
             lines,
+            tcp,
             processors,
             seed,
             cuts: Vec::new(),
@@ -347,6 +356,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
         self.notify(NetEvent::Crashed(peer));
         self.close_all(peer.0);
+        self.reset_connections_of(peer.0);
     }
 
     /// Erases the disk of a peer.

@@ -197,6 +197,7 @@ impl<E: Experiment> World<E> {
             }
             Action::CommitDone(peer) => self.pass_core_on(crate::processors::Job::Commit(peer)),
             Action::Connection { peer, other } => self.report_connection(peer, other),
+            Action::LinkTimer(link) => self.net.on_link_timer(link),
             Action::Resume(peer) => {
                 if !is_stale {
                     self.resume(peer);

@@ -17,7 +17,7 @@ use super::quantiles::{NANOS_MAX, to_nanos};
 use super::regions::Atlas;
 use super::{
     Chance, CounterRng, Distribution, LatencyKind, ModelError, Place, QuantileTable, Rate, Region,
-    Regions, Span,
+    Regions, Span, Tcp, Transport,
 };
 
 /// The properties of all links. One of `delay` and `regions` is required, and all other fields are
@@ -54,13 +54,16 @@ pub struct Links {
     /// the data file with `regions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jitter: Option<Distribution>,
-    /// The upload bandwidth of each peer. Messages wait until earlier ones are sent. Default:
-    /// unlimited with `delay`, and the bandwidth of the peer's region with `regions`.
+    /// The upload bandwidth of each peer. Default: unlimited with `delay`, and the bandwidth of the
+    /// peer's region with `regions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Rate>,
     /// The download bandwidth of each peer. Default: as for `upload`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub download: Option<Rate>,
+    /// How messages share these. Default: `queue`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transport: Option<Transport>,
     /// The probability that a message is lost, from 0 to 1. Real peers use TCP or QUIC, which send
     /// lost data again, so this is for protocols that must tolerate losses.
     #[serde(default)]
@@ -105,6 +108,9 @@ impl Links {
         if let Some(jitter) = &self.jitter {
             jitter.check().map_err(|error| error.within("jitter"))?;
         }
+        if let Some(tcp) = self.tcp() {
+            tcp.check().map_err(|error| error.within("transport"))?;
+        }
         for (field, probability) in
             [("loss", self.loss), ("duplicate", self.duplicate), ("reorder", self.reorder)]
         {
@@ -113,6 +119,14 @@ impl Links {
             }
         }
         Ok(())
+    }
+
+    /// The parameters of its connections, if they behave like TCP.
+    pub const fn tcp(&self) -> Option<&Tcp> {
+        match &self.transport {
+            Some(Transport::Tcp(tcp)) => Some(tcp),
+            Some(Transport::Queue {}) | None => None,
+        }
     }
 
     /// Checks the links and compiles them for a run with this seed.
@@ -151,6 +165,7 @@ impl Links {
             loss: Chance::new(self.loss),
             duplicate: Chance::new(self.duplicate),
             reorder: Chance::new(self.reorder),
+            tcp: self.tcp().cloned(),
             atlas,
             places: Vec::new(),
         })
@@ -214,6 +229,7 @@ pub struct LinkModel {
     loss: Chance,
     duplicate: Chance,
     reorder: Chance,
+    pub(crate) tcp: Option<Tcp>,
     atlas: Option<Atlas>,
     places: Vec<Place>,
 }

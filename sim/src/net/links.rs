@@ -106,5 +106,6 @@ impl<P: Protocol, A> Net<P, A> {
             let delay = notice.unwrap_or(Duration::from_nanos(link.latency));
             self.schedule(self.now + delay, from, Action::Connection { peer: from, other: to });
         }
+        self.reset_connections(one, other);
     }
 }

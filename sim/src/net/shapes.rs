@@ -57,6 +57,14 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
+    /// The faults of the link from one peer to another.
+    pub(super) fn shape_of(&self, from: u32, to: u32) -> LinkShape {
+        let of = |ShapedPeer { shapes, .. }: &ShapedPeer| {
+            shapes.links.get(&PeerId(to)).copied().unwrap_or(shapes.default)
+        };
+        self.shaped.get(&from).map(of).unwrap_or_default()
+    }
+
     /// When a message that would leave its sender at `at` does so under the sender's faults.
     #[cold]
     pub(super) fn pass_shapes(&mut self, from: u32, to: u32, len: u32, at: Time) -> Time {
@@ -68,8 +76,7 @@ impl<P: Protocol, A> Net<P, A> {
             *free_at = Time(at.max(*free_at).0 + transfer_nanos(len, shapes.bandwidth));
             sent_at = *free_at;
         }
-        let LinkShape { delay, jitter, loss } =
-            shapes.links.get(&PeerId(to)).copied().unwrap_or(shapes.default);
+        let LinkShape { delay, jitter, loss } = self.shape_of(from, to);
         let one_way = delay + Duration::from_nanos(latency);
         sent_at
             + random_delay(delay, jitter, &mut rng)

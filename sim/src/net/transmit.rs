@@ -1,4 +1,5 @@
-//! The path of a message: the sender's uplink, the link, and the receiver's downlink.
+//! The path of a message: the sender's uplink, the link, and the receiver's downlink. Here each of
+//! them carries one message at a time; [`super::tcp`] has the other transport.
 //!
 //! Each random number is a hash of the seed, its purpose, the message's sequence number and the
 //! receiver. The numbers for one message therefore do not depend on how many were needed for
@@ -23,6 +24,17 @@ enum Purpose {
     OmitReceived,
     OmitSent,
     Reorder,
+}
+
+/// The copy of a message for one receiver, with what chance has decided about it.
+#[derive(Clone, Copy)]
+pub(super) struct Outgoing {
+    pub(super) envelope: u32,
+    pub(super) sequence: u64,
+    /// In nanoseconds.
+    pub(super) jitter: u64,
+    pub(super) is_reordered: bool,
+    pub(super) is_duplicated: bool,
 }
 
 impl<P: Protocol, A> Net<P, A> {
@@ -82,10 +94,15 @@ impl<P: Protocol, A> Net<P, A> {
         let is_reordered = self.happens(self.link_model.reorder(), Purpose::Reorder, to, sequence);
         let is_duplicated =
             self.happens(self.link_model.duplicate(), Purpose::Duplicate, to, sequence);
+        let jitter = self.link_model.jitter(self.random(Purpose::Jitter, to, sequence));
+        if self.tcp.is_some() {
+            self.queue.skip();
+            let copy = Outgoing { envelope, sequence, jitter, is_reordered, is_duplicated };
+            return self.send_over_tcp(from, to, copy);
+        }
         let sent_at = if self.lines.is_empty() { self.now } else { self.pass_uplink(from, len) };
         let sent_at =
             if self.shaped.is_empty() { sent_at } else { self.pass_shapes(from, to, len, sent_at) };
-        let jitter = self.link_model.jitter(self.random(Purpose::Jitter, to, sequence));
         let link = self.peer_states[from as usize].link_mut(to);
         // Without a connection, the receiver may not have started.
         let item = item.filter(|_| link.as_ref().is_some_and(|link| link.is_connected));
@@ -199,7 +216,7 @@ impl<P: Protocol, A> Net<P, A> {
     }
 
     /// Counts and traces a message that was lost at `peer`, which is its sender or its receiver.
-    fn count_loss(&mut self, peer: u32, to: u32, envelope: u32, cause: LossCause) {
+    pub(super) fn count_loss(&mut self, peer: u32, to: u32, envelope: u32, cause: LossCause) {
         self.stats.lost += 1;
         if let Some(recorder) = &mut self.recorder {
             let Header { from, len, .. } = *self.envelopes.header(envelope);

@@ -1,5 +1,6 @@
 //! Tests of the event loop, with the protocol of `testing.rs`.
 
+mod connections;
 mod crashes;
 mod faults;
 mod links;

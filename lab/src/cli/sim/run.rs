@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_scenario::checked_run::{RunOptions, TraceOptions, blocks_csv, examine_observed};
-use synod_scenario::{Progress, ScenarioPlan, Watch};
+use synod_scenario::{Progress, Scenario, ScenarioPlan, Watch};
 use synod_view::{LiveRun, Recorder, Source};
 
 use super::batch::batch;
@@ -182,6 +182,7 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
         runs.extend(unfinished.map(|seed| RunReport::unfinished(&file, seed)));
     }
     report::print(shell, &runs, is_single);
+    warn_of_idle_lanes(&file.scenario, &runs);
     if let Some((path, recorder)) = args.record.as_ref().zip(recorder) {
         view::save(shell, path, recorder.feed())?;
     }
@@ -190,6 +191,18 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
         None if runs.iter().any(|run| run.failed.is_some()) => Ok(Exit::Check),
         None if runs.iter().any(|run| run.interrupted) => Ok(Exit::Interrupted),
         None => Ok(Exit::Ok),
+    }
+}
+
+/// Only a run shows which kinds of messages its protocols have.
+fn warn_of_idle_lanes(scenario: &Scenario, runs: &[RunReport]) {
+    let Some(tcp) = scenario.links.tcp() else { return };
+    let sent = || runs.iter().flat_map(|run| &run.outcome).flat_map(|outcome| &outcome.messages);
+    for kind in tcp.lanes.iter().flatten() {
+        if !sent().any(|figures| figures.kind == kind) {
+            let warning = format!("links.transport.lanes: no message of kind {kind:?} was sent");
+            write_remark("warning", &warning);
+        }
     }
 }
 

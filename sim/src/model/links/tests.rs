@@ -182,7 +182,7 @@ fn invalid_and_contradictory_fields_are_rejected() {
 fn the_schema_describes_every_field() {
     let schema = schemars::schema_for!(Links).to_value();
     let properties = schema["properties"].as_object().expect("links have fields");
-    assert_eq!(properties.len(), 11);
+    assert_eq!(properties.len(), 12);
     for (name, property) in properties {
         assert!(property["description"].is_string(), "{name} must have a description");
     }
