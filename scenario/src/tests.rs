@@ -14,12 +14,11 @@ fn outcome(plan: ScenarioPlan) -> Outcome {
 
 #[test]
 fn peers_agree_on_a_chain_that_contains_most_payments() {
-    let outcome = outcome(plan(1, 30, 50));
+    let outcome = outcome(ScenarioPlan { confirmations: 1, ..plan(1, 30, 20) });
     assert!(outcome.chain.is_agreed, "{outcome:#?}");
-    assert_eq!(outcome.chain.height, 50);
+    assert_eq!(outcome.chain.height, 20);
     assert!(outcome.payments.acknowledged > 50, "{outcome:#?}");
-    // The last five blocks lack confirmations.
-    assert!(outcome.payments.confirmed * 10 > outcome.payments.acknowledged * 7, "{outcome:#?}");
+    assert!(outcome.payments.confirmed * 10 > outcome.payments.acknowledged * 8, "{outcome:#?}");
     assert_eq!(outcome.rejects.values().sum::<u64>(), 0, "{outcome:#?}");
 }
 

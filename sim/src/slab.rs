@@ -26,11 +26,6 @@ impl<T> Slab<T> {
         index.expect("at most 2^30 actions can be scheduled")
     }
 
-    /// The value with this index.
-    pub(crate) fn get_mut(&mut self, index: u32) -> &mut T {
-        self.slots[index as usize].as_mut().expect("the index is in use")
-    }
-
     /// Removes and returns the value with this index.
     #[inline]
     pub(crate) fn remove(&mut self, index: u32) -> T {

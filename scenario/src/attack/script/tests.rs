@@ -143,7 +143,8 @@ fn selfish_mining_that_runs_out_of_time_counts_the_blocks_until_then() {
 
 #[test]
 fn a_staker_on_every_branch_is_slashed() {
-    let stakers = "chain.block-time = '2 s'\nchain.engine = { kind = 'pos', minters = 4 }";
+    let stakers =
+        "chain.block-time = '2 s'\nchain.engine = { kind = 'pos', minters = 4, slasher = true }";
     let rewards = rewards(Strategy::NOTHING_AT_STAKE, stakers, 0.25, 30);
     assert!(rewards.is_complete && rewards.slashed_at.is_some(), "{rewards:#?}");
     assert_eq!(rewards.stake.map(|stake| stake.share()), Some(0.25));
@@ -154,7 +155,7 @@ fn a_grinder_wins_most_blocks_only_if_stakes_draw_from_the_parent() {
     let revenue = |lottery: &str| {
         let stakers = format!(
             "chain.block-time = '10 s'\n\
-             chain.engine = {{ kind = 'pos', minters = 4, lottery = '{lottery}' }}"
+             chain.engine = {{ kind = 'pos', minters = 4 }}\nchain.lottery = '{lottery}'"
         );
         rewards(Strategy::GRINDING, &stakers, 0.25, 10).revenue()
     };
