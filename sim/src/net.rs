@@ -31,7 +31,7 @@ pub use faults::{CutId, Direction};
 use prefetch::LOOKAHEAD;
 use shapes::ShapedPeer;
 pub use shapes::{LinkShape, Shapes};
-use tcp::{Connections, LinkId};
+use tcp::{ConnectionId, Connections, LinkId};
 pub(crate) use transmit::encode_and_decode;
 
 /// The configuration of a [`Net`].
@@ -69,6 +69,8 @@ pub(crate) enum Action<P: Protocol, A> {
     Start(u32),
     /// A disk sync of the peer is complete, and the effects that waited for it are released.
     SyncDone(u32),
+    /// The window of a connection may let a message leave.
+    WindowTimer(ConnectionId),
     /// The peer's processor has finished a step, whose effects are released.
     WorkDone(u32),
 }

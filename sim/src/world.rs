@@ -209,6 +209,7 @@ impl<E: Experiment> World<E> {
                     self.finish_sync(peer);
                 }
             }
+            Action::WindowTimer(connection) => self.net.flush(connection),
             Action::WorkDone(peer) => self.finish_work(peer),
         }
     }

@@ -347,6 +347,7 @@ fn links(links: &Links) -> String {
     if links.regions.is_none() && links.upload.or(links.download).is_none() {
         parts.push("unlimited bandwidth".to_owned());
     }
+    parts.extend(links.tcp().map(|_| "connections with the windows of TCP".to_owned()));
     parts.extend(
         (links.loss > 0.0).then(|| format!("{} of the messages lost", percent(links.loss))),
     );

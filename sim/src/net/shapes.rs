@@ -67,9 +67,16 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// When a message that would leave its sender at `at` does so under the sender's faults.
     #[cold]
-    pub(super) fn pass_shapes(&mut self, from: u32, to: u32, len: u32, at: Time) -> Time {
+    pub(super) fn pass_shapes(
+        &mut self,
+        from: u32,
+        to: u32,
+        len: u32,
+        sequence: u64,
+        at: Time,
+    ) -> Time {
         let latency = self.link_model.base_latency(self.link_end(from), self.link_end(to));
-        let mut rng = Rng::new(self.seed, self.queue.next_sequence(), "shapes");
+        let mut rng = Rng::new(self.seed, sequence, "shapes");
         let Some(ShapedPeer { shapes, free_at }) = self.shaped.get_mut(&from) else { return at };
         let mut sent_at = at;
         if shapes.bandwidth.is_some() {

@@ -7,7 +7,7 @@
 mod shared_link;
 mod window;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use synod_machine::{Protocol, Time, Wire};
@@ -18,7 +18,6 @@ use super::transmit::Outgoing;
 use super::{Action, EntryKind, Net};
 use crate::model::{Line, Tcp};
 use crate::queue::Entry;
-use crate::slab::Slab;
 use crate::trace::LossCause;
 
 /// The connections of all peers.
@@ -28,123 +27,133 @@ pub(crate) struct Connections {
     outgoing: Vec<BTreeMap<(u32, u8), Connection>>,
     /// For each receiver, the peers that have had a connection to it since it started.
     senders: Vec<BTreeSet<u32>>,
-    /// The uplinks and downlinks by [`LinkId`]. `None` where they have no limit.
-    links: Vec<Option<SharedLink>>,
-    flights: Slab<Flight>,
+    /// For each peer, its uplink and its downlink. `None` where one has no limit.
+    links: Vec<[Option<SharedLink>; 2]>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct ConnectionId {
+pub(crate) struct ConnectionId {
     from: u32,
     to: u32,
     lane: u8,
 }
 
-struct Connection {
-    window: Window,
-    /// The number of its messages on an uplink or a downlink.
-    waiting: u32,
-    /// When its last message left, or will leave.
-    last_sent: Time,
-    last_arrival: Time,
-}
-
 /// An uplink or downlink.
 #[derive(Clone, Copy)]
-pub(crate) struct LinkId(usize);
+pub(crate) struct LinkId {
+    peer: u32,
+    /// 0 for the uplink, and 1 for the downlink.
+    side: u8,
+}
 
-/// A message on its way through the uplink and the downlink.
-struct Flight {
-    connection: ConnectionId,
-    copy: Outgoing,
-    /// When the window lets its last byte leave.
-    window_at: Time,
-    /// The number of links that it has yet to pass.
-    links_left: u8,
+struct Connection {
+    window: Window,
+    /// The messages that have not left, each with the time from which the window allows it to.
+    waiting: VecDeque<(Outgoing, Time)>,
+    /// How many of the first of these have passed the uplink, and the downlink.
+    passed: [usize; 2],
+    /// When its last timer is due.
+    timer_at: Time,
+    last_sent: Time,
+    last_arrival: Time,
 }
 
 impl ConnectionId {
     /// The sender's uplink and the receiver's downlink.
     const fn links(self) -> [LinkId; 2] {
-        [LinkId(2 * self.from as usize), LinkId(2 * self.to as usize + 1)]
+        [LinkId { peer: self.from, side: 0 }, LinkId { peer: self.to, side: 1 }]
     }
 }
 
 impl Connections {
     /// `lines` is empty if no peer has a limit.
     pub(super) fn new(tcp: Tcp, peers: usize, lines: &[Line]) -> Self {
-        let rates = lines.iter().flat_map(|line| [line.upload, line.download]);
-        let mut links: Vec<_> = rates.map(|rate| rate.map(SharedLink::new)).collect();
-        links.resize_with(2 * peers, || None);
+        let links = |line: &Line| [line.upload, line.download].map(|it| it.map(SharedLink::new));
+        let mut links: Vec<_> = lines.iter().map(links).collect();
+        links.resize_with(peers, || [None, None]);
         Self {
             tcp,
             outgoing: (0..peers).map(|_| BTreeMap::new()).collect(),
             senders: vec![BTreeSet::new(); peers],
             links,
-            flights: Slab::new(),
         }
     }
 
-    /// Passes a message through the window of its connection, which is opened if necessary.
-    fn write(&mut self, id: ConnectionId, now: Time, len: u32, round_trip: Duration) -> Time {
+    /// Queues a message on its connection, which is opened if necessary.
+    fn write(
+        &mut self,
+        id: ConnectionId,
+        copy: Outgoing,
+        len: u32,
+        now: Time,
+        round_trip: Duration,
+    ) {
+        let open = || {
+            self.senders[id.to as usize].insert(id.from);
+            Connection {
+                window: Window::new(&self.tcp),
+                waiting: VecDeque::new(),
+                passed: [0; 2],
+                timer_at: Time::ZERO,
+                last_sent: now,
+                last_arrival: Time::ZERO,
+            }
+        };
         let connection =
-            self.outgoing[id.from as usize].entry((id.to, id.lane)).or_insert_with(|| {
-                self.senders[id.to as usize].insert(id.from);
-                let window = Window::new(&self.tcp);
-                Connection { window, waiting: 0, last_sent: now, last_arrival: Time::ZERO }
-            });
-        let idle =
-            if connection.waiting > 0 { Duration::ZERO } else { now.since(connection.last_sent) };
-        connection.waiting += 1;
-        connection.window.pass(&self.tcp, now, len.into(), round_trip, idle)
+            self.outgoing[id.from as usize].entry((id.to, id.lane)).or_insert_with(open);
+        let is_idle = connection.waiting.is_empty();
+        let idle = if is_idle { now.since(connection.last_sent) } else { Duration::ZERO };
+        let window_at = connection.window.pass(&self.tcp, now, len.into(), round_trip, idle);
+        connection.waiting.push_back((copy, window_at));
+        for LinkId { peer, side } in id.links() {
+            match &mut self.links[peer as usize][usize::from(side)] {
+                Some(link) => link.add(now, id, len),
+                None => connection.passed[usize::from(side)] += 1,
+            }
+        }
     }
 
-    fn connection(&mut self, id: ConnectionId) -> &mut Connection {
-        let connection = self.outgoing[id.from as usize].get_mut(&(id.to, id.lane));
-        connection.expect("a connection with a message is open")
+    fn connection(&mut self, id: ConnectionId) -> Option<&mut Connection> {
+        self.outgoing[id.from as usize].get_mut(&(id.to, id.lane))
+    }
+
+    fn link(&mut self, id: LinkId) -> Option<&mut SharedLink> {
+        self.links[id.peer as usize][usize::from(id.side)].as_mut()
     }
 }
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Sends a copy of a message over its connection.
+    /// Sends a copy of a message over its connection. A peer that is down has none.
     #[inline(never)]
     pub(super) fn send_over_tcp(&mut self, from: u32, to: u32, copy: Outgoing) {
+        if self.peer_states[to as usize].host.is_none() {
+            return self.count_loss(from, to, copy.envelope, LossCause::Down);
+        }
         let now = self.now;
         let kind = self.envelopes.message(copy.envelope).kind();
         let len = self.envelopes.header(copy.envelope).len;
         let round_trip = self.one_way(from, to) + self.one_way(to, from);
         self.envelopes.add_delivery(copy.envelope);
-        let all = self.connections();
-        let connection = ConnectionId { from, to, lane: all.tcp.lane(kind) };
-        let window_at = all.write(connection, now, len, round_trip);
-        let limited = connection.links().map(|id| all.links[id.0].is_some().then_some(id));
-        let links_left = limited.iter().flatten().count() as u8;
-        let flight = Flight { connection, copy, window_at, links_left };
-        if links_left == 0 {
-            return self.depart(&flight);
+        let connection = ConnectionId { from, to, lane: self.connections().tcp.lane(kind) };
+        self.connections().write(connection, copy, len, now, round_trip);
+        for link in connection.links() {
+            self.set_link_timer(link);
         }
-        let flight = all.flights.insert(flight);
-        for id in limited.into_iter().flatten() {
-            self.link(id).add(now, connection, len, flight);
-            self.set_link_timer(id);
-        }
+        self.flush(connection);
     }
 
     /// Moves the messages on that have passed a link by now.
     pub(crate) fn on_link_timer(&mut self, id: LinkId) {
         let now = self.now;
-        // An earlier timer has replaced this one.
-        if self.link(id).timer_at != now {
+        // An earlier timer may have replaced this one.
+        let Some(link) = self.connections().link(id).filter(|link| link.timer_at == now) else {
             return;
-        }
-        self.link(id).timer_at = Time::MAX;
-        while let Some(index) = self.link(id).pop(now) {
-            let flights = &mut self.connections().flights;
-            flights.get_mut(index).links_left -= 1;
-            if flights.get_mut(index).links_left == 0 {
-                let flight = flights.remove(index);
-                self.depart(&flight);
-            }
+        };
+        link.timer_at = Time::MAX;
+        while let Some(connection) = self.connections().link(id).and_then(|link| link.pop(now)) {
+            let open = self.connections().connection(connection);
+            open.expect("a connection with a message is open").passed[usize::from(id.side)] += 1;
+            self.flush(connection);
         }
         self.set_link_timer(id);
     }
@@ -152,28 +161,48 @@ impl<P: Protocol, A> Net<P, A> {
     /// A timer that is too early, because more connections share the link now, sets the next one.
     fn set_link_timer(&mut self, id: LinkId) {
         let now = self.now;
-        let link = self.link(id);
+        let Some(link) = self.connections().link(id) else { return };
         let Some(at) = link.next_at().map(|at| at.max(now)).filter(|at| *at < link.timer_at) else {
             return;
         };
         link.timer_at = at;
-        self.schedule(at, (id.0 / 2) as u32, Action::LinkTimer(id));
+        self.schedule(at, id.peer, Action::LinkTimer(id));
     }
 
-    /// Schedules the delivery of a message that has passed both links.
-    fn depart(&mut self, flight: &Flight) {
-        let ConnectionId { from, to, .. } = flight.connection;
-        let Outgoing { envelope, sequence, jitter, is_reordered, is_duplicated } = flight.copy;
-        let left_at = flight.window_at.max(self.now);
+    /// Lets the first messages of a connection leave, as far as both links and the window allow.
+    pub(crate) fn flush(&mut self, id: ConnectionId) {
+        let now = self.now;
+        while let Some(connection) = self.connections().connection(id)
+            && !connection.passed.contains(&0)
+        {
+            let (copy, window_at) = connection.waiting[0];
+            if window_at > now {
+                if connection.timer_at != window_at {
+                    connection.timer_at = window_at;
+                    self.schedule(window_at, id.from, Action::WindowTimer(id));
+                }
+                return;
+            }
+            connection.waiting.pop_front();
+            connection.passed = connection.passed.map(|count| count - 1);
+            connection.last_sent = now;
+            self.depart(id, copy);
+        }
+    }
+
+    /// Schedules the delivery of a message that leaves now.
+    fn depart(&mut self, id: ConnectionId, copy: Outgoing) {
+        let ConnectionId { from, to, .. } = id;
+        let Outgoing { envelope, sequence, jitter, is_reordered, is_duplicated } = copy;
         let len = self.envelopes.header(envelope).len;
-        let sent_at =
-            if self.shaped.is_empty() { left_at } else { self.pass_shapes(from, to, len, left_at) };
+        let sent_at = if self.shaped.is_empty() {
+            self.now
+        } else {
+            self.pass_shapes(from, to, len, sequence, self.now)
+        };
         let latency = self.link_model.base_latency(self.link_end(from), self.link_end(to));
         let mut at = Time(sent_at.0 + latency + jitter);
-        let connection = self.connections().connection(flight.connection);
-        connection.waiting -= 1;
-        connection.last_sent = connection.last_sent.max(left_at);
-        if !is_reordered {
+        if let Some(connection) = self.connections().connection(id).filter(|_| !is_reordered) {
             at = at.max(connection.last_arrival);
             connection.last_arrival = at;
         }
@@ -198,32 +227,32 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Ends the connections between two peers. What waits for a link is lost, and new connections
-    /// start slowly.
+    /// Ends the connections between two peers. What has not left is lost, and new connections start
+    /// slowly.
     pub(super) fn reset_connections(&mut self, one: u32, other: u32) {
+        if self.tcp.is_none() {
+            return;
+        }
         for (from, to) in [(one, other), (other, one)] {
-            let Some(all) = &mut self.tcp else { return };
-            let lanes =
-                all.outgoing[from as usize].extract_if((to, 0)..=(to, u8::MAX), |_, _| true);
-            for ((_, lane), _) in lanes.collect::<Vec<_>>() {
-                self.drop_flights(ConnectionId { from, to, lane });
+            let open = self.connections().outgoing[from as usize].range((to, 0)..=(to, u8::MAX));
+            for lane in Vec::from_iter(open.map(|((_, lane), _)| *lane)) {
+                self.reset(ConnectionId { from, to, lane });
             }
         }
     }
 
-    fn drop_flights(&mut self, connection: ConnectionId) {
+    fn reset(&mut self, id: ConnectionId) {
+        let connection = self.connections().outgoing[id.from as usize].remove(&(id.to, id.lane));
         let now = self.now;
-        let mut flights = BTreeSet::new();
-        for id in connection.links() {
-            if let Some(link) = &mut self.connections().links[id.0] {
-                flights.extend(link.remove(now, connection));
-                self.set_link_timer(id);
+        for link in id.links() {
+            if let Some(shared) = self.connections().link(link) {
+                shared.remove(now, id);
+                self.set_link_timer(link);
             }
         }
-        for index in flights {
-            let envelope = self.connections().flights.remove(index).copy.envelope;
-            self.count_loss(connection.from, connection.to, envelope, LossCause::Closed);
-            self.finish_delivery(envelope);
+        for (copy, _) in connection.expect("the connection is open").waiting {
+            self.count_loss(id.from, id.to, copy.envelope, LossCause::Closed);
+            self.finish_delivery(copy.envelope);
         }
     }
 
@@ -235,9 +264,5 @@ impl<P: Protocol, A> Net<P, A> {
 
     fn connections(&mut self) -> &mut Connections {
         self.tcp.as_mut().expect("the transport is TCP")
-    }
-
-    fn link(&mut self, id: LinkId) -> &mut SharedLink {
-        self.connections().links[id.0].as_mut().expect("the link has a limit")
     }
 }

@@ -101,8 +101,11 @@ impl<P: Protocol, A> Net<P, A> {
             return self.send_over_tcp(from, to, copy);
         }
         let sent_at = if self.lines.is_empty() { self.now } else { self.pass_uplink(from, len) };
-        let sent_at =
-            if self.shaped.is_empty() { sent_at } else { self.pass_shapes(from, to, len, sent_at) };
+        let sent_at = if self.shaped.is_empty() {
+            sent_at
+        } else {
+            self.pass_shapes(from, to, len, sequence, sent_at)
+        };
         let link = self.peer_states[from as usize].link_mut(to);
         // Without a connection, the receiver may not have started.
         let item = item.filter(|_| link.as_ref().is_some_and(|link| link.is_connected));

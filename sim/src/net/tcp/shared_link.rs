@@ -20,8 +20,8 @@ pub(super) struct SharedLink {
     /// The time up to which the clock has advanced.
     advanced_to: Time,
     waiting: BinaryHeap<Reverse<Transfer>>,
-    /// The last message of each connection with waiting bytes.
-    last: BTreeMap<ConnectionId, Transfer>,
+    /// The connections with waiting bytes.
+    backlogs: BTreeMap<ConnectionId, Backlog>,
     /// The number of messages so far.
     count: u64,
     /// When the link's timer is due.
@@ -35,7 +35,13 @@ struct Transfer {
     /// Orders the messages with one tag.
     number: u64,
     connection: ConnectionId,
-    flight: u32,
+}
+
+/// The waiting messages of a connection.
+struct Backlog {
+    /// Messages with a lower number belong to a connection that was removed.
+    first_number: u64,
+    last: Transfer,
 }
 
 impl SharedLink {
@@ -45,57 +51,64 @@ impl SharedLink {
             clock: 0,
             advanced_to: Time::ZERO,
             waiting: BinaryHeap::new(),
-            last: BTreeMap::new(),
+            backlogs: BTreeMap::new(),
             count: 0,
             timer_at: Time::MAX,
         }
     }
 
     /// Queues a message behind those of its connection.
-    pub(super) fn add(&mut self, now: Time, connection: ConnectionId, len: u32, flight: u32) {
+    pub(super) fn add(&mut self, now: Time, connection: ConnectionId, len: u32) {
         self.advance(now);
-        let begin = self.last.get(&connection).map_or(self.clock, |last| last.tag);
+        let begin = self.backlogs.get(&connection).map_or(self.clock, |backlog| backlog.last.tag);
         let tag = begin + transfer_nanos(len, Some(self.bytes_per_second));
-        let transfer = Transfer { tag, number: self.count, connection, flight };
+        let last = Transfer { tag, number: self.count, connection };
         self.count += 1;
-        self.waiting.push(Reverse(transfer));
-        self.last.insert(connection, transfer);
+        self.waiting.push(Reverse(last));
+        let first = Backlog { first_number: last.number, last };
+        self.backlogs.entry(connection).or_insert(first).last = last;
     }
 
     /// When the next message will have passed, unless the connections change before.
-    pub(super) fn next_at(&self) -> Option<Time> {
-        let Reverse(next) = self.waiting.peek()?;
-        let rest = next.tag.saturating_sub(self.clock).saturating_mul(self.last.len() as u64);
+    pub(super) fn next_at(&mut self) -> Option<Time> {
+        let rest = self.next()?.tag.saturating_sub(self.clock);
+        let rest = rest.saturating_mul(self.backlogs.len() as u64);
         Some(Time(self.advanced_to.0.saturating_add(rest)))
     }
 
-    /// Takes a message that has passed by now.
-    pub(super) fn pop(&mut self, now: Time) -> Option<u32> {
+    /// Takes a message that has passed by now, and returns its connection.
+    pub(super) fn pop(&mut self, now: Time) -> Option<ConnectionId> {
         self.advance(now);
-        let Reverse(next) = *self.waiting.peek().filter(|it| it.0.tag <= self.clock)?;
+        let next = self.next().filter(|next| next.tag <= self.clock)?;
         self.waiting.pop();
-        if self.last[&next.connection] == next {
-            self.last.remove(&next.connection);
+        if self.backlogs[&next.connection].last == next {
+            self.backlogs.remove(&next.connection);
         }
-        Some(next.flight)
+        Some(next.connection)
     }
 
     /// Takes all messages of a connection off the link.
-    pub(super) fn remove(&mut self, now: Time, connection: ConnectionId) -> Vec<u32> {
+    pub(super) fn remove(&mut self, now: Time, connection: ConnectionId) {
         self.advance(now);
-        let mut flights = Vec::new();
-        if self.last.remove(&connection).is_some() {
-            let own = self.waiting.iter().filter(|it| it.0.connection == connection);
-            flights.extend(own.map(|it| it.0.flight));
-            self.waiting.retain(|it| it.0.connection != connection);
+        self.backlogs.remove(&connection);
+    }
+
+    /// The message that passes next. Those of removed connections leave the heap only here.
+    fn next(&mut self) -> Option<Transfer> {
+        loop {
+            let Reverse(next) = *self.waiting.peek()?;
+            let backlog = self.backlogs.get(&next.connection);
+            if backlog.is_some_and(|backlog| backlog.first_number <= next.number) {
+                return Some(next);
+            }
+            self.waiting.pop();
         }
-        flights
     }
 
     /// Nanoseconds that cannot be divided among the connections are left for the next time.
     fn advance(&mut self, now: Time) {
         let elapsed = now.0 - self.advanced_to.0;
-        let connections = self.last.len() as u64;
+        let connections = self.backlogs.len() as u64;
         match elapsed.checked_div(connections) {
             Some(each) => {
                 self.clock += each;

@@ -1,5 +1,5 @@
 //! The window of a connection: slow start, its restart after silence (RFC 5681, sections 3.1 and
-//! 4.1), and Nagle's algorithm in Minshall's form. It is arithmetic, and needs no events.
+//! 4.1), and Nagle's algorithm in Minshall's form.
 
 use std::time::Duration;
 

@@ -74,6 +74,30 @@ fn a_crash_drops_the_waiting_bytes_of_its_connections_and_frees_their_links() {
 }
 
 #[test]
+fn what_waits_for_a_window_ends_with_its_sender_and_delays_no_other_connection() {
+    let mut world = network("delay = '50 ms'", "");
+    world.net_mut().shape(PeerId(0), |shapes| shapes.bandwidth = Some(10_000_000_000));
+    command(&mut world, 0, &[data(1, 1, 2_000_000), data(2, 2, 100)]);
+    advance(&mut world, 100 * MILLI);
+    world.net_mut().crash(PeerId(0), UnsyncedWrites::Lost);
+    assert_eq!(world.net().stats().lost, 1);
+    advance(&mut world, SECOND);
+    assert_eq!([1, 2].map(|peer| arrivals(&world, peer)), [vec![], vec![(50, 2)]]);
+}
+
+#[test]
+fn each_copy_of_a_broadcast_draws_its_own_jitter_of_a_fault() {
+    let mut world = network(SLOW_UPLINKS, "");
+    world.net_mut().shape(PeerId(0), |shapes| {
+        shapes.default.delay = SECOND;
+        shapes.default.jitter = SECOND;
+    });
+    command(&mut world, 0, &[Request::Broadcast(vec![1, 2], message(1))]);
+    advance(&mut world, 10 * SECOND);
+    assert_ne!(arrivals(&world, 1), arrivals(&world, 2));
+}
+
+#[test]
 fn a_new_connection_starts_slowly_again() {
     let mut world = network("delay = '50 ms'", "restart-after-idle = false");
     for number in 1..=3 {
