@@ -139,6 +139,7 @@ pub(crate) fn answer(
         None => {}
     }
     let mut cautions = cautions(summary, experiment, cells, &headline);
+    cautions.extend(capacity_caution(summary, experiment, runs));
     let mut assumptions = assumptions::of(summary, experiment, cells);
     if manifest.origin.models != MODELS {
         cautions.push(
@@ -264,6 +265,26 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
         )
     });
     Some(format!("{title}: from {low} to {high}."))
+}
+
+/// Why a capacity may not be the network's own.
+fn capacity_caution(summary: &Summary, experiment: &Experiment, runs: &Runs<'_>) -> Option<String> {
+    if experiment.knee?.committed.is_some() {
+        return Some(
+            "With `knee.committed`, a capacity depends on the window's length.".to_owned(),
+        );
+    }
+    let undecided = |at: usize| {
+        let records = runs.get(&summary.cells[at].values[..]).into_iter().flatten();
+        records.filter_map(|record| record.undecided_rate).reduce(f64::max)
+    };
+    let place = place_of(summary, &|at| undecided(at).is_some())?;
+    let highest = (0..summary.cells.len()).filter_map(undecided).reduce(f64::max)?;
+    Some(format!(
+        "The capacity is a lower bound{place}: at rates of up to {} a second, the wait neither \
+         settled nor reached its limit.",
+        words::number(highest)
+    ))
 }
 
 /// What limits the result: runs that failed, loads that were not carried, floods that ended early,

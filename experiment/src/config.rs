@@ -134,9 +134,14 @@ pub struct Attacker {
 pub struct Knee {
     /// The rate at which the cell is measured, as a share of the knee.
     pub share: f64,
-    /// A rate is sustained if this share of the payments is committed within the measurement
-    /// window.
-    pub committed: f64,
+    /// A rate is sustained if its transactions have a steady wait of at most this time. By default
+    /// five times the wait at a low load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wait_max: Option<Span>,
+    /// Instead of that: a rate is sustained if this share of the payments is committed within the
+    /// measurement window. The knee then depends on the window's length.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub committed: Option<f64>,
     /// The relative precision: the search ends when the lowest rate that was not sustained is at
     /// most this share higher than the highest rate that was.
     pub precision: f64,
@@ -152,10 +157,9 @@ impl Default for Attacker {
 
 impl Default for Knee {
     /// At 0.7 of the knee, the queue of a server with random arrivals is still short: 2.3 requests
-    /// on average for M/M/1. A shortfall of 0.05 is within the random variation of arrivals and
-    /// blocks in a window of some minutes.
+    /// on average for M/M/1.
     fn default() -> Self {
-        Self { share: 0.7, committed: 0.95, precision: 0.1 }
+        Self { share: 0.7, wait_max: None, committed: None, precision: 0.1 }
     }
 }
 
@@ -330,12 +334,16 @@ impl Experiment {
         if !(knee.share > 0.0 && knee.share <= 1.0) {
             return invalid("knee.share", "a share above 0 and at most 1, such as 0.7", knee.share);
         }
-        if !(knee.committed > 0.0 && knee.committed < 1.0) {
-            return invalid(
-                "knee.committed",
-                "a share between 0 and 1, such as 0.95",
-                knee.committed,
-            );
+        if let Some(share) = knee.committed.filter(|share| !(*share > 0.0 && *share < 1.0)) {
+            return invalid("knee.committed", "a share between 0 and 1, such as 0.95", share);
+        }
+        if let Some(wait) = knee.wait_max {
+            if knee.committed.is_some() {
+                return invalid("knee.wait-max", "no such field beside `committed`", wait);
+            }
+            if wait.nanos() == 0 {
+                return invalid("knee.wait-max", "a time above 0, such as 2 s", wait);
+            }
         }
         if !(PRECISION_MIN..=1.0).contains(&knee.precision) {
             return invalid("knee.precision", format!("from {PRECISION_MIN} to 1"), knee.precision);

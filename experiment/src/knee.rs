@@ -1,14 +1,20 @@
-//! The knee: the highest rate of payments that a network sustains.
+//! The knee: the highest rate of transactions that a network sustains.
 //!
-//! A rate is sustained if a given share of it is [carried] in the measurement window. The search
-//! begins with the scenario's rate. If the network sustains it, the search doubles the rate until
-//! it is no longer sustained. Otherwise, it halves the rate until it is sustained. It then bisects
-//! the interval by geometric means down to the given precision. Each rate is tested in a separate
-//! run up to the end of the window. All these runs have the same seed, so the seed determines the
-//! knee. If blocks are found at random, the knee varies between seeds.
+//! A rate is sustained if its transactions have a steady wait below a limit (`wait.rs`). If a file
+//! sets `committed`, that share of the rate must be [carried] in the measurement window instead.
+//!
+//! The search begins with the scenario's rate. If the network sustains it, the search doubles the
+//! rate until it is no longer sustained. Otherwise, it halves the rate until it is sustained. It
+//! then bisects the interval by geometric means down to the given precision. All runs have the same
+//! seed, so the seed determines the knee. If blocks are found at random, the knee varies between
+//! seeds.
 //!
 //! [carried]: synod_scenario::measure::carried_per_second
 
+mod wait;
+
+use synod_machine::Time;
+use synod_scenario::ScenarioPlan;
 use synod_scenario::measure::{RunLog, Throughput};
 use synod_scenario::metrics::{ChainMetric, Figures};
 
@@ -21,53 +27,137 @@ pub struct KneeSearch {
     /// The rate at which the cell is to be measured: the configured share of the knee.
     pub measured_rate: f64,
     knee: f64,
+    /// See [`RunRecord::undecided_rate`].
+    undecided_rate: Option<f64>,
     curve: Vec<(f64, f64)>,
     carried: Vec<(f64, f64)>,
 }
 
+/// A run of the search. Its window begins as that of the cell does.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Attempt {
+    /// The offered transactions per second.
+    pub rate: f64,
+    /// The end of its window.
+    pub end: Time,
+}
+
+impl Attempt {
+    /// Changes a cell's plan, whose window ends at `first_end`, into that of the attempt.
+    pub fn apply(&self, plan: &mut ScenarioPlan, first_end: Time) {
+        let extension = self.end.since(first_end);
+        plan.load.rate = self.rate;
+        plan.load.until = plan.load.until + extension;
+        plan.stop.time = plan.stop.time + extension;
+    }
+
+    /// A run of twice the length, unless it would have too many transactions.
+    fn doubled(self) -> Option<Self> {
+        let end = Time(self.end.0.checked_mul(2)?);
+        let transactions = self.rate * end.since(Time::ZERO).as_secs_f64();
+        (transactions <= TRANSACTIONS_MAX).then_some(Self { end, ..self })
+    }
+}
+
+/// The search makes no run longer if it would then have more transactions. They need some hundred
+/// megabytes.
+const TRANSACTIONS_MAX: f64 = 500_000.0;
+
+/// Whether a network sustains a rate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Fails,
+    Holds,
+    /// The longest run that the search may make has not shown it.
+    Undecided,
+}
+
+/// Why a search ends without a knee.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Halt {
+    Failed(String),
+    Stopped,
+}
+
 impl KneeSearch {
-    /// Searches for the knee, starting at the rate `first`. `run` measures a rate, and returns
-    /// `None` if it is stopped; then the search returns `None` too.
+    /// Searches for the knee, starting with the cell's own rate and window. `run` measures an
+    /// attempt, and returns `None` if it is stopped; then the search returns `None` too.
     pub fn run(
         config: &Knee,
-        first: f64,
-        mut run: impl FnMut(f64) -> Result<Option<(RunLog, Figures)>, String>,
+        first: Attempt,
+        mut run: impl FnMut(Attempt) -> Result<Option<(RunLog, Figures)>, String>,
     ) -> Result<Option<Self>, String> {
         let mut curve = Vec::new();
         let mut carried = Vec::new();
-        let knee = find_knee(config, first, |rate| {
-            let Some((log, figures)) = run(rate)? else { return Ok(None) };
+        let mut run_and_note = |attempt: Attempt| {
+            let (log, figures) = run(attempt).map_err(Halt::Failed)?.ok_or(Halt::Stopped)?;
+            // Of several runs at one rate, the last is the longest.
+            curve.retain(|(rate, _)| *rate != attempt.rate);
+            carried.retain(|(rate, _)| *rate != attempt.rate);
             if let Ok(latency) = figures.get(ChainMetric::ClientLatencyP50) {
-                curve.push((rate, latency));
+                curve.push((attempt.rate, latency));
             }
-            let throughput = log.throughput_by(Throughput::BetweenCommits);
-            carried.push((rate, throughput));
-            Ok(Some(throughput >= config.committed * rate))
-        })?;
-        Ok(knee.map(|knee| Self { measured_rate: config.share * knee, knee, curve, carried }))
+            carried.push((attempt.rate, log.throughput_by(Throughput::BetweenCommits)));
+            Ok(log)
+        };
+        match search(config, first, &mut run_and_note) {
+            Ok((knee, undecided_rate)) => {
+                let measured_rate = config.share * knee;
+                Ok(Some(Self { measured_rate, knee, undecided_rate, curve, carried }))
+            }
+            Err(Halt::Failed(reason)) => Err(reason),
+            Err(Halt::Stopped) => Ok(None),
+        }
     }
 
     /// Adds the knee, and the rates that were tried, to the record of the cell's run.
     pub fn add_to(self, record: &mut RunRecord) {
         record.figures.insert(ChainMetric::Knee.spec().name.to_owned(), self.knee);
+        record.undecided_rate = self.undecided_rate;
         record.curve = self.curve;
         record.carried = self.carried;
     }
 }
 
-/// Searches for the highest sustained rate, starting at `first`. `is_sustained` tests a rate, and
-/// returns `None` if the run is stopped; then the search returns `None` too.
+/// Returns the knee, and the highest rate that stayed undecided. Such a rate counts as too high.
+fn search(
+    config: &Knee,
+    first: Attempt,
+    run: &mut wait::Run<'_>,
+) -> Result<(f64, Option<f64>), Halt> {
+    if let Some(share) = config.committed {
+        let is_carried = |rate| {
+            let log = run(Attempt { rate, ..first })?;
+            Ok(log.throughput_by(Throughput::BetweenCommits) >= share * rate)
+        };
+        return Ok((find_knee(config, first.rate, is_carried)?, None));
+    }
+    let limit = match config.wait_max {
+        Some(limit) => limit.secs(),
+        None => wait::default_limit(first, run)?,
+    };
+    let mut undecided = Vec::new();
+    let knee = find_knee(config, first.rate, |rate| {
+        let verdict = wait::judge(Attempt { rate, ..first }, limit, run)?;
+        if verdict == Verdict::Undecided {
+            undecided.push(rate);
+        }
+        Ok(verdict == Verdict::Holds)
+    })?;
+    Ok((knee, undecided.into_iter().reduce(f64::max)))
+}
+
+/// Searches for the highest sustained rate, starting at `first`.
 fn find_knee(
     knee: &Knee,
     first: f64,
-    mut is_sustained: impl FnMut(f64) -> Result<Option<bool>, String>,
-) -> Result<Option<f64>, String> {
+    mut is_sustained: impl FnMut(f64) -> Result<bool, Halt>,
+) -> Result<f64, Halt> {
     let mut sustained = None;
     let mut excessive = None;
     let mut rate = first;
     for _ in 0..=STEPS_MAX {
-        let Some(sustains) = is_sustained(rate)? else { return Ok(None) };
-        if sustains {
+        if is_sustained(rate)? {
             sustained = Some(rate);
             rate *= 2.0;
         } else {
@@ -96,21 +186,20 @@ fn find_knee(
     };
     while high > low * (1.0 + knee.precision) {
         let middle = (low * high).sqrt();
-        let Some(sustains) = is_sustained(middle)? else { return Ok(None) };
-        if sustains {
+        if is_sustained(middle)? {
             low = middle;
         } else {
             high = middle;
         }
     }
-    Ok(Some(low))
+    Ok(low)
 }
 
-fn not_found(reason: &str, first: f64) -> String {
-    format!(
+fn not_found(reason: &str, first: f64) -> Halt {
+    Halt::Failed(format!(
         "no knee found near a `load.rate` of {first}: {reason}; set another rate or a longer \
          `duration`"
-    )
+    ))
 }
 
 /// The maximum number of times that the search doubles or halves the first rate. At more than 2^10
@@ -125,15 +214,11 @@ mod tests {
 
     /// Searches in a network that sustains rates up to `capacity`. Returns the result and the rates
     /// that were tested.
-    fn search(
-        capacity: f64,
-        first: f64,
-        precision: f64,
-    ) -> (Result<Option<f64>, String>, Vec<f64>) {
+    fn search(capacity: f64, first: f64, precision: f64) -> (Result<f64, Halt>, Vec<f64>) {
         let mut rates = Vec::new();
         let found = find_knee(&Knee { precision, ..Knee::default() }, first, |rate| {
             rates.push(rate);
-            Ok(Some(rate <= capacity))
+            Ok(rate <= capacity)
         });
         (found, rates)
     }
@@ -145,7 +230,7 @@ mod tests {
         {
             for precision in [0.5, 0.1, 0.01] {
                 let (found, rates) = search(capacity, first, precision);
-                let knee = found.expect("the search succeeds").expect("the search is not stopped");
+                let knee = found.expect("the search succeeds");
                 assert!(
                     knee <= capacity && capacity < knee * (1.0 + precision),
                     "{capacity} from {first}: {knee}"
@@ -195,7 +280,7 @@ mod tests {
 
     #[test]
     fn the_error_names_the_last_rate_if_there_is_no_knee() {
-        let error = |capacity: f64| search(capacity, 1.0, 0.1).0.expect_err("there is no knee");
+        let error = |capacity: f64| format!("{:?}", search(capacity, 1.0, 0.1).0);
         assert!(
             error(1e9).contains("even 1024 payments per second are sustained"),
             "{}",
@@ -211,13 +296,12 @@ mod tests {
 
     #[test]
     fn a_stopped_search_returns_none_and_a_failed_run_returns_its_error() {
-        assert_eq!(
-            find_knee(&Knee::default(), 1.0, |rate| Ok(Some(true).filter(|_| rate < 4.0))),
-            Ok(None)
-        );
-        assert_eq!(
-            find_knee(&Knee::default(), 1.0, |_| Err("broken".to_owned())),
-            Err("broken".to_owned())
-        );
+        let first = Attempt { rate: 1.0, end: Time::from_secs(10) };
+        for committed in [None, Some(0.9)] {
+            let knee = Knee { committed, ..Knee::default() };
+            assert!(matches!(KneeSearch::run(&knee, first, |_| Ok(None)), Ok(None)));
+            let failed = KneeSearch::run(&knee, first, |_| Err("broken".to_owned()));
+            assert_eq!(failed.err().as_deref(), Some("broken"));
+        }
     }
 }

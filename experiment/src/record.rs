@@ -17,7 +17,7 @@ use synod_scenario::{ScenarioPlan, Watch};
 use crate::Experiment;
 use crate::config::Section;
 use crate::grid::{GridCell, Workload};
-use crate::knee::KneeSearch;
+use crate::knee::{Attempt, KneeSearch};
 use crate::summary::{Metric, Platform, RunFailure};
 
 /// Above this [`ChainMetric::CoreWaitShare`], the times of a real run are not to be trusted.
@@ -48,6 +48,10 @@ pub struct RunRecord {
     /// The same rates, each with the payments per second that the network carried.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub carried: Vec<(f64, f64)>,
+    /// The highest rate whose wait neither settled nor reached its limit in the longest run that
+    /// the search may make. The capacity may be that high.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undecided_rate: Option<f64>,
     /// See [`Experiment::explain`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
@@ -213,26 +217,28 @@ fn measure_scenario(
         joules_per_hash: experiment.energy.joules_per_hash,
     };
     let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
-    let measure = |plan: ScenarioPlan| {
+    let measure = |plan: ScenarioPlan, until: Time| {
+        let params = MeasureParams { until, ..params };
         let measured = Measurement::of_window(plan, &params, &experiment.energy, &mut &watch);
         measured.map_err(|broken| broken.to_string())
     };
     let mut knee = None;
     if let Some(config) = &experiment.knee {
-        let search = KneeSearch::run(config, plan.load.rate, |rate| {
-            let mut attempt = plan.clone();
-            attempt.load.rate = rate;
-            attempt.stop.time = params.until;
+        let first = Attempt { rate: plan.load.rate, end: params.until };
+        let search = KneeSearch::run(config, first, |attempt| {
+            let mut plan = plan.clone();
+            attempt.apply(&mut plan, first.end);
+            plan.stop.time = attempt.end;
             // Constant intervals, so that random gaps between payments do not count as a lack of
             // capacity.
-            attempt.load.arrivals = Arrivals::Constant;
-            Ok(measure(attempt)?.map(|(measurement, _)| (measurement.log, measurement.figures)))
+            plan.load.arrivals = Arrivals::Constant;
+            Ok(measure(plan, attempt.end)?.map(|(it, _)| (it.log, it.figures)))
         })?;
         let Some(search) = search else { return Ok(None) };
         plan.load.rate = search.measured_rate;
         knee = Some(search);
     }
-    let Some((measurement, world)) = measure(plan)? else { return Ok(None) };
+    let Some((measurement, world)) = measure(plan, params.until)? else { return Ok(None) };
     let mut record = RunRecord::new(&measurement.figures, &measurement.log.sent);
     record.payments = measurement.payments().iter().map(|it| (it.at, it.took)).collect();
     if let Some(knee) = knee {

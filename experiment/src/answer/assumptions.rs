@@ -370,10 +370,14 @@ fn load(scenario: &Scenario, experiment: &Experiment) -> String {
         experiment.axes.iter().any(|axis| axis.fields == ["load.rate"] && axis.values.len() > 1);
     let amount = match (&experiment.knee, load.clients, load.rate) {
         (Some(knee), ..) => format!(
-            "payments at {} of the capacity, which is the highest rate of which {} are committed \
-             in time",
+            "payments at {} of the capacity, which is the highest rate {}",
             percent(knee.share),
-            percent(knee.committed)
+            match (knee.committed, knee.wait_max) {
+                (Some(share), _) => format!("of which {} are committed in time", percent(share)),
+                (None, Some(wait)) => format!("with a steady wait of at most {}", time(wait)),
+                (None, None) =>
+                    "with a steady wait of at most five times that at a low load".into(),
+            }
         ),
         (None, Some(clients), _) => {
             format!("{} clients that each wait for their last payment", clients.count)

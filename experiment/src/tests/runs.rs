@@ -439,9 +439,8 @@ fn the_knee_is_the_capacity_and_cells_are_measured_at_a_share_of_it() {
         );
         assert_eq!(figures["unconfirmed_share"], 0.0, "{cell:?}");
     }
-    // Under overload, a chain with proof of work commits payments at its capacity. At the knee,
-    // 95 % of the payments are committed, so the knee is the capacity divided by 0.95, up to the
-    // precision of 10 %.
+    // Under overload, a chain with proof of work commits payments at its capacity. Its blocks come
+    // at random, so its wait reaches the limit somewhat below that.
     let overloaded = TIGHT.replace("knee = {}", "").replace("rate = 8.0", "rate = 40.0");
     let overloaded = Experiment::parse(&overloaded).expect("the experiment is valid");
     let pow_cell = &grid::cells(&overloaded, "").expect("the cells are valid")[0];
@@ -452,9 +451,9 @@ fn the_knee_is_the_capacity_and_cells_are_measured_at_a_share_of_it() {
         outcome.expect("the run is not stopped").0
     };
     let capacity = measure_cell(&overloaded, pow_cell).figures["payments_per_second"];
-    let ratio = results.records[0].figures["knee"] / (capacity / 0.95);
+    let ratio = results.records[0].figures["knee"] / capacity;
     assert!(
-        (0.85..1.03).contains(&ratio),
+        (0.7..1.05).contains(&ratio),
         "the knee is {ratio} of the expected one, for a capacity of {capacity}"
     );
     assert_eq!(
@@ -467,9 +466,12 @@ fn the_knee_is_the_capacity_and_cells_are_measured_at_a_share_of_it() {
 #[test]
 fn each_group_of_rivals_gets_its_curves_of_latency_by_load() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
-    let text = TIGHT.replace("150 s", "20 s").replace("knee = {}", "knee = { precision = 1.0 }")
+    let text = TIGHT
+        .replace("150 s", "20 s")
+        .replace("knee = {}", "knee = { precision = 1.0, committed = 0.95 }")
         + "[[axes]]\nname = 'peers'\nfields = ['peers']\nvalues = [4, 5]\n";
     let (_, _, summary) = run(runs.path(), &text, &SimulationRunner);
+    assert!(summary.answer.notes.iter().any(|note| note.contains("`knee.committed`")));
     let mut plots = crate::summary_plots::figures(&summary);
     plots.retain(|plot| plot.title.starts_with("Latency by load"));
     plots.sort_by(|one, other| one.title.cmp(&other.title));

@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 
 use synod_experiment::Experiment;
 use synod_experiment::grid::{GridCell, Workload};
-use synod_experiment::knee::KneeSearch;
+use synod_experiment::knee::{Attempt, KneeSearch};
 use synod_experiment::record::{RunCost, RunRecord, Runner, computer_name};
 use synod_experiment::summary::{Metric, Platform};
+use synod_machine::Time;
 
 use super::figures::Measured;
 use super::{MACHINES, Options, metrics, search, window};
@@ -57,16 +58,19 @@ impl Runner for RealPeers {
         stop: &AtomicBool,
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
         let started_at = Instant::now();
-        let measure = |rate| self.measure(experiment, cell, seed, rate, stop);
+        let measure = |attempt| self.measure(experiment, cell, seed, attempt, stop);
+        let end = Time(cell.window.warm_up.nanos()) + cell.window.duration.duration();
         let mut knee = None;
         if let Some((config, scenario)) = experiment.knee.as_ref().zip(cell.scenario()) {
-            let first_rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
-            let run = |rate| Ok(measure(Some(rate))?.map(|it| (it.log, it.figures)));
-            let Some(search) = KneeSearch::run(config, first_rate, run)? else { return Ok(None) };
+            let rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
+            let run = |attempt| Ok(measure(Some(attempt))?.map(|it| (it.log, it.figures)));
+            let Some(search) = KneeSearch::run(config, Attempt { rate, end }, run)? else {
+                return Ok(None);
+            };
             knee = Some(search);
         }
-        let rate = knee.as_ref().map(|knee| knee.measured_rate);
-        let Some(Measured { log, figures }) = measure(rate)? else { return Ok(None) };
+        let attempt = knee.as_ref().map(|knee| Attempt { rate: knee.measured_rate, end });
+        let Some(Measured { log, figures }) = measure(attempt)? else { return Ok(None) };
         let mut record = RunRecord::new(&figures, &log.sent);
         record.cell.clone_from(&cell.values);
         record.seed = seed;
@@ -88,14 +92,14 @@ impl Runner for RealPeers {
 }
 
 impl RealPeers {
-    /// Starts a network and measures it, with payments at `rate` if one is given. Returns `None` if
-    /// `stop` is true.
+    /// Starts a network and measures it, with the rate and the window of `attempt` if one is given.
+    /// Returns `None` if `stop` is true.
     fn measure(
         &self,
         experiment: &Experiment,
         cell: &GridCell,
         seed: u64,
-        rate: Option<f64>,
+        attempt: Option<Attempt>,
         stop: &AtomicBool,
     ) -> Result<Option<Measured>, String> {
         let name = format!("{:04}-{seed}", cell.number);
@@ -119,7 +123,7 @@ impl RealPeers {
                             RealScenario::new(scenario, seed, |name| cell.read(name))?;
                         window::measure(
                             &real_scenario,
-                            rate,
+                            attempt,
                             cell.window,
                             &experiment.energy,
                             &options,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use synod_experiment::grid::Window;
+use synod_experiment::knee::Attempt;
 use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
@@ -14,22 +15,27 @@ use crate::scenario::{RealScenario, RunningScenario, Sightings};
 /// The interval at which a run looks whether it can end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs a scenario, with payments at another rate if one is given. It ends early if all payments
-/// are committed after the window. Its processes end when this function returns or the calling
-/// thread ends.
+/// Runs a scenario, with the rate and the window of `attempt` if one is given. It ends early if all
+/// payments are committed after the window. Its processes end when this function returns or the
+/// calling thread ends.
 pub(super) async fn measure(
     real_scenario: &RealScenario,
-    rate: Option<f64>,
+    attempt: Option<Attempt>,
     window: Window,
     energy: &EnergyModel,
     options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
     let mut plan = real_scenario.plan().clone();
-    plan.load.rate = rate.unwrap_or(plan.load.rate);
+    let warm_up = Time(window.warm_up.nanos());
+    let mut duration = window.duration.duration();
+    if let Some(attempt) = attempt {
+        attempt.apply(&mut plan, warm_up + duration);
+        duration = attempt.end.since(warm_up);
+    }
     on_network(real_scenario, options, drop, async |network| {
         let mut run = RunningScenario::begin(network, &plan)?;
-        let from = Time(window.warm_up.nanos()).max(run.now());
-        let window = from..from + window.duration.duration();
+        let from = warm_up.max(run.now());
+        let window = from..from + duration;
         run.advance(window.start).await?;
         let before = run.runner.meter.total(run.network).await;
         run.advance(window.end).await?;
