@@ -12,7 +12,6 @@ use crate::swarm::{SeedRun, Swarm, SwarmTest};
 /// The run of one seed.
 #[derive(Clone, Debug)]
 #[deprecated(note = "use `SeedRun`")]
-#[doc(hidden)]
 pub struct SwarmRun {
     /// The consensus engine.
     pub swarm: Swarm,
@@ -96,7 +95,6 @@ pub fn failure(run: &SwarmRun, commit: &str) -> String {
 /// The result of a seed's run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "use `oracle::Verdict`")]
-#[doc(hidden)]
 pub enum OverlayVerdict {
     /// A peer's assertion failed, or other code panicked.
     Broken(String),
@@ -137,7 +135,6 @@ impl fmt::Display for OverlayVerdict {
 /// The run of one seed.
 #[derive(Clone, Debug)]
 #[deprecated(note = "use `swarm::SeedRun`")]
-#[doc(hidden)]
 pub struct OverlayRun {
     /// The overlay or search protocol.
     pub overlay: Overlay,
