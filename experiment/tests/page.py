@@ -256,7 +256,7 @@ def faults(browser, path, scheme="light"):
 
 def broken(text):
     """Broken versions of a report, each with a fault that must be found."""
-    plot = re.search(r"<script>\n/\*.*?</script>", text, re.DOTALL).group()
+    plot = re.search(r"<script>/\*.*?</script>", text, re.DOTALL).group()
     yield "a syntax error in its script", text.replace('"use strict";\n(() => {', '"use strict";\n(() => {{', 1)
     yield "no uPlot", text.replace(plot, "")
     yield "a console error", text.replace('"use strict";\n(() => {', '"use strict";\nconsole.error("broken");\n(() => {', 1)
