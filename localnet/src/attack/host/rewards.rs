@@ -27,9 +27,11 @@ impl Host<'_> {
         let Step::Rewarded(rewards) = self.play(stop, on_progress).await? else {
             unreachable!("`{}` must be an attack on the rewards", self.attack.strategy.name)
         };
+        // A staker's costs are not reported, so its report does not need its peer to be up.
+        let is_pool = self.attacker.as_ref().is_some_and(|it| it.own_node().is_some());
         Ok(Played {
             rewards: rewards.map_err(|timeout| self.timed_out(timeout))?,
-            costs: self.costs().await?,
+            costs: if is_pool { self.costs().await? } else { AttackCosts::default() },
             honest_hashes: self.honest_hashes,
         })
     }
