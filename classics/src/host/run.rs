@@ -21,7 +21,7 @@ pub struct Run<P: Process> {
 /// A fact that a node has reported to the judge.
 #[non_exhaustive]
 pub struct Reported<F> {
-    /// The true time, whatever the node's clock shows.
+    /// The simulator's time, even if the node's clock is wrong.
     pub at: Time,
     /// The node.
     pub by: Id,
