@@ -11,6 +11,7 @@ mod error;
 mod genesis;
 mod gossip;
 mod kinds;
+mod load;
 mod mining;
 mod other_engine;
 mod overlays;
@@ -48,6 +49,7 @@ pub use gossip::{
     RumourConfig,
 };
 pub use kinds::kinds_with_field;
+pub use load::{Arrivals, ClientsConfig, LoadConfig};
 pub use mining::{MiningConfig, Power};
 pub use other_engine::OtherEngine;
 pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};
@@ -55,10 +57,7 @@ pub use overlays::{FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig};
 pub use peer_selection::{PeerRange, PeerSelection};
 pub use places::PlaceConfig;
 pub use reference::{reference, schema};
-pub use sections::{
-    Arrivals, Check, ChurnConfig, ClientsConfig, DiskConfig, LimitsConfig, LoadConfig,
-    OutputsConfig, StopConfig,
-};
+pub use sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, StopConfig};
 pub(crate) use size::PEERS_MAX;
 
 /// A scenario: the description of a network. In the simulator, the scenario, the seed and the

@@ -1,0 +1,187 @@
+//! The section `load` of a scenario: when payments are made, and what they look like.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use synod_ledger::{INPUTS_MAX, OUTPUTS_MAX};
+use synod_machine::Time;
+use synod_sim::model::Span;
+
+use super::{ScenarioError, StopConfig, check_period};
+use crate::{Clients, Load};
+
+/// Payments with real signatures, submitted to random peers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct LoadConfig {
+    /// Open loop: the mean number of payments per second of virtual time, above 0. Payments do not
+    /// wait for earlier ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<f64>,
+    /// Closed loop, instead of `rate`: each client waits until its payment is confirmed before it
+    /// makes the next.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clients: Option<ClientsConfig>,
+    /// The distribution of the times between payments, or of clients' think times.
+    #[serde(default)]
+    pub arrivals: Arrivals,
+    /// The exponent, from 0 to 10, of the Zipf distribution from which the paying wallet is drawn.
+    /// With 0, all eight wallets pay equally often.
+    #[serde(default)]
+    pub hot: f64,
+    /// The maximum number of inputs of a payment, from 1 to 512. Payments with many inputs fill
+    /// blocks with few messages.
+    #[serde(default = "one_input")]
+    pub inputs: u32,
+    /// The number of outputs of a payment, including change, from 2 to 2048.
+    #[serde(default = "two_outputs")]
+    pub outputs: u32,
+    /// The share of double spends among the payments, from 0 to 1. A double spend pays the same
+    /// coins to two receivers, through two peers.
+    #[serde(default)]
+    pub conflicts: f64,
+    /// The earliest time of a payment. The default is late enough for all peers to have started,
+    /// which takes one second.
+    #[serde(default = "after_start")]
+    pub from: Span,
+    /// The latest time of a payment. By default, payments continue until the run ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<Span>,
+}
+
+/// Clients in a closed loop. Each client makes a payment, waits until it is confirmed, thinks, and
+/// makes the next. A payment is confirmed when half of the peers have the block that gives it the
+/// scenario's `confirmations`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct ClientsConfig {
+    /// The number of clients, from 1 to 100,000.
+    pub count: u32,
+    /// The mean think time between payments.
+    #[serde(default)]
+    pub think: Span,
+    /// The time after which a client makes another payment if its last one was refused or not
+    /// answered. Must be longer than `disk.sync`. The default is TCP's initial timeout (RFC 6298).
+    #[serde(default = "a_second")]
+    pub retry: Span,
+}
+
+/// The distribution of times between payments.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Arrivals {
+    /// Constant times.
+    Constant,
+    /// Exponentially distributed times: a Poisson process, as of many independent users.
+    #[default]
+    Poisson,
+}
+
+impl LoadConfig {
+    pub(super) fn load(&self, stop: &StopConfig) -> Result<Load, ScenarioError> {
+        let rate = self.rate.unwrap_or_default();
+        let clients = self.clients.map(|clients| clients.clients()).transpose();
+        let clients = clients.map_err(|error| error.within("clients"))?;
+        match (self.rate, clients) {
+            (Some(_), None) if !(rate > 0.0 && rate <= RATE_MAX) => {
+                let expected =
+                    format!("a number of payments per second above 0 and at most {RATE_MAX}");
+                return Err(ScenarioError::field("rate", expected, rate));
+            }
+            (Some(_), Some(_)) => {
+                return Err(ScenarioError::field("rate", RATE_OR_CLIENTS, "both"));
+            }
+            (None, None) => return Err(ScenarioError::field("rate", RATE_OR_CLIENTS, "neither")),
+            (Some(_), None) | (None, Some(_)) => {}
+        }
+        if !(1..=INPUTS_MAX).contains(&(self.inputs as usize)) {
+            return Err(ScenarioError::field(
+                "inputs",
+                format!("from 1 to {INPUTS_MAX}"),
+                self.inputs,
+            ));
+        }
+        if !(2..=OUTPUTS_MAX).contains(&(self.outputs as usize)) {
+            return Err(ScenarioError::field(
+                "outputs",
+                format!("from 2 to {OUTPUTS_MAX}"),
+                self.outputs,
+            ));
+        }
+        if !(0.0..=1.0).contains(&self.conflicts) {
+            return Err(ScenarioError::field("conflicts", "a share from 0 to 1", self.conflicts));
+        }
+        if clients.is_some() && self.conflicts > 0.0 {
+            let expected = "0 with `clients`, because a client would wait for a payment that is \
+                            never confirmed";
+            return Err(ScenarioError::field("conflicts", expected, self.conflicts));
+        }
+        if !(0.0..=HOT_MAX).contains(&self.hot) {
+            return Err(ScenarioError::field(
+                "hot",
+                format!("a number from 0 to {HOT_MAX}"),
+                self.hot,
+            ));
+        }
+        let until = self.until.unwrap_or(stop.time);
+        if until < self.from {
+            let expected = format!("a time not before `from`, which is {}", self.from);
+            return Err(ScenarioError::field("until", expected, until));
+        }
+        Ok(Load {
+            rate,
+            clients,
+            arrivals: self.arrivals,
+            hot: self.hot,
+            inputs: self.inputs as usize,
+            outputs: self.outputs as usize,
+            conflicts: self.conflicts,
+            from: Time(self.from.nanos()),
+            until: Time(until.nanos()),
+        })
+    }
+}
+
+impl ClientsConfig {
+    fn clients(&self) -> Result<Clients, ScenarioError> {
+        if !(1..=CLIENTS_MAX).contains(&self.count) {
+            return Err(ScenarioError::field(
+                "count",
+                format!("from 1 to {CLIENTS_MAX}"),
+                self.count,
+            ));
+        }
+        check_period("retry", self.retry)?;
+        Ok(Clients {
+            count: self.count,
+            think: self.think.duration(),
+            retry: self.retry.duration(),
+        })
+    }
+}
+
+/// The highest valid [`LoadConfig::hot`], with which one wallet makes 999 of 1,000 payments.
+const HOT_MAX: f64 = 10.0;
+
+/// The highest valid [`LoadConfig::rate`]: one payment per microsecond.
+const RATE_MAX: f64 = 1e6;
+
+/// The highest valid [`ClientsConfig::count`].
+const CLIENTS_MAX: u32 = 100_000;
+
+const RATE_OR_CLIENTS: &str = "either `rate` (open loop) or `clients` (closed loop)";
+
+const fn a_second() -> Span {
+    Span::from_millis(1_000)
+}
+
+const fn one_input() -> u32 {
+    1
+}
+
+const fn two_outputs() -> u32 {
+    2
+}
+
+const fn after_start() -> Span {
+    Span::from_millis(2_000)
+}
