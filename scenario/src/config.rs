@@ -34,7 +34,7 @@ use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Links, Processor, Regions, Span, Topology};
 
 use crate::overlay::OverlayPlan;
-use crate::plan::Roster;
+use crate::plan::{Roster, Workload};
 use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input, twins};
 
 pub use crate::compat::config::*;
@@ -49,7 +49,7 @@ pub use gossip::{
     RumourConfig,
 };
 pub use kinds::kinds_with_field;
-pub use load::{Arrivals, ClientsConfig, LoadConfig};
+pub use load::{Arrivals, Bundle, ClientsConfig, LoadConfig};
 pub use mining::{MiningConfig, Power};
 pub use other_engine::OtherEngine;
 pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};
@@ -264,6 +264,7 @@ impl Scenario {
             adversaries: drawn.adversaries,
             roster: Roster { has_chain: self.chain.enabled, light: drawn.light },
             overlays: drawn.overlays,
+            workload: self.load.as_ref().map_or(Workload::PLAIN, LoadConfig::workload),
             has_real_signatures: self.real_signatures,
             warnings,
         })

@@ -61,6 +61,7 @@ pub struct ScenarioPlan {
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
     pub(crate) roster: Roster,
     pub(crate) overlays: Option<OverlayPlan>,
+    pub(crate) workload: Workload,
     /// See [`Scenario::real_signatures`](crate::Scenario::real_signatures).
     pub(crate) has_real_signatures: bool,
     pub(crate) warnings: Vec<String>,
@@ -71,6 +72,16 @@ impl ScenarioPlan {
     /// they are made: a payment then counts when its block is final.
     pub fn blocks_above(&self) -> Option<usize> {
         blocks_above(&self.chain, self.confirmations)
+    }
+
+    /// The number of transactions that one simulated payment stands for, at least 1.
+    pub const fn bundle(&self) -> u32 {
+        self.workload.bundle
+    }
+
+    /// The size of a transaction, if the scenario chooses one.
+    pub const fn transaction_bytes(&self) -> Option<u32> {
+        self.workload.transaction_bytes
     }
 
     /// Whether the peers have a chain.
@@ -181,6 +192,18 @@ pub struct Load {
     pub from: Time,
     /// No payment is made after this time.
     pub until: Time,
+}
+
+/// The settings of a load that [`Load`], which cannot grow, does not have.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Workload {
+    pub(crate) bundle: u32,
+    pub(crate) transaction_bytes: Option<u32>,
+}
+
+impl Workload {
+    /// Single payments of their own size.
+    pub(crate) const PLAIN: Self = Self { bundle: 1, transaction_bytes: None };
 }
 
 /// A closed loop of clients: each pays again after its previous payment is committed.

@@ -50,6 +50,11 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "light nodes must be the last peers",
         ),
         (
+            plan.bundle() > 1,
+            "load.bundle",
+            "nodes take single transactions; remove the field, and set a rate that they can take",
+        ),
+        (
             scenario.overlays.as_ref().is_some_and(is_tuned),
             "overlays",
             "nodes take only `kinds` and `round`",

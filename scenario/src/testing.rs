@@ -13,7 +13,7 @@ use synod_sim::model::{Distribution, Links, Span, Topology};
 
 use crate::config::Action;
 use crate::payer::balances;
-use crate::plan::Roster;
+use crate::plan::{Roster, Workload};
 use crate::{Load, ScenarioPlan, Stop};
 
 /// A simulated chain with a block time of ten seconds and a constant target.
@@ -75,6 +75,7 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         adversaries: BTreeMap::new(),
         roster: Roster::ALL_FULL,
         overlays: None,
+        workload: Workload::PLAIN,
         has_real_signatures: false,
         warnings: Vec::new(),
     }

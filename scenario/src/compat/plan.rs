@@ -17,7 +17,7 @@ use super::fault_action::FaultAction;
 use crate::config::Action;
 use crate::oracle::Oracles;
 use crate::overlay::OverlayPlan;
-use crate::plan::{Roster, blocks_above, with_own_stream};
+use crate::plan::{Roster, Workload, blocks_above, with_own_stream};
 use crate::real::{Roles, Standing};
 use crate::{ChurnSchedule, Load, Scenario, ScenarioError, ScenarioPlan, Stop, Trial};
 
@@ -84,6 +84,7 @@ pub struct RunPlan {
     overlays: Option<OverlayPlan>,
     /// The actions that [`Plan::deeds`] cannot express, each with the number of deeds before it.
     further_actions: Vec<(usize, Action)>,
+    workload: Workload,
     has_real_signatures: bool,
     warnings: Vec<String>,
 }
@@ -190,6 +191,7 @@ impl RunPlan {
             tree,
             overlays: plan.overlays,
             further_actions,
+            workload: plan.workload,
             has_real_signatures: plan.has_real_signatures,
             warnings: plan.warnings,
         }
@@ -202,6 +204,7 @@ impl RunPlan {
             (!self.has_chain(), "chain.enabled"),
             (self.tree.is_some(), "gossip.kind"),
             (!self.roster.light.is_empty(), "light"),
+            (self.workload != Workload::PLAIN, "load"),
             (self.overlays.is_some(), "overlays"),
         ];
         let Some((_, field)) = fields.into_iter().find(|(is_set, _)| *is_set) else {
@@ -220,6 +223,7 @@ impl From<Plan> for RunPlan {
             tree: None,
             overlays: None,
             further_actions: Vec::new(),
+            workload: Workload::PLAIN,
             has_real_signatures: false,
             warnings: Vec::new(),
         }
@@ -231,7 +235,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
         let plan: RunPlan = plan.into();
         let actions = plan.actions();
         let gossip = plan.any_gossip();
-        let RunPlan { base, roster, overlays, has_real_signatures, warnings, .. } = plan;
+        let RunPlan { base, roster, overlays, workload, has_real_signatures, warnings, .. } = plan;
         let Plan {
             name,
             seed,
@@ -272,6 +276,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             actions,
             roster,
             overlays,
+            workload,
             has_real_signatures,
             warnings,
         }

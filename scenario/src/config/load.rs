@@ -1,13 +1,18 @@
 //! The section `load` of a scenario: when payments are made, and what they look like.
 
+mod bundle;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_ledger::{INPUTS_MAX, OUTPUTS_MAX};
+use synod_ledger::{INPUTS_MAX, OUTPUTS_MAX, TX_BYTES_MAX};
 use synod_machine::Time;
 use synod_sim::model::Span;
 
 use super::{ScenarioError, StopConfig, check_period};
+use crate::plan::Workload;
 use crate::{Clients, Load};
+
+pub use bundle::Bundle;
 
 /// Payments with real signatures, submitted to random peers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -35,6 +40,15 @@ pub struct LoadConfig {
     /// The number of outputs of a payment, including change, from 2 to 2048.
     #[serde(default = "two_outputs")]
     pub outputs: u32,
+    /// The size of a transaction in bytes, from 1 to 102,400. By default, a transaction is as long
+    /// as its inputs and outputs make it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transaction_bytes: Option<u32>,
+    /// The number of transactions that one simulated payment stands for, from 1 (the default) to
+    /// 10,000, or `"auto"`: the highest rate divided by 1,000, rounded up. Rates, sizes and metrics
+    /// still count transactions. Real nodes take no bundles.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bundle: Option<Bundle>,
     /// The share of double spends among the payments, from 0 to 1. A double spend pays the same
     /// coins to two receivers, through two peers.
     #[serde(default)]
@@ -76,7 +90,44 @@ pub enum Arrivals {
     Poisson,
 }
 
+impl Default for LoadConfig {
+    /// The defaults of a file. A valid load also needs `rate` or `clients`.
+    fn default() -> Self {
+        Self {
+            rate: None,
+            clients: None,
+            arrivals: Arrivals::default(),
+            hot: 0.0,
+            inputs: one_input(),
+            outputs: two_outputs(),
+            transaction_bytes: None,
+            bundle: None,
+            conflicts: 0.0,
+            from: after_start(),
+            until: None,
+        }
+    }
+}
+
 impl LoadConfig {
+    /// The number of transactions that one simulated payment stands for.
+    pub fn bundle_size(&self) -> u32 {
+        self.bundle.map_or(1, |bundle| bundle.size(self.rate.unwrap_or_default()))
+    }
+
+    /// The expected number of simulated payments in a run that ends at `end`: the transactions of
+    /// the open loop divided by the size of a bundle. It is 0 for clients.
+    pub fn payments_until(&self, end: Span) -> f64 {
+        let until = self.until.map_or(end, |until| until.min(end));
+        let secs = (until.secs() - self.from.secs()).max(0.0);
+        self.rate.unwrap_or_default() * secs / f64::from(self.bundle_size())
+    }
+
+    /// What the plan keeps beside its [`Load`].
+    pub(super) fn workload(&self) -> Workload {
+        Workload { bundle: self.bundle_size(), transaction_bytes: self.transaction_bytes }
+    }
+
     pub(super) fn load(&self, stop: &StopConfig) -> Result<Load, ScenarioError> {
         let rate = self.rate.unwrap_or_default();
         let clients = self.clients.map(|clients| clients.clients()).transpose();
@@ -122,6 +173,7 @@ impl LoadConfig {
                 self.hot,
             ));
         }
+        self.check_sizes()?;
         let until = self.until.unwrap_or(stop.time);
         if until < self.from {
             let expected = format!("a time not before `from`, which is {}", self.from);
@@ -138,6 +190,41 @@ impl LoadConfig {
             from: Time(self.from.nanos()),
             until: Time(until.nanos()),
         })
+    }
+
+    /// Checks `transaction-bytes` and `bundle`.
+    fn check_sizes(&self) -> Result<(), ScenarioError> {
+        if let Some(bytes) = self.transaction_bytes
+            && !(1..=TX_BYTES_MAX).contains(&(bytes as usize))
+        {
+            let expected = format!("from 1 to {TX_BYTES_MAX}");
+            return Err(ScenarioError::field("transaction-bytes", expected, bytes));
+        }
+        let Some(bundle) = self.bundle else { return Ok(()) };
+        let size = self.bundle_size();
+        if !(1..=bundle::SIZE_MAX).contains(&size) {
+            let expected = format!("from 1 to {}, or \"auto\"", bundle::SIZE_MAX);
+            return Err(ScenarioError::field("bundle", expected, size));
+        }
+        if self.clients.is_some() && bundle != Bundle::Size(1) {
+            let expected = "none with `clients`, because each client waits for one transaction";
+            return Err(ScenarioError::field("bundle", expected, bundle));
+        }
+        let bytes = self.transaction_bytes.unwrap_or_else(|| self.payment_bytes_max());
+        let size_max = bundle::BYTES_MAX / bytes.max(1);
+        if size > size_max {
+            let expected = format!(
+                "at most {size_max} with transactions of {bytes} bytes, because a bundle has at \
+                 most 16 MB"
+            );
+            return Err(ScenarioError::field("bundle", expected, size));
+        }
+        Ok(())
+    }
+
+    /// An upper bound for the encoded length of a payment with these inputs and outputs.
+    const fn payment_bytes_max(&self) -> u32 {
+        self.inputs * INPUT_BYTES_MAX + self.outputs * OUTPUT_BYTES_MAX
     }
 }
 
@@ -167,6 +254,12 @@ const RATE_MAX: f64 = 1e6;
 
 /// The highest valid [`ClientsConfig::count`].
 const CLIENTS_MAX: u32 = 100_000;
+
+/// An outpoint, a key and a signature, with the longest index.
+const INPUT_BYTES_MAX: u32 = 134;
+
+/// An address, a kind and the longest amount.
+const OUTPUT_BYTES_MAX: u32 = 31;
 
 const RATE_OR_CLIENTS: &str = "either `rate` (open loop) or `clients` (closed loop)";
 

@@ -10,8 +10,8 @@ use synod_sim::model::{Distribution, Links, Rate, Span, Topology};
 
 use super::faults::{FaultConfig, FaultPlan, faults, lengthen_payments, severe_faults};
 use crate::config::{
-    Action, Arrivals, ChainConfig, Check, ChurnConfig, Coins, DiskConfig, EngineConfig,
-    FloodConfig, GossipConfig, Interest, LimitsConfig, LoadConfig, MeshConfig, MiningConfig, Mode,
+    Action, ChainConfig, Check, ChurnConfig, Coins, DiskConfig, EngineConfig, FloodConfig,
+    GossipConfig, Interest, LimitsConfig, LoadConfig, MeshConfig, MiningConfig, Mode,
     PeerSelection, Phase, Power, Retarget, RumourConfig, Scenario, StopConfig,
 };
 use crate::forge::Forgery;
@@ -287,15 +287,12 @@ pub(super) fn load(sampler: &mut Sampler, block_time: Span) -> Option<LoadConfig
     }
     let per_block = sampler.one_of(&[1.0, 3.0, 8.0]);
     Some(LoadConfig {
-        arrivals: Arrivals::Poisson,
-        hot: 0.0,
         rate: Some(per_block / block_time.secs()),
-        clients: None,
         inputs: sampler.within(1..=3) as u32,
         outputs: sampler.within(2..=4) as u32,
         conflicts: if sampler.one_in(2) { 0.0 } else { sampler.percent(5..=40) },
         from: Span::from_millis(1_500),
-        until: None,
+        ..LoadConfig::default()
     })
 }
 
