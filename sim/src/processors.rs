@@ -85,14 +85,14 @@ struct Nanos {
 
 /// The processors of all peers.
 pub(crate) struct Processors<P: Protocol> {
-    pub(crate) workers: Vec<Worker<P>>,
+    pub(crate) threads: Vec<Thread<P>>,
     machines: Vec<Machine>,
     /// The processor time of all steps so far.
     used: Duration,
 }
 
-/// A peer's view of its processor.
-pub(crate) struct Worker<P: Protocol> {
+/// The thread that runs a peer's protocol.
+pub(crate) struct Thread<P: Protocol> {
     processor: Processor,
     /// An index into [`Processors::machines`]. `None` if the peer's work is counted, but takes no
     /// time.
@@ -124,7 +124,7 @@ struct Machine {
 
 impl<P: Protocol> Processors<P> {
     pub(crate) fn new(peers: usize, places: &[Place]) -> Self {
-        let worker = |_| Worker {
+        let thread = |_| Thread {
             processor: Processor::default(),
             machine: None,
             inbox: VecDeque::new(),
@@ -133,7 +133,7 @@ impl<P: Protocol> Processors<P> {
             was_idle: true,
             effects: Vec::new(),
         };
-        let mut workers: Vec<_> = (0..peers).map(worker).collect();
+        let mut threads: Vec<_> = (0..peers).map(thread).collect();
         let mut machines = Vec::new();
         for (place, processor) in places.iter().filter_map(|place| Some((place, place.processor?)))
         {
@@ -142,23 +142,23 @@ impl<P: Protocol> Processors<P> {
                     machines
                         .push(Machine { idle_cores: processor.cores, waiting: VecDeque::new() });
                 }
-                let worker = &mut workers[peer as usize];
-                worker.processor = processor;
-                worker.machine = Some(machines.len() - 1);
+                let thread = &mut threads[peer as usize];
+                thread.processor = processor;
+                thread.machine = Some(machines.len() - 1);
             }
         }
-        Self { workers, machines, used: Duration::ZERO }
+        Self { threads, machines, used: Duration::ZERO }
     }
 
     /// Whether the steps of this peer take time.
     pub(crate) fn is_timed(&self, peer: u32) -> bool {
-        self.workers[peer as usize].machine.is_some()
+        self.threads[peer as usize].machine.is_some()
     }
 
     /// Asks for a core, unless the job has done so. Returns whether the job can begin now.
     pub(crate) fn acquire(&mut self, job: Job) -> bool {
-        let (worker, machine) = self.parts_of(job);
-        if matches!(job, Job::Step(_)) && std::mem::replace(&mut worker.is_scheduled, true) {
+        let (thread, machine) = self.parts_of(job);
+        if matches!(job, Job::Step(_)) && std::mem::replace(&mut thread.is_scheduled, true) {
             return false;
         }
         if machine.idle_cores == 0 {
@@ -172,11 +172,11 @@ impl<P: Protocol> Processors<P> {
     /// Takes the core from a job that is done. Returns the job that gets it, which may be the same
     /// peer's next step.
     pub(crate) fn release(&mut self, job: Job) -> Option<Job> {
-        let (worker, machine) = self.parts_of(job);
+        let (thread, machine) = self.parts_of(job);
         if matches!(job, Job::Step(_)) {
-            worker.is_scheduled = worker.is_timer_due || !worker.inbox.is_empty();
-            worker.was_idle = !worker.is_scheduled;
-            machine.waiting.extend(worker.is_scheduled.then_some(job));
+            thread.is_scheduled = thread.is_timer_due || !thread.inbox.is_empty();
+            thread.was_idle = !thread.is_scheduled;
+            machine.waiting.extend(thread.is_scheduled.then_some(job));
         }
         let next = machine.waiting.pop_front();
         machine.idle_cores += u32::from(next.is_none());
@@ -186,24 +186,24 @@ impl<P: Protocol> Processors<P> {
     fn parts_of(
         &mut self,
         (Job::Commit(peer) | Job::Step(peer)): Job,
-    ) -> (&mut Worker<P>, &mut Machine) {
-        let worker = &mut self.workers[peer as usize];
-        let machine = &mut self.machines[worker.machine.expect("the peer's steps take time")];
-        (worker, machine)
+    ) -> (&mut Thread<P>, &mut Machine) {
+        let thread = &mut self.threads[peer as usize];
+        let machine = &mut self.machines[thread.machine.expect("the peer's steps take time")];
+        (thread, machine)
     }
 
     /// Counts the work of a commit, and returns how long it takes.
     pub(crate) fn spend_on_commit(&mut self, peer: u32, records: u64) -> Duration {
         let work = Work { records, commits: 1, ..Work::default() };
         let time =
-            Duration::from_nanos(work.nanos(&self.workers[peer as usize].processor).parallel);
+            Duration::from_nanos(work.nanos(&self.threads[peer as usize].processor).parallel);
         self.used += time;
         time
     }
 
     /// Counts the work of a step, and returns how long the step takes.
     pub(crate) fn spend(&mut self, peer: u32, work: &Work) -> Duration {
-        let Worker { processor, was_idle, .. } = &self.workers[peer as usize];
+        let Thread { processor, was_idle, .. } = &self.threads[peer as usize];
         let Nanos { serial, parallel } = work.nanos(processor);
         let serial = serial + u64::from(*was_idle) * processor.wake.nanos();
         self.used += Duration::from_nanos(serial + parallel);
@@ -214,11 +214,11 @@ impl<P: Protocol> Processors<P> {
 
     /// Drops the work of a peer that has crashed. Its core is released at the usual time.
     pub(crate) fn forget(&mut self, peer: u32) {
-        let worker = &mut self.workers[peer as usize];
-        worker.inbox.clear();
-        worker.effects.clear();
-        worker.is_timer_due = false;
-        if let Some(machine) = worker.machine {
+        let thread = &mut self.threads[peer as usize];
+        thread.inbox.clear();
+        thread.effects.clear();
+        thread.is_timer_due = false;
+        if let Some(machine) = thread.machine {
             self.machines[machine].waiting.retain(|job| *job != Job::Commit(peer));
         }
     }

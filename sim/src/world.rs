@@ -444,7 +444,7 @@ impl<E: Experiment> World<E> {
         self.net
             .processors
             .iter_mut()
-            .for_each(|processors| inputs.append(&mut processors.workers[peer as usize].inbox));
+            .for_each(|processors| inputs.append(&mut processors.threads[peer as usize].inbox));
         for DelayedInput { input, bytes, origin } in inputs {
             if let Some(recorder) = &mut self.net.recorder {
                 recorder.restore_delivered(origin);

@@ -27,7 +27,7 @@ impl<E: Experiment> World<E> {
             }
         } else if self.net.is_up(PeerId(peer)) {
             let origin = self.net.recorder.as_mut().and_then(|recorder| recorder.take_delivered());
-            self.processors().workers[peer as usize].inbox.push_back(DelayedInput {
+            self.processors().threads[peer as usize].inbox.push_back(DelayedInput {
                 input,
                 bytes,
                 origin,
@@ -38,13 +38,13 @@ impl<E: Experiment> World<E> {
 
     /// Lets a peer handle its timers as soon as it has a core.
     pub(super) fn queue_timers(&mut self, peer: u32) {
-        self.processors().workers[peer as usize].is_timer_due = true;
+        self.processors().threads[peer as usize].is_timer_due = true;
         self.wake(peer);
     }
 
     /// Releases the effects of a peer's step, and passes its core on.
     pub(super) fn finish_work(&mut self, peer: u32) {
-        let effects = std::mem::take(&mut self.processors().workers[peer as usize].effects);
+        let effects = std::mem::take(&mut self.processors().threads[peer as usize].effects);
         effects.into_iter().for_each(|effect| self.out.add(effect));
         self.process_effects(peer);
         self.pass_core_on(Job::Step(peer));
@@ -104,11 +104,11 @@ impl<E: Experiment> World<E> {
     /// input.
     fn begin_work(&mut self, peer: u32) {
         let is_timer_due =
-            std::mem::take(&mut self.processors().workers[peer as usize].is_timer_due);
+            std::mem::take(&mut self.processors().threads[peer as usize].is_timer_due);
         let time = if is_timer_due && self.handle_timer(peer) {
             Some(self.count_work(peer, Work::default()))
         } else {
-            let next = self.processors().workers[peer as usize].inbox.pop_front();
+            let next = self.processors().threads[peer as usize].inbox.pop_front();
             next.and_then(|DelayedInput { input, bytes, origin }| {
                 if let Some(recorder) = &mut self.net.recorder {
                     recorder.restore_delivered(origin);
@@ -117,7 +117,7 @@ impl<E: Experiment> World<E> {
             })
         };
         let effects = self.out.drain().collect();
-        self.processors().workers[peer as usize].effects = effects;
+        self.processors().threads[peer as usize].effects = effects;
         self.net.schedule_timer_check(peer);
         self.net.schedule(self.net.now + time.unwrap_or_default(), peer, Action::WorkDone(peer));
     }
