@@ -97,6 +97,18 @@ pub trait Experiment: Sized {
         Work::default()
     }
 
+    /// The number of transactions in an input. If there are any, the input passes the peer's
+    /// [worker](crate::model::Worker) first. Called only for peers that have one.
+    fn carried_transactions(&self, _input: &Input<Self::Protocol>) -> u64 {
+        0
+    }
+
+    /// The bytes that a worker hashes for a command that
+    /// [carries transactions](Self::carried_transactions).
+    fn command_bytes(&self, _command: &<Self::Protocol as Protocol>::Command) -> u64 {
+        0
+    }
+
     /// The work that a peer has done for an effect. `protocol` is the state after the step.
     fn effect_work(_protocol: &Self::Protocol, _effect: &Effect<Self::Protocol>) -> Work {
         Work::default()

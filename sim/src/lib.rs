@@ -8,6 +8,7 @@
 //! a [`Net`], which holds the peers and the links between them, and an [`Experiment`], the outside
 //! world, which configures the peers, handles their events and gives them commands.
 
+mod busy;
 mod clock;
 mod compat;
 mod disk;
@@ -25,6 +26,7 @@ mod testing;
 pub mod trace;
 mod world;
 
+pub use busy::{BusyShare, BusyTimes, Resource};
 pub use compat::root::*;
 pub use disk::{Disk, UnsyncedWrites};
 pub use experiment::{Experiment, NetOf};

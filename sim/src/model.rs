@@ -25,7 +25,7 @@ pub use error::ModelError;
 pub use graph::{Graph, LINKS_MAX};
 pub(crate) use links::Line;
 pub use links::{LinkEnd, LinkModel, Links};
-pub use places::{Place, Processor};
+pub use places::{Place, Processor, Worker};
 pub use quantiles::QuantileTable;
 pub use random::{Chance, CounterRng};
 pub use regions::{LatencyKind, Region, Regions};

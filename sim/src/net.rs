@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use synod_machine::{Counters, Host, Key, PeerId, Protocol, Time};
 
+use crate::busy::{LineMeters, Meter};
 use crate::disk::{Disk, UnsyncedWrites};
 use crate::model::{CounterRng, Graph, Line, LinkEnd, LinkModel};
 use crate::observer::{NetEvent, Observer};
@@ -73,6 +74,8 @@ pub(crate) enum Action<P: Protocol, A> {
     WindowTimer(ConnectionId),
     /// The peer's processor has finished a step, whose effects are released.
     WorkDone(u32),
+    /// The peer's worker has finished an input.
+    WorkerDone(u32),
 }
 
 /// What is due at a queue [`Entry`]. The numbers are indices into [`Net::actions`] and
@@ -125,8 +128,12 @@ pub struct Net<P: Protocol, A> {
     pub(crate) regions: Vec<u8>,
     /// The line of each peer. Empty if no line has a limit.
     pub(crate) lines: Vec<Line>,
+    /// For each line. Empty with the transport TCP, whose links have their own.
+    pub(crate) line_meters: Vec<LineMeters>,
+    /// For each peer whose bandwidth a fault has limited.
+    pub(crate) shape_meters: BTreeMap<u32, Meter>,
     /// `None` if each line carries one message at a time.
-    tcp: Option<Box<Connections>>,
+    pub(crate) tcp: Option<Box<Connections>>,
     /// `None` if steps take no time and their work is not counted.
     pub(crate) processors: Option<Box<Processors<P>>>,
     pub(crate) seed: u64,
@@ -165,6 +172,7 @@ impl<P: Protocol, A> Net<P, A> {
         let tcp = links.tcp.clone().map(|it| Box::new(Connections::new(it, regions.len(), &lines)));
         let duplicates =
             Duplicates::new(lines.is_empty() && tcp.is_none() && !has_processors && !codec);
+        let line_meters = vec![LineMeters::default(); if tcp.is_some() { 0 } else { lines.len() }];
         let mut net = Self {
             now: Time::ZERO,
             sequence: 0,
@@ -176,6 +184,8 @@ impl<P: Protocol, A> Net<P, A> {
             link_model: links,
             regions,
             lines,
+            line_meters,
+            shape_meters: BTreeMap::new(),
             tcp,
             processors,
             seed,
@@ -338,6 +348,10 @@ impl<P: Protocol, A> Net<P, A> {
         // Messages that waited for the uplink or downlink are gone.
         state.upload_free_at = Time::ZERO;
         state.download_free_at = Time::ZERO;
+        if let Some(meters) = self.line_meters.get_mut(peer.0 as usize) {
+            meters.uplink.stop(self.now);
+            meters.downlink.stop(self.now);
+        }
         let mut steps = VecDeque::new();
         if let Some(faults) = &mut state.faults {
             faults.is_paused = false;
@@ -349,7 +363,7 @@ impl<P: Protocol, A> Net<P, A> {
             steps.into_iter().flat_map(|step| step.effects).for_each(|effect| state.write(effect));
         }
         if let Some(processors) = &mut self.processors {
-            processors.forget(peer.0);
+            processors.forget(peer.0, self.now);
         }
         self.expect_faults();
         self.digest.step(self.now, self.sequence, peer.0, name_word("crash"));

@@ -111,6 +111,7 @@ pub(crate) struct DelayedInput<P: Protocol> {
     pub(crate) bytes: Option<u32>,
     /// Where the message was sent, if the run is traced.
     pub(crate) origin: Option<Origin>,
+    pub(crate) has_passed_worker: bool,
 }
 
 impl<P: Protocol> PeerState<P> {

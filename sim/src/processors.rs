@@ -6,13 +6,17 @@
 //! overloaded peer falls behind and drops nothing. With a disk that syncs, a peer's commits wait
 //! for cores too, beside its steps, as a node's disk thread does.
 
+mod worker;
+
 use std::collections::VecDeque;
 use std::ops::AddAssign;
 use std::time::Duration;
 
-use synod_machine::{Effect, Protocol};
+use synod_machine::{Effect, Protocol, Time};
 
+use self::worker::WorkerQueue;
 use crate::Net;
+use crate::busy::{BusyTimes, Meter, Resource};
 use crate::model::{Place, Processor};
 use crate::peer_state::DelayedInput;
 
@@ -105,6 +109,9 @@ pub(crate) struct Thread<P: Protocol> {
     was_idle: bool,
     /// The effects of the step that is being worked on.
     pub(crate) effects: Vec<Effect<P>>,
+    pub(crate) worker: Option<Box<WorkerQueue<P>>>,
+    pub(crate) step_meter: Meter,
+    pub(crate) commit_meter: Meter,
 }
 
 /// What needs a core.
@@ -132,6 +139,9 @@ impl<P: Protocol> Processors<P> {
             is_scheduled: false,
             was_idle: true,
             effects: Vec::new(),
+            worker: None,
+            step_meter: Meter::default(),
+            commit_meter: Meter::default(),
         };
         let mut threads: Vec<_> = (0..peers).map(thread).collect();
         let mut machines = Vec::new();
@@ -144,6 +154,7 @@ impl<P: Protocol> Processors<P> {
                 }
                 let thread = &mut threads[peer as usize];
                 thread.processor = processor;
+                thread.worker = processor.worker.map(|times| Box::new(WorkerQueue::new(times)));
                 thread.machine = Some(machines.len() - 1);
             }
         }
@@ -212,9 +223,44 @@ impl<P: Protocol> Processors<P> {
         Duration::from_nanos(serial.max((serial + parallel) / cores))
     }
 
+    /// Lets a peer's worker begin with its oldest input, if it can. Returns when it will be done.
+    pub(crate) fn begin_batch(&mut self, peer: u32, now: Time) -> Option<Time> {
+        let time = self.threads[peer as usize].worker.as_mut()?.begin(now)?;
+        self.used += time;
+        Some(now + time)
+    }
+
+    pub(crate) fn add_busy_times(&self, now: Time, times: &mut BusyTimes) {
+        let on_cores =
+            |thread: &Thread<P>| thread.step_meter.nanos(now) + thread.commit_meter.nanos(now);
+        let timed = || {
+            let threads = (0..).zip(&self.threads);
+            threads.filter_map(|(peer, thread)| Some((peer, thread, thread.machine?)))
+        };
+        let mut by_machine = vec![0; self.machines.len()];
+        for (_, thread, machine) in timed() {
+            by_machine[machine] += on_cores(thread) / u64::from(thread.processor.cores);
+        }
+        for (peer, thread, machine) in timed() {
+            let Processor { cores, shared, .. } = thread.processor;
+            let has_one_core = cores == 1 && !shared;
+            let nanos = if has_one_core { on_cores(thread) } else { thread.step_meter.nanos(now) };
+            times.add(Resource::Thread, peer, 0, nanos);
+            if shared {
+                times.add(Resource::SharedCores, peer, 0, by_machine[machine]);
+            }
+            if let Some(worker) = &thread.worker {
+                times.add(Resource::Worker, peer, 0, worker.meter.nanos(now));
+            }
+        }
+    }
+
     /// Drops the work of a peer that has crashed. Its core is released at the usual time.
-    pub(crate) fn forget(&mut self, peer: u32) {
+    pub(crate) fn forget(&mut self, peer: u32, now: Time) {
         let thread = &mut self.threads[peer as usize];
+        if let Some(worker) = &mut thread.worker {
+            worker.clear(now);
+        }
         thread.inbox.clear();
         thread.effects.clear();
         thread.is_timer_due = false;

@@ -166,6 +166,21 @@ impl Experiment for TestExperiment {
         }
         self.log.push((net.now(), peer.0, report));
     }
+
+    /// A message has a transaction for each thousand bytes, and a command one for each record.
+    fn carried_transactions(&self, input: &Input<TestProtocol>) -> u64 {
+        match input {
+            Input::Command(requests) => {
+                requests.iter().filter(|it| matches!(it, Request::Persist(..))).count() as u64
+            }
+            Input::Message { message, .. } => u64::from(message.size / 1_000),
+            Input::PeerDown(_) | Input::PeerUp(_) | Input::Timer(_) => 0,
+        }
+    }
+
+    fn command_bytes(&self, _: &Vec<Request>) -> u64 {
+        500
+    }
 }
 
 /// A setup without disk syncs. `links` has the form of the `links` section of a scenario.

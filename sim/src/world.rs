@@ -3,6 +3,7 @@
 
 mod processing;
 mod syncing;
+mod working;
 
 use std::time::Duration;
 
@@ -211,6 +212,11 @@ impl<E: Experiment> World<E> {
             }
             Action::WindowTimer(connection) => self.net.flush(connection),
             Action::WorkDone(peer) => self.finish_work(peer),
+            Action::WorkerDone(peer) => {
+                if !is_stale {
+                    self.finish_batch(peer);
+                }
+            }
         }
     }
 
@@ -315,6 +321,7 @@ impl<E: Experiment> World<E> {
             input,
             bytes,
             origin,
+            has_passed_worker: false,
         });
     }
 
@@ -445,12 +452,17 @@ impl<E: Experiment> World<E> {
             .processors
             .iter_mut()
             .for_each(|processors| inputs.append(&mut processors.threads[peer as usize].inbox));
-        for DelayedInput { input, bytes, origin } in inputs {
-            if let Some(recorder) = &mut self.net.recorder {
-                recorder.restore_delivered(origin);
+        for delayed in inputs {
+            if delayed.has_passed_worker {
+                self.queue_for_thread(peer, delayed);
+                continue;
             }
-            self.step(peer, input, bytes);
+            if let Some(recorder) = &mut self.net.recorder {
+                recorder.restore_delivered(delayed.origin);
+            }
+            self.step(peer, delayed.input, delayed.bytes);
         }
+        self.wake_worker(peer);
         self.net.peer_states[peer as usize].timer_check_at = Time::MAX;
         self.net.schedule_timer_check(peer);
     }

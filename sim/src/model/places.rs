@@ -53,6 +53,38 @@ pub struct Processor {
     pub commit: Span,
     /// To begin a step after the peer had nothing to do: a change of thread, and cold caches.
     pub wake: Span,
+    /// A worker that hashes and stores transactions beside the protocol's thread. Without one,
+    /// their bytes take that thread's time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub worker: Option<Worker>,
+}
+
+/// A serial worker with a core of its own. A message that carries transactions, and a client's
+/// transaction, wait for it before the protocol handles them. Other inputs overtake them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Worker {
+    /// Its time for each transaction.
+    pub transaction: Span,
+    /// Its time for a thousand bytes, which the protocol's thread is then spared.
+    pub kilobyte: Span,
+}
+
+impl Default for Worker {
+    /// It takes over what the default processor spends on bytes, and nothing else.
+    fn default() -> Self {
+        Self { transaction: Span::ZERO, kilobyte: Processor::default().kilobyte }
+    }
+}
+
+impl Worker {
+    /// Its time for an input.
+    pub(crate) fn nanos(self, transactions: u64, bytes: u64) -> u64 {
+        let for_transactions = transactions.saturating_mul(self.transaction.nanos());
+        let for_bytes = bytes.saturating_mul(self.kilobyte.nanos()) / 1_000;
+        Span::from_nanos(for_transactions.saturating_add(for_bytes)).nanos()
+    }
 }
 
 impl Default for Processor {
@@ -70,6 +102,7 @@ impl Default for Processor {
             request: micros(100),
             commit: micros(500),
             wake: micros(0),
+            worker: None,
         }
     }
 }
@@ -87,9 +120,13 @@ impl Processor {
             "verify", "sign", "execute", "kilobyte", "message", "record", "request", "commit",
             "wake",
         ];
+        let of_worker = self.worker.into_iter().flat_map(|worker| {
+            [("worker.transaction", worker.transaction), ("worker.kilobyte", worker.kilobyte)]
+        });
         let mut times = names
             .into_iter()
-            .zip([verify, sign, execute, kilobyte, message, record, request, commit, wake]);
+            .zip([verify, sign, execute, kilobyte, message, record, request, commit, wake])
+            .chain(of_worker);
         match times.find(|(_, time)| *time > TIME_MAX) {
             Some((field, time)) => {
                 Err(ModelError::value(field, format!("at most {TIME_MAX}"), time))

@@ -80,7 +80,9 @@ impl<P: Protocol, A> Net<P, A> {
         let Some(ShapedPeer { shapes, free_at }) = self.shaped.get_mut(&from) else { return at };
         let mut sent_at = at;
         if shapes.bandwidth.is_some() {
-            *free_at = Time(at.max(*free_at).0 + transfer_nanos(len, shapes.bandwidth));
+            let begin = at.max(*free_at);
+            *free_at = Time(begin.0 + transfer_nanos(len, shapes.bandwidth));
+            self.shape_meters.entry(from).or_default().add(begin, *free_at);
             sent_at = *free_at;
         }
         let LinkShape { delay, jitter, loss } = self.shape_of(from, to);

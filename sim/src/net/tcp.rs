@@ -16,6 +16,7 @@ use self::shared_link::SharedLink;
 use self::window::Window;
 use super::transmit::Outgoing;
 use super::{Action, EntryKind, Net};
+use crate::busy::{BusyTimes, Meter, Resource};
 use crate::model::{Line, Tcp};
 use crate::queue::Entry;
 use crate::trace::LossCause;
@@ -29,6 +30,8 @@ pub(crate) struct Connections {
     senders: Vec<BTreeSet<u32>>,
     /// For each peer, its uplink and its downlink. `None` where one has no limit.
     links: Vec<[Option<SharedLink>; 2]>,
+    /// For each connection whose window was ever used up. They outlast their connections.
+    window_meters: BTreeMap<ConnectionId, Meter>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,6 +79,21 @@ impl Connections {
             outgoing: (0..peers).map(|_| BTreeMap::new()).collect(),
             senders: vec![BTreeSet::new(); peers],
             links,
+            window_meters: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn add_busy_times(&self, now: Time, times: &mut BusyTimes) {
+        for (peer, links) in (0..).zip(&self.links) {
+            for (resource, link) in [Resource::Uplink, Resource::Downlink].into_iter().zip(links) {
+                if let Some(link) = link {
+                    times.add(resource, peer, 0, link.busy_nanos(now));
+                }
+            }
+        }
+        for (id, meter) in &self.window_meters {
+            let number = u64::from(id.to) << 8 | u64::from(id.lane);
+            times.add(Resource::Window, id.from, number, meter.nanos(now));
         }
     }
 
@@ -105,6 +123,10 @@ impl Connections {
         let idle = if is_idle { now.since(connection.last_sent) } else { Duration::ZERO };
         let window_at = connection.window.pass(&self.tcp, now, len.into(), round_trip, idle);
         connection.waiting.push_back((copy, window_at));
+        let opens_at = connection.window.opens_at();
+        if opens_at > now {
+            self.window_meters.entry(id).or_default().add(now, opens_at);
+        }
         for LinkId { peer, side } in id.links() {
             match &mut self.links[peer as usize][usize::from(side)] {
                 Some(link) => link.add(now, id, len),
@@ -244,6 +266,9 @@ impl<P: Protocol, A> Net<P, A> {
     fn reset(&mut self, id: ConnectionId) {
         let connection = self.connections().outgoing[id.from as usize].remove(&(id.to, id.lane));
         let now = self.now;
+        if let Some(meter) = self.connections().window_meters.get_mut(&id) {
+            meter.stop(now);
+        }
         for link in id.links() {
             if let Some(shared) = self.connections().link(link) {
                 shared.remove(now, id);

@@ -156,6 +156,7 @@ impl<P: Protocol, A> Net<P, A> {
             entry.at.0.saturating_sub(transfer_nanos(len, self.lines[from as usize].upload));
         let begin = state.download_free_at.0.max(first_byte);
         let end = begin + transfer_nanos(len, self.lines[entry.peer as usize].download);
+        self.line_meters[entry.peer as usize].downlink.add(Time(begin), Time(end));
         state.download_free_at = entry.at.max(Time(end));
         self.queue.push_again(state.download_free_at, entry, EntryKind::Delivery(envelope).pack());
     }
@@ -240,6 +241,7 @@ impl<P: Protocol, A> Net<P, A> {
         let begin = state.upload_free_at.max(self.now);
         state.upload_free_at =
             Time(begin.0 + transfer_nanos(len, self.lines[from as usize].upload));
+        self.line_meters[from as usize].uplink.add(begin, state.upload_free_at);
         state.upload_free_at
     }
 

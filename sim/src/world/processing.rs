@@ -21,19 +21,20 @@ impl<E: Experiment> World<E> {
         bytes: Option<u32>,
     ) {
         if !self.processors().is_timed(peer) {
-            if self.work_on(peer, input, bytes).is_some() {
+            if self.work_on(peer, input, bytes, bytes).is_some() {
                 self.process_effects(peer);
                 self.net.schedule_timer_check(peer);
             }
         } else if self.net.is_up(PeerId(peer)) {
             let origin = self.net.recorder.as_mut().and_then(|recorder| recorder.take_delivered());
-            self.processors().threads[peer as usize].inbox.push_back(DelayedInput {
-                input,
-                bytes,
-                origin,
-            });
-            self.wake(peer);
+            self.queue_input(peer, DelayedInput { input, bytes, origin, has_passed_worker: false });
         }
+    }
+
+    /// Queues an input for the thread of a peer's protocol.
+    pub(super) fn queue_for_thread(&mut self, peer: u32, delayed: DelayedInput<E::Protocol>) {
+        self.processors().threads[peer as usize].inbox.push_back(delayed);
+        self.wake(peer);
     }
 
     /// Lets a peer handle its timers as soon as it has a core.
@@ -75,7 +76,9 @@ impl<E: Experiment> World<E> {
 
     fn begin_commit(&mut self, peer: u32) {
         let records = self.net.peer_states[peer as usize].faults_mut().outbox.covered_writes();
-        let end = self.net.now + self.processors().spend_on_commit(peer, records);
+        let now = self.net.now;
+        let end = now + self.processors().spend_on_commit(peer, records);
+        self.processors().threads[peer as usize].commit_meter.add(now, end);
         self.net.schedule(end, peer, Action::CommitDone(peer));
         self.net.schedule(end + self.net.disk_sync, peer, Action::SyncDone(peer));
     }
@@ -109,36 +112,52 @@ impl<E: Experiment> World<E> {
             Some(self.count_work(peer, Work::default()))
         } else {
             let next = self.processors().threads[peer as usize].inbox.pop_front();
-            next.and_then(|DelayedInput { input, bytes, origin }| {
-                if let Some(recorder) = &mut self.net.recorder {
-                    recorder.restore_delivered(origin);
-                }
-                self.work_on(peer, input, bytes)
-            })
+            next.and_then(|delayed| self.work_on_delayed(peer, delayed))
         };
+        let now = self.net.now;
+        let end = now + time.unwrap_or_default();
         let effects = self.out.drain().collect();
-        self.processors().threads[peer as usize].effects = effects;
+        let thread = &mut self.processors().threads[peer as usize];
+        thread.effects = effects;
+        thread.step_meter.add(now, end);
         self.net.schedule_timer_check(peer);
-        self.net.schedule(self.net.now + time.unwrap_or_default(), peer, Action::WorkDone(peer));
+        self.net.schedule(end, peer, Action::WorkDone(peer));
+    }
+
+    /// Like [`work_on`](Self::work_on), for an input that has waited.
+    fn work_on_delayed(
+        &mut self,
+        peer: u32,
+        delayed: DelayedInput<E::Protocol>,
+    ) -> Option<Duration> {
+        let state = &mut self.net.peer_states[peer as usize];
+        if state.is_paused() {
+            state.faults_mut().delayed_inputs.push_back(delayed);
+            return None;
+        }
+        let DelayedInput { input, bytes, origin, has_passed_worker } = delayed;
+        if let Some(recorder) = &mut self.net.recorder {
+            recorder.restore_delivered(origin);
+        }
+        self.work_on(peer, input, bytes, bytes.filter(|_| !has_passed_worker))
     }
 
     /// Passes an input to a peer and counts the work. Returns its time, or `None` if the peer is
-    /// down or paused.
+    /// down or paused. `unhashed` is the length of a message that no worker has hashed.
     fn work_on(
         &mut self,
         peer: u32,
         input: Input<E::Protocol>,
         bytes: Option<u32>,
+        unhashed: Option<u32>,
     ) -> Option<Duration> {
         let mut work = E::input_work(self.net.protocol(PeerId(peer))?, &input);
-        if let Some(bytes) = bytes {
-            work.messages += 1;
-            work.bytes += u64::from(bytes);
-        }
+        work.messages += u64::from(bytes.is_some());
+        work.bytes += unhashed.map_or(0, u64::from);
         self.handle_input(peer, input, bytes).then(|| self.count_work(peer, work))
     }
 
-    fn processors(&mut self) -> &mut Processors<E::Protocol> {
+    pub(super) fn processors(&mut self) -> &mut Processors<E::Protocol> {
         self.net.processors.as_mut().expect("the work of peers is counted")
     }
 }

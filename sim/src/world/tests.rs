@@ -1,10 +1,12 @@
 //! Tests of the event loop, with the protocol of `testing.rs`.
 
+mod busy;
 mod connections;
 mod crashes;
 mod faults;
 mod links;
 mod places;
+mod workers;
 
 use std::time::Duration;
 

@@ -19,6 +19,8 @@ pub(super) struct SharedLink {
     clock: u64,
     /// The time up to which the clock has advanced.
     advanced_to: Time,
+    /// For how many nanoseconds bytes have waited until then.
+    busy: u64,
     waiting: BinaryHeap<Reverse<Transfer>>,
     /// The connections with waiting bytes.
     backlogs: BTreeMap<ConnectionId, Backlog>,
@@ -50,6 +52,7 @@ impl SharedLink {
             bytes_per_second,
             clock: 0,
             advanced_to: Time::ZERO,
+            busy: 0,
             waiting: BinaryHeap::new(),
             backlogs: BTreeMap::new(),
             count: 0,
@@ -93,6 +96,11 @@ impl SharedLink {
         self.backlogs.remove(&connection);
     }
 
+    /// For how long the link has been busy until now.
+    pub(super) fn busy_nanos(&self, now: Time) -> u64 {
+        if self.backlogs.is_empty() { self.busy } else { self.busy + now.0 - self.advanced_to.0 }
+    }
+
     /// The message that passes next. Those of removed connections leave the heap only here.
     fn next(&mut self) -> Option<Transfer> {
         loop {
@@ -112,6 +120,7 @@ impl SharedLink {
         match elapsed.checked_div(connections) {
             Some(each) => {
                 self.clock += each;
+                self.busy += each * connections;
                 self.advanced_to = Time(self.advanced_to.0 + each * connections);
             }
             None => self.advanced_to = now,

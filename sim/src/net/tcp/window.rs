@@ -58,6 +58,11 @@ impl Window {
         if tcp.nagle && has_tail { self.hold_tail(at, round_trip) } else { at }
     }
 
+    /// From when the last byte that was written fits into the window.
+    pub(super) const fn opens_at(&self) -> Time {
+        self.round_at
+    }
+
     /// Each acknowledged byte lets two more be sent. A window that is less than half used does not
     /// grow, as in Linux.
     fn begin_round(&mut self, tcp: &Tcp, at: Time) {
