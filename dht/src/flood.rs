@@ -68,7 +68,8 @@ impl<T: GossipItem> Flood<T> {
             | Message::Prune
             | Message::Pull
             | Message::Shuffle(_)
-            | Message::Shuffled(_) => out.reject(from, Reject::Unsolicited),
+            | Message::Shuffled(_)
+            | Message::Withdraw => out.reject(from, Reject::Unsolicited),
         }
     }
 }

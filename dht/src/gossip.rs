@@ -124,6 +124,9 @@ pub enum Message<T> {
         /// Whether the sender could not validate the item, and so is not to blame for it.
         is_unchecked: bool,
     },
+    /// Mesh: the sender takes its `Graft` back. The link stays in the mesh if the receiver has
+    /// grafted it too.
+    Withdraw,
 }
 
 /// The maximum number of ids in one list. gossipsub v1.1 allows 5,000 per heartbeat and peer
@@ -160,6 +163,7 @@ impl<T: Wire> Wire for Message<T> {
             Self::Push(_) => "push",
             Self::Shuffle(_) => "shuffle",
             Self::Shuffled(_) => "shuffled",
+            Self::Withdraw => "withdraw",
         }
     }
 
@@ -225,8 +229,9 @@ mod tests {
                 "cast",
                 [vec![9, 9, 0], hash_bytes(7), vec![1]].concat(),
             ),
+            (Message::Withdraw, "withdraw", vec![10]),
         ]);
-        assert!(wire::decode::<Message<Note>>(&[10]).is_err());
+        assert!(wire::decode::<Message<Note>>(&[11]).is_err());
         let longest: Message<Note> = Message::IHave(vec![Bytes::ZERO; IDS_MAX]);
         assert_eq!(longest.encoded_len(), Message::<Note>::BYTES_MAX);
     }

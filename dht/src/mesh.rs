@@ -7,12 +7,15 @@
 //! This module implements the mesh with its back-off, the heartbeat, flood publishing, and the
 //! limits on lists and requests. It does not implement peer scores and what depends on them
 //! (opportunistic grafting, the outbound quota), peer exchange on `PRUNE`, fan-out for topics
-//! without a subscription, or the `IDONTWANT` of v1.2.
+//! without a subscription, or the `IDONTWANT` of v1.2. It adds one message,
+//! [`Message::Withdraw`], with which the members stay a random sample of the neighbours instead of
+//! the first that connect.
 //!
 //! An idle mesh sets no timer: a heartbeat is pending only while the mesh needs repair, the cache
 //! has items or a request is outstanding. Ten thousand idle peers in a simulation therefore cost
 //! nothing.
 
+mod membership;
 mod neighbours;
 
 use alloc::boxed::Box;
@@ -38,8 +41,8 @@ pub struct Params {
     pub degree_low: usize,
     /// The target degree.
     pub degree: usize,
-    /// The maximum degree. A larger mesh is pruned to `degree`. At this degree, `GRAFT`s are
-    /// refused.
+    /// The maximum degree. A larger mesh is pruned to `degree`. At this degree, a `GRAFT` is
+    /// refused, or takes the place of an earlier one.
     pub degree_high: usize,
     /// Whether local items are pushed to all neighbours rather than to the mesh only.
     pub flood_publish: bool,
@@ -194,6 +197,7 @@ impl<T: GossipItem> Mesh<T> {
             Message::IWant(ids) => self.on_iwant(now, from, &ids, out),
             Message::Prune => self.on_prune(now, from, out),
             Message::Push(item) => self.on_push(now, from, item, out),
+            Message::Withdraw => self.on_withdraw(now, from, out),
             Message::Cast { .. }
             | Message::Known(_)
             | Message::Pull
@@ -211,26 +215,6 @@ impl<T: GossipItem> Mesh<T> {
             self.requests.remove(id);
         }
         out.emit(arrived);
-    }
-
-    /// v1.1, "Prune Backoff": a `GRAFT` during the back-off is answered by another `PRUNE`, and the
-    /// back-off begins again. An honest peer sends such a `GRAFT` only if it crosses our `PRUNE`.
-    fn on_graft(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {
-        let is_full = self.neighbours.degree() >= self.params.degree_high;
-        let Some(neighbour) = self.neighbours.get_mut(from) else { return };
-        if neighbour.is_grafted() {
-            return;
-        }
-        let is_early = now < neighbour.back_off_until;
-        if is_early {
-            out.reject(from, Reject::TooMany);
-        }
-        if is_early || is_full {
-            neighbour.back_off_until = now + self.params.back_off;
-            return out.send(from, Message::Prune);
-        }
-        self.neighbours.graft(from);
-        self.schedule_heartbeat(now, out);
     }
 
     fn on_prune(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {
@@ -297,17 +281,6 @@ impl<T: GossipItem> Mesh<T> {
         }
     }
 
-    /// A new neighbour is grafted at once if the mesh is too small, as rust-libp2p does when a peer
-    /// subscribes. Otherwise a peer that has just joined would receive and forward nothing until
-    /// its first heartbeat.
-    fn on_peer_up(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
-        if self.neighbours.insert(peer) && self.neighbours.degree() < self.params.degree_low {
-            self.neighbours.graft(peer);
-            out.send(peer, Message::Graft);
-        }
-        self.schedule_heartbeat(now, out);
-    }
-
     /// Drops the requests to this peer, so that the items can be requested from the next neighbour
     /// that announces them.
     fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
@@ -334,7 +307,7 @@ impl<T: GossipItem> Mesh<T> {
             let mut added = self.neighbours.graftable(now);
             keep_random(&mut self.params.rng, &mut added, self.params.degree - degree);
             for &peer in &added {
-                self.neighbours.graft(peer);
+                self.neighbours.choose(peer);
             }
             out.broadcast(added, Message::Graft);
         }

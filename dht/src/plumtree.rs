@@ -143,7 +143,8 @@ impl<T: GossipItem> Plumtree<T> {
             | Message::Known(_)
             | Message::Pull
             | Message::Shuffle(_)
-            | Message::Shuffled(_) => out.reject(from, Reject::Unsolicited),
+            | Message::Shuffled(_)
+            | Message::Withdraw => out.reject(from, Reject::Unsolicited),
         }
     }
 

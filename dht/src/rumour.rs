@@ -239,7 +239,7 @@ impl<T: GossipItem> Rumour<T> {
             Message::Push(item) => self.on_push(now, from, item, out),
             Message::Shuffle(descriptors) => self.on_shuffle(from, &descriptors, out),
             Message::Shuffled(descriptors) => self.on_shuffled(from, &descriptors, out),
-            Message::Cast { .. } | Message::Graft | Message::Prune => {
+            Message::Cast { .. } | Message::Graft | Message::Prune | Message::Withdraw => {
                 out.reject(from, Reject::Unsolicited)
             }
         }

@@ -66,6 +66,7 @@ pub fn gossip() -> Vec<gossip::Message<Carried>> {
             span: synod_dht::broadcast::Span::Before(HASH.into()),
             is_unchecked: false,
         },
+        gossip::Message::Withdraw,
     ]
 }
 

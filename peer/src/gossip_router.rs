@@ -101,7 +101,8 @@ pub(crate) fn kind(message: &gossip::Message<Item>) -> &'static str {
         | gossip::Message::Prune
         | gossip::Message::Pull
         | gossip::Message::Shuffle(_)
-        | gossip::Message::Shuffled(_) => message.kind(),
+        | gossip::Message::Shuffled(_)
+        | gossip::Message::Withdraw => message.kind(),
     }
 }
 

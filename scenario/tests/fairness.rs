@@ -219,3 +219,27 @@ fn a_block_that_is_downloaded_has_its_full_size_too() {
         "{sent:?}"
     );
 }
+
+/// The nearest neighbours connect first. A mesh of those would be several times as fast.
+#[test]
+fn spare_links_hardly_speed_up_a_mesh() {
+    let delay = |degree: u32, actions: &str| {
+        let text = format!(
+            "name = 'spare'\npeers = 60\ntopology = {{ kind = 'random-regular', degree = {degree} \
+             }}\nlinks.delay = {{ kind = 'uniform', least = '10 ms', most = '150 ms' }}\ngossip = \
+             {{ kind = 'mesh', flood-publish = false }}\nchain.block-time = '30 s'\nstop = {{ \
+             blocks = 10, time = '2 h' }}\nactions = [{actions}]"
+        );
+        let scenario = Scenario::parse(&text).expect("the scenario is valid");
+        let plan = scenario.draw(1, |_| unreachable!()).expect("the plan is valid");
+        run(plan, None, |_| Watch::GoOn).expect("nothing breaks").outcome.spread.delay_mean
+    };
+    // Peers start at different times, but restart all at once.
+    let restart = "{ at = '2 s', do = 'crash', peers = ['0-59'] }, \
+                   { at = '3 s', do = 'start', peers = ['0-59'] }";
+    for actions in ["", restart] {
+        let sparse = delay(6, actions);
+        let dense = delay(59, actions);
+        assert!(dense > 0.6 * sparse, "{dense} s against {sparse} s, with actions [{actions}]");
+    }
+}

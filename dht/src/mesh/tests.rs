@@ -1,3 +1,5 @@
+mod membership;
+
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -9,11 +11,16 @@ use crate::gossip::NEIGHBOURS_MAX;
 use crate::testing::{Note, at, effects, id, publish, receive, round as heartbeat, step};
 
 /// A mesh whose heartbeats are on whole seconds, with these neighbours, which connected at 0.5 s.
+/// It has grafted the first five, and drawn no lots among the others.
 fn mesh_with(params: Params, neighbours: impl IntoIterator<Item = u32>) -> Mesh<Note> {
     let mut mesh = Mesh::restore(params, core::iter::empty());
     mesh.heartbeats = TickSchedule::aligned(Duration::from_secs(1));
     for peer in neighbours {
-        step(&mut mesh, at(500), Input::PeerUp(PeerId(peer)));
+        if mesh.degree() < 5 {
+            step(&mut mesh, at(500), Input::PeerUp(PeerId(peer)));
+        } else {
+            mesh.neighbours.insert(PeerId(peer));
+        }
     }
     mesh
 }
@@ -108,8 +115,11 @@ fn a_mesh_of_four_is_filled_up_to_six_but_a_mesh_of_five_is_not() {
 }
 
 #[test]
-fn a_mesh_of_twelve_refuses_a_graft() {
+fn a_mesh_of_twelve_own_choices_refuses_a_graft() {
     let mut mesh = mesh_of_degree(12, 20);
+    for peer in 0..12 {
+        mesh.neighbours.choose(PeerId(peer));
+    }
     assert_eq!(
         receive(&mut mesh, 1_000, 3, Message::Graft),
         Vec::<String>::new(),

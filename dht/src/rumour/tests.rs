@@ -292,7 +292,7 @@ fn an_empty_view_is_refilled_and_no_round_is_pending_without_neighbours() {
 #[test]
 fn messages_of_a_mesh_are_rejected() {
     let mut rumour = rumour(params(), [7]);
-    for message in [Message::Graft, Message::Prune] {
+    for message in [Message::Graft, Message::Prune, Message::Withdraw] {
         assert_eq!(receive(&mut rumour, 600, 7, message), ["reject p7: unsolicited"]);
     }
 }

@@ -81,9 +81,10 @@ impl ProtocolNames {
             frames: protocol("frames/1"),
             kad: protocol("kad"),
             version: format!(
-                "{VERSION_PREFIX}{}/{}/{MESSAGES_VERSION}",
+                "{VERSION_PREFIX}{}/{}/{}",
                 config.genesis,
-                config.gossip.name()
+                config.gossip.name(),
+                messages_version(config.gossip)
             ),
             topics: Topic::ALL
                 .map(|topic| IdentTopic::new(format!("/synod/{chain}/{}", topic.name()))),
@@ -297,10 +298,21 @@ fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
 /// The version of the messages between peers. Raise it when older programs would misunderstand or
 /// punish newer ones. Version 1, of release 157a69d, had validators that introduced themselves by a
 /// message. Version 2 had provider records without signatures. Version 3, of release e1e7bd6,
-/// gossiped decided blocks and relayed no votes.
-pub(super) const MESSAGES_VERSION: &str = "4";
+/// gossiped decided blocks and relayed no votes. Version 5 adds `Withdraw`, which only the mesh
+/// sends, so networks with other gossip remain open to older programs.
+pub(super) const fn messages_version(gossip: GossipKind) -> &'static str {
+    match gossip {
+        GossipKind::Mesh => "5",
+        GossipKind::Chord
+        | GossipKind::Flood
+        | GossipKind::Gossipsub
+        | GossipKind::Kadcast
+        | GossipKind::Plumtree => "4",
+    }
+}
+
 /// The beginning of every node's identify version. The genesis's digest, the gossip protocol and
-/// [`MESSAGES_VERSION`] follow, separated by slashes.
+/// [`messages_version`] follow, separated by slashes.
 pub(super) const VERSION_PREFIX: &str = "/synod/";
 
 /// New connections are refused if the process uses a larger share of the machine's memory. A node

@@ -102,10 +102,10 @@ impl Kind {
         let [genesis, gossip, messages] = theirs;
         Self::Refused(if genesis != ours[0] {
             Refusal::Chain(printable(genesis))
-        } else if messages != ours[2] {
-            Refusal::Messages(printable(messages))
-        } else {
+        } else if gossip != ours[1] {
             Refusal::Gossip(printable(gossip))
+        } else {
+            Refusal::Messages(printable(messages))
         })
     }
 }
@@ -292,6 +292,10 @@ mod tests {
         assert_eq!(
             refused("/synod/ab12", "/synod/ab12/flood"),
             Refusal::Gossip("gossipsub".into())
+        );
+        assert_eq!(
+            refused("/synod/ab12/mesh/5", "/synod/ab12/flood/4"),
+            Refusal::Gossip("mesh".into())
         );
         assert_eq!(
             refused("/synod/ab12/mesh", "/synod/ab12/mesh/2"),

@@ -9,7 +9,7 @@ use libp2p::swarm::{ConnectionDenied, ConnectionId, DialError, ListenError, Swar
 use libp2p::{Multiaddr, PeerId, StreamProtocol, connection_limits, identify, kad, ping};
 use tokio::time::Instant;
 
-use super::behaviour::{BehaviourEvent, MESSAGES_VERSION};
+use super::behaviour::{BehaviourEvent, messages_version};
 use super::peers::{Connection, Kind, Refusal, is_dialable, printable_agent, usable_addresses};
 use super::task::Task;
 use super::transport::Event;
@@ -234,7 +234,7 @@ impl Task {
                 ("other_chain", reason)
             }
             Refusal::Messages(their_value) => {
-                let own_value = MESSAGES_VERSION;
+                let own_value = messages_version(self.config.gossip);
                 let reason = format!(
                     "its messages have version {their_value}, ours {own_value}: run the same \
                      release on both"

@@ -48,8 +48,8 @@ impl<P: Protocol, A> Net<P, A> {
         Link::new(to, self.link_model.base_latency(self.link_end(from), self.link_end(to)))
     }
 
-    /// Opens the connections of all links of a peer that has started. The order matters over links
-    /// of equal latency, because a mesh takes the first neighbours that it learns of.
+    /// Opens the connections of all links of a peer that has started. The order is random, so that
+    /// over links of equal latency the peers with low numbers are not everybody's first neighbours.
     pub(crate) fn open_all(&mut self, peer: u32) {
         let mut others: Vec<u32> =
             self.peer_states[peer as usize].links.iter().map(|link| link.to).collect();
