@@ -1,7 +1,8 @@
 //! The files of the repository's `scenarios` folder, compiled in so that an installed program has
 //! them.
 
-/// The name and the text of each bundled scenario without overlays, sorted by name.
+/// The name and the text of some bundled scenarios without overlays, sorted by name. [`all`] has
+/// every one.
 pub const BUNDLED: [(&str, &str); 18] = [
     ("byzantine", include_str!("../scenarios/byzantine.toml")),
     ("churn", include_str!("../scenarios/churn.toml")),
@@ -23,16 +24,18 @@ pub const BUNDLED: [(&str, &str); 18] = [
     ("slasher", include_str!("../scenarios/slasher.toml")),
 ];
 
-const WITH_OVERLAYS: [(&str, &str); 4] = [
+/// The scenarios that [`BUNDLED`] lacks. Its length is part of its type, so it cannot grow.
+const OTHERS: [(&str, &str); 5] = [
     ("chord-100k", include_str!("../scenarios/chord-100k.toml")),
     ("flood-10k", include_str!("../scenarios/flood-10k.toml")),
     ("kademlia-10k", include_str!("../scenarios/kademlia-10k.toml")),
+    ("large-messages", include_str!("../scenarios/large-messages.toml")),
     ("overlays", include_str!("../scenarios/overlays.toml")),
 ];
 
 /// The name and the text of every bundled scenario, sorted by name.
 pub fn all() -> Vec<(&'static str, &'static str)> {
-    let mut all = [&BUNDLED[..], &WITH_OVERLAYS].concat();
+    let mut all = [&BUNDLED[..], &OTHERS].concat();
     all.sort_unstable();
     all
 }

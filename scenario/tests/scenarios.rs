@@ -10,8 +10,15 @@ use synod_scenario::Scenario;
 use synod_scenario::config::EngineConfig;
 
 /// Scenarios that are too large to run in a test. They are only parsed and planned.
-const LARGE: [&str; 6] =
-    ["chord-100k", "flood-10k", "kademlia-10k", "pbft-64", "pow-10k", "pow-speed"];
+const LARGE: [&str; 7] = [
+    "chord-100k",
+    "flood-10k",
+    "kademlia-10k",
+    "large-messages",
+    "pbft-64",
+    "pow-10k",
+    "pow-speed",
+];
 /// Scenarios that demonstrate a failure.
 const FAILING: [&str; 1] = ["pbft-colluders"];
 

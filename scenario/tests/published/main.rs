@@ -21,6 +21,7 @@ mod forks;
 mod intervals;
 #[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod kademlia;
+mod large_messages;
 mod rumours;
 #[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod search;

@@ -31,9 +31,10 @@ pub struct Links {
     pub delay: Option<Distribution>,
     /// Latencies by region, instead of `delay`. Either `aws` (measured between the regions of
     /// Amazon Web Services), `bitcoin` (latencies and bandwidths of Bitcoin's peers),
-    /// `bitcoin-2015` (those of Gervais et al. 2016), or the path of a file, relative to the
-    /// scenario's folder. The file has milliseconds as a square table, a list of pairs or
-    /// cloudping's JSON, or is a TOML file with regions.
+    /// `bitcoin-2015` (those of Gervais et al. 2016), `vac-2025` (five classes of nodes in Vac's
+    /// study of gossipsub), or the path of a file, relative to the scenario's folder. The file has
+    /// milliseconds as a square table, a list of pairs or cloudping's JSON, or is a TOML file with
+    /// regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regions: Option<String>,
     /// Only with `regions`: the names of those that the peers take in turn, so that peer 0 is in

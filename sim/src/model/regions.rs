@@ -188,9 +188,10 @@ impl Regions {
 }
 
 /// The names and texts of the built-in data files.
-const BUILTIN: [(&str, &str); 2] = [
+const BUILTIN: [(&str, &str); 3] = [
     ("bitcoin", include_str!("../../data/bitcoin.toml")),
     ("bitcoin-2015", include_str!("../../data/bitcoin-2015.toml")),
+    ("vac-2025", include_str!("../../data/vac-2025.toml")),
 ];
 /// The tolerance for the sum of the shares, which are often published with four digits.
 const SHARE_TOLERANCE: f64 = 0.001;

@@ -171,7 +171,8 @@ fn invalid_and_contradictory_fields_are_rejected() {
     let missing = links("regions = 'x.toml'")
         .compile(0, |_| Err(io::Error::other("no such file")))
         .map(|_| ());
-    let message = "x.toml: no such file (built-in regions are `bitcoin`, `bitcoin-2015`, `aws`)";
+    let message = "x.toml: no such file (built-in regions are `bitcoin`, `bitcoin-2015`, \
+                   `vac-2025`, `aws`)";
     assert_eq!(missing.map_err(|error| error.to_string()), Err(message.to_owned()));
     let unknown =
         toml::from_str::<Links>("dealy = '1 s'").map_err(|error| error.message().to_owned());

@@ -148,7 +148,10 @@ fn a_header_says_whether_latencies_are_round_trips() {
 
 #[test]
 fn built_in_regions_are_valid() {
-    assert_eq!(Regions::builtin_names().collect::<Vec<_>>(), ["bitcoin", "bitcoin-2015", "aws"]);
+    assert_eq!(
+        Regions::builtin_names().collect::<Vec<_>>(),
+        ["bitcoin", "bitcoin-2015", "vac-2025", "aws"]
+    );
     for name in Regions::builtin_names() {
         let regions = Regions::builtin(name).expect("the name is listed");
         assert_eq!(regions.check(), Ok(()));
