@@ -6,8 +6,10 @@
 use core::fmt;
 use core::str::FromStr;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use synod_machine::{Bytes, ParseBytesError};
+
+use crate::bundling::PAYMENT_ID_NAME;
 
 /// The identifier of a chain: the first eight bytes of its genesis's digest.
 #[derive(
@@ -25,9 +27,7 @@ pub struct ChainId(pub Bytes<8>);
 pub struct BlockId(pub Bytes<32>);
 
 /// The identifier of a payment or coinbase: the digest of all its fields except the signatures.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(transparent)]
 pub struct TxId(pub Bytes<32>);
 
@@ -46,6 +46,13 @@ impl Height {
     /// Returns the next height. Saturates at `u64::MAX`.
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
+    }
+}
+
+impl Serialize for TxId {
+    #[inline]
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_newtype_struct(PAYMENT_ID_NAME, &self.0)
     }
 }
 

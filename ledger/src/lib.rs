@@ -15,6 +15,7 @@ extern crate std;
 mod address;
 mod amount;
 mod block;
+mod bundling;
 mod certificate;
 mod check;
 mod coinbase;
@@ -50,6 +51,9 @@ mod tree;
 pub use address::{Address, ParseAddressError};
 pub use amount::{Amount, ParseAmountError};
 pub use block::{BLOCK_BYTES_MAX, Block};
+pub use bundling::Bundling;
+#[doc(hidden)]
+pub use bundling::Payload;
 pub use certificate::{Certificate, VOTES_MAX, commit_digest};
 pub use check::{
     CoinView, INPUTS_MAX, OUTPUTS_MAX, check_payment, check_without_coins, payment_bytes_max,

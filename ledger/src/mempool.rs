@@ -28,7 +28,9 @@ use order::Order;
 use table::{Entry, Table};
 
 use crate::check::{check_coins, check_form, check_signatures, check_signatures_batched};
-use crate::{Amount, Coin, CoinView, IdSet, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId};
+use crate::{
+    Amount, Bundling, Coin, CoinView, IdSet, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId,
+};
 
 /// The limits of a mempool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +57,7 @@ impl Default for MempoolLimits {
 #[derive(Clone, Debug)]
 pub struct Mempool {
     limits: MempoolLimits,
+    bundling: Bundling,
     entries: Table,
     /// `None` while the payments are few, and sorted when that is needed.
     order: Option<Order>,
@@ -81,6 +84,7 @@ impl Mempool {
     pub const fn new(limits: MempoolLimits) -> Self {
         Self {
             limits,
+            bundling: Bundling::NONE,
             entries: Table::new(),
             order: None,
             conflicts: Conflicts::new(limits.conflicts_max),
@@ -88,6 +92,18 @@ impl Mempool {
             bytes: 0,
             arrivals: 0,
         }
+    }
+
+    /// The same mempool for a simulation with bundles. Its own limits guard memory, and so still
+    /// count payments and their real bytes.
+    pub const fn with_bundling(mut self, bundling: Bundling) -> Self {
+        self.bundling = bundling;
+        self
+    }
+
+    /// What each payment stands for.
+    pub const fn bundling(&self) -> Bundling {
+        self.bundling
     }
 
     /// Adds a payment if it would be valid in the next block after `state`, together with the

@@ -15,6 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use spin::Once;
 use synod_machine::{Bytes, Wire, wire};
 
+use crate::bundling::PAYMENT_NAME;
 use crate::{Address, Amount, ChainId, PublicKey, Signature, TxId, digest};
 
 /// The longest encoding of a payment, in bytes. Bitcoin Core relays transactions up to about the
@@ -267,7 +268,7 @@ impl fmt::Debug for Tx {
 
 impl Serialize for Tx {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.payment.serialize(serializer)
+        serializer.serialize_newtype_struct(PAYMENT_NAME, &self.0.payment)
     }
 }
 

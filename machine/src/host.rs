@@ -98,7 +98,8 @@ impl<P: Protocol> Host<P> {
         self.now = self.now.max(now);
         counters.steps += 1;
         if let Input::Message { message, .. } = &input {
-            let len = encoded_len.map_or_else(|| message.encoded_len(), |len| len as usize);
+            let len =
+                encoded_len.map_or_else(|| self.protocol.weighed_len(message), |len| len as usize);
             counters.traffic.count_received(message.kind(), len);
         }
         self.protocol.handle(self.now, input, out);
@@ -161,7 +162,7 @@ impl<P: Protocol> Host<P> {
     /// `out` to the timers.
     fn finish_step(&mut self, out: &mut Out<P>, counters: &mut Counters) {
         self.protocol.check();
-        let timers = &mut self.timers;
+        let Self { protocol, timers, .. } = self;
         out.retain(|effect| {
             match effect {
                 Effect::Set { timer, at } => {
@@ -173,10 +174,14 @@ impl<P: Protocol> Host<P> {
                     return false;
                 }
                 Effect::Broadcast { to, message } => {
-                    counters.traffic.count_sent(message.kind(), to.len(), message.encoded_len());
+                    counters.traffic.count_sent(
+                        message.kind(),
+                        to.len(),
+                        protocol.weighed_len(message),
+                    );
                 }
                 Effect::Send { message, .. } => {
-                    counters.traffic.count_sent(message.kind(), 1, message.encoded_len())
+                    counters.traffic.count_sent(message.kind(), 1, protocol.weighed_len(message))
                 }
                 Effect::Reject { reason, .. } => counters.count_reject(*reason),
                 Effect::Emit(_) | Effect::Forget(_) | Effect::Persist { .. } => {}

@@ -60,6 +60,13 @@ pub trait Protocol: Sized {
     /// must be cheap.
     fn check(&self) {}
 
+    /// The length of a message as hosts count it, and as simulated links carry it. It is that of
+    /// the encoding, unless a part of the message stands for more than it holds.
+    #[inline]
+    fn weighed_len(&self, message: &Self::Message) -> usize {
+        message.encoded_len()
+    }
+
     /// Passes to `prefetch` the addresses that [`handle`](Self::handle) will read for `message`.
     ///
     /// A host that knows which message comes next may call this method to have memory fetched into

@@ -34,10 +34,10 @@ pub struct Work {
     pub requests: u64,
     /// Bytes that have arrived.
     pub(crate) bytes: u64,
-    /// Messages that are sent or received.
-    pub(crate) messages: u64,
-    /// Records that are written or deleted.
-    pub(crate) records: u64,
+    /// Messages that are sent or received. The simulator adds those that it sees.
+    pub messages: u64,
+    /// Records that are written or deleted. The simulator adds those that it sees.
+    pub records: u64,
     /// Transactions of the store.
     pub(crate) commits: u64,
 }

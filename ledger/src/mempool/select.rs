@@ -7,7 +7,13 @@ use super::{FeeRate, Mempool};
 use crate::{IdMap, IdSet, Tx, TxId};
 
 impl Mempool {
-    /// Selects payments for a block, with at most `bytes_max` bytes in total.
+    /// The bytes of blocks that all payments would fill.
+    pub fn room_needed(&self) -> usize {
+        self.bundling.room_for_all(self.len(), self.bytes)
+    }
+
+    /// Selects payments for a block, with at most `bytes_max` bytes in total. Bundles count with
+    /// their [weighed lengths](crate::Bundling).
     ///
     /// A payment becomes available when all its parents in the mempool are selected. Repeatedly
     /// takes the available payment with the highest fee rate. Skips payments that do not fit, and
@@ -30,7 +36,7 @@ impl Mempool {
                 waiting.entry(parent).or_default().push((rate, tx));
                 continue;
             }
-            let Some(left) = bytes_left.checked_sub(tx.len()) else {
+            let Some(left) = bytes_left.checked_sub(self.bundling.room_for(tx)) else {
                 misses += 1;
                 continue;
             };

@@ -92,12 +92,12 @@ impl<M: Wire> Duplicates<M> {
     }
 
     /// Adds an item, in the place of the oldest if all its copies have arrived and are counted.
-    fn insert(&mut self, id: u64, message: &M, now: Time, peers: usize) -> Flooded {
+    fn insert(&mut self, id: u64, message: &M, len: u32, now: Time, peers: usize) -> Flooded {
         let item = Item {
             id,
             message: message.clone(),
             kind: message.kind(),
-            len: message.encoded_len() as u32,
+            len,
             arrivals: vec![Time::MAX; peers],
             last_arrival: now,
             skipped_count: 0,
@@ -146,7 +146,7 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// The item with this id, if its duplicates are skipped.
     #[inline]
-    pub(super) fn flooded(&mut self, id: u64, message: &P::Message) -> Option<Flooded> {
+    pub(super) fn flooded(&mut self, id: u64, message: &P::Message, len: u32) -> Option<Flooded> {
         if !self.duplicates.is_skipping {
             return None;
         }
@@ -156,7 +156,8 @@ impl<P: Protocol, A> Net<P, A> {
             self.count_skipped(copy);
         }
         let known = self.duplicates.by_id.get(&id).copied();
-        known.or_else(|| Some(self.duplicates.insert(id, message, now, self.peer_states.len())))
+        known
+            .or_else(|| Some(self.duplicates.insert(id, message, len, now, self.peer_states.len())))
     }
 
     /// Lets a copy pass the queue and its receiver by.

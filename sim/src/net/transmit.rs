@@ -64,8 +64,12 @@ impl<P: Protocol, A> Net<P, A> {
         if to.len() > 1 {
             self.peer_states[from as usize].prefetch_links();
         }
-        let item = flooded_id.and_then(|id| self.flooded(id, &message));
-        let len = message.encoded_len() as u32;
+        let sender = self.peer_states[from as usize].host.as_ref();
+        let len =
+            sender.map_or_else(|| message.encoded_len(), |it| it.protocol().weighed_len(&message));
+        // Only a derived block of the largest bundles can be longer.
+        let len = u32::try_from(len).unwrap_or(u32::MAX);
+        let item = flooded_id.and_then(|id| self.flooded(id, &message, len));
         let envelope = self.envelopes.insert(message, from, len);
         self.envelopes.set_item(envelope, item);
         if let Some(recorder) = &mut self.recorder {

@@ -87,13 +87,15 @@ impl<E: Experiment> World<E> {
     /// the step.
     pub(super) fn count_work(&mut self, peer: u32, mut work: Work) -> Duration {
         let protocol = self.net.protocol(PeerId(peer)).expect("the peer has just made a step");
+        let mut seen = Work::default();
         for effect in self.out.iter() {
             work += E::effect_work(protocol, effect);
-            work.count(effect);
+            seen.count(effect);
         }
         if self.commits_on_processor(peer) {
-            work.records = 0;
+            seen.records = 0;
         }
+        work += seen;
         self.processors().spend(peer, &work)
     }
 

@@ -1,0 +1,134 @@
+//! Bundles: in the simulator, one payment may stand for many transactions, of any size.
+//!
+//! The factor is a constant of a run, so no encoding changes. What costs time or is a matter of
+//! policy uses the *weighed length*, which the transactions would have. Limits that guard memory
+//! use the real one.
+
+mod payload;
+
+use core::num::NonZeroU32;
+
+use synod_machine::wire;
+
+pub use self::payload::Payload;
+pub(crate) use self::payload::{PAYMENT_ID_NAME, PAYMENT_NAME};
+use crate::{Block, Tx, TxId};
+
+/// What each payment of a run stands for. On real nodes it is always [`NONE`](Self::NONE).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bundling {
+    size: u32,
+    transaction_bytes: Option<NonZeroU32>,
+}
+
+impl Bundling {
+    /// Each payment is one transaction, of its own length.
+    pub const NONE: Self = Self { size: 1, transaction_bytes: None };
+
+    /// Each payment stands for `size` transactions. They are as long as the payment, unless
+    /// `transaction_bytes` says otherwise.
+    ///
+    /// # Panics
+    ///
+    /// If either number is 0.
+    pub fn new(size: u32, transaction_bytes: Option<u32>) -> Self {
+        assert!(size > 0, "a bundle must have a transaction");
+        let transaction_bytes = transaction_bytes
+            .map(|bytes| NonZeroU32::new(bytes).expect("a transaction must have a byte"));
+        Self { size, transaction_bytes }
+    }
+
+    /// The number of transactions that a payment stands for.
+    pub const fn size(self) -> u32 {
+        self.size
+    }
+
+    /// The number of transactions that so many payments stand for.
+    pub const fn transactions(self, payments: usize) -> usize {
+        payments.saturating_mul(self.size as usize)
+    }
+
+    /// The room that a payment takes in a block or batch: its weighed length, but no less than its
+    /// real one, by which peers check what they receive.
+    #[inline]
+    pub fn room_for(self, tx: &Tx) -> usize {
+        self.room_for_all(1, tx.len())
+    }
+
+    /// The same for so many payments, which really have so many bytes together.
+    #[inline]
+    pub fn room_for_all(self, payments: usize, bytes: usize) -> usize {
+        self.payments_len(payments, bytes).max(bytes)
+    }
+
+    /// The weighed length of a block.
+    pub fn block_len(self, block: &Block) -> usize {
+        self.weigh(block.len(), || Payload::of(&block.payments()))
+    }
+
+    /// The weighed length of a value whose encoding has `len` bytes. Its payload is counted only
+    /// where it matters.
+    #[inline]
+    pub fn weigh(self, len: usize, payload: impl FnOnce() -> Payload) -> usize {
+        if self == Self::NONE {
+            return len;
+        }
+        let Payload { payments, bytes, ids } = payload();
+        let further_ids = self.transactions(ids) - ids;
+        len.saturating_sub(bytes)
+            + self.payments_len(payments, bytes)
+            + further_ids * wire::encoded_len(&TxId::default())
+    }
+
+    #[inline]
+    fn payments_len(self, payments: usize, bytes: usize) -> usize {
+        let single = self.transaction_bytes.map_or(bytes, |each| payments * each.get() as usize);
+        single * self.size as usize
+    }
+}
+
+impl Default for Bundling {
+    fn default() -> Self {
+        Self::NONE
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeMap;
+    use alloc::vec;
+
+    use super::*;
+    use crate::{Payment, TxInput};
+
+    fn payment(inputs: usize) -> Tx {
+        Payment { inputs: vec![TxInput::default(); inputs], ..Payment::default() }.into()
+    }
+
+    #[test]
+    fn payments_and_their_ids_are_found_at_any_depth() {
+        let (short, long) = (payment(1), payment(3));
+        let value = (Some(vec![Ok::<_, ()>(&short)]), BTreeMap::from([(long.id(), &long)]), "text");
+        let expected = Payload { payments: 2, bytes: short.len() + long.len(), ids: 1 };
+        assert_eq!(Payload::of(&value), expected, "the ids within payments must not count");
+    }
+
+    #[test]
+    fn a_bundle_weighs_as_much_as_its_transactions() {
+        let tx = payment(1);
+        let message = |count| (7_u8, vec![tx.clone(); count], vec![tx.id(); count]);
+        let weighed = |bundling: Bundling| {
+            bundling.weigh(wire::encoded_len(&message(2)), || Payload::of(&message(2)))
+        };
+        assert_eq!(weighed(Bundling::NONE), wire::encoded_len(&message(2)));
+        assert_eq!(weighed(Bundling::new(20, None)), wire::encoded_len(&message(40)));
+        assert_eq!(weighed(Bundling::new(20, Some(512))), 3 + 40 * (512 + 33));
+    }
+
+    #[test]
+    fn a_payment_takes_no_less_room_than_it_really_needs() {
+        let tx = payment(1);
+        assert_eq!(Bundling::new(3, Some(512)).room_for(&tx), 1_536);
+        assert_eq!(Bundling::new(3, Some(8)).room_for(&tx), tx.len());
+    }
+}

@@ -1,0 +1,306 @@
+//! Finds the payments in any value, such as the message of a user's engine.
+//!
+//! [`Tx`](crate::Tx) and [`TxId`](crate::TxId) tell serde their names, which no encoding keeps. A
+//! serializer that writes nothing counts these names.
+
+use core::fmt;
+
+use serde::Serialize;
+use serde::ser::{
+    SerializeMap, SerializeSeq, SerializeStruct, SerializeStructVariant, SerializeTuple,
+    SerializeTupleStruct, SerializeTupleVariant, Serializer,
+};
+use synod_machine::wire;
+
+pub(crate) const PAYMENT_NAME: &str = "synod payment";
+pub(crate) const PAYMENT_ID_NAME: &str = "synod payment id";
+
+/// The parts of a value that grow with the number of transactions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Payload {
+    /// The number of its payments.
+    pub payments: usize,
+    /// The length of their encodings.
+    pub bytes: usize,
+    /// The number of ids of payments beside them.
+    pub ids: usize,
+}
+
+impl Payload {
+    /// The payload of a message or record.
+    pub fn of(value: &impl Serialize) -> Self {
+        let mut counter = Counter(Self::default());
+        value.serialize(&mut counter).expect("every message and record can be serialised");
+        counter.0
+    }
+
+    /// That of a list of so many ids.
+    pub const fn of_ids(ids: usize) -> Self {
+        Self { payments: 0, bytes: 0, ids }
+    }
+}
+
+struct Counter(Payload);
+
+type Counted = Result<(), fmt::Error>;
+type Name = &'static str;
+
+impl Serializer for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+    type SerializeSeq = Self;
+    type SerializeTuple = Self;
+    type SerializeTupleStruct = Self;
+    type SerializeTupleVariant = Self;
+    type SerializeMap = Self;
+    type SerializeStruct = Self;
+    type SerializeStructVariant = Self;
+
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: Name, value: &T) -> Counted {
+        match name {
+            PAYMENT_NAME => {
+                self.0.payments += 1;
+                self.0.bytes += wire::encoded_len(&value);
+            }
+            PAYMENT_ID_NAME => self.0.ids += 1,
+            _ => return value.serialize(self),
+        }
+        Ok(())
+    }
+
+    fn is_human_readable(&self) -> bool {
+        false
+    }
+
+    // The rest only walks through the value.
+
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Counted {
+        value.serialize(self)
+    }
+
+    fn serialize_newtype_variant<T: Serialize + ?Sized>(
+        self,
+        _: Name,
+        _: u32,
+        _: Name,
+        value: &T,
+    ) -> Counted {
+        value.serialize(self)
+    }
+
+    fn serialize_seq(self, _: Option<usize>) -> Result<Self, fmt::Error> {
+        Ok(self)
+    }
+
+    fn serialize_tuple(self, _: usize) -> Result<Self, fmt::Error> {
+        Ok(self)
+    }
+
+    fn serialize_tuple_struct(self, _: Name, _: usize) -> Result<Self, fmt::Error> {
+        Ok(self)
+    }
+
+    fn serialize_tuple_variant(
+        self,
+        _: Name,
+        _: u32,
+        _: Name,
+        _: usize,
+    ) -> Result<Self, fmt::Error> {
+        Ok(self)
+    }
+
+    fn serialize_map(self, _: Option<usize>) -> Result<Self, fmt::Error> {
+        Ok(self)
+    }
+
+    fn serialize_struct(self, _: Name, _: usize) -> Result<Self, fmt::Error> {
+        Ok(self)
+    }
+
+    fn serialize_struct_variant(
+        self,
+        _: Name,
+        _: u32,
+        _: Name,
+        _: usize,
+    ) -> Result<Self, fmt::Error> {
+        Ok(self)
+    }
+
+    fn serialize_bool(self, _: bool) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_i8(self, _: i8) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_i16(self, _: i16) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_i32(self, _: i32) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_i64(self, _: i64) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_i128(self, _: i128) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_u8(self, _: u8) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_u16(self, _: u16) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_u32(self, _: u32) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_u64(self, _: u64) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_u128(self, _: u128) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_f32(self, _: f32) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_f64(self, _: f64) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_char(self, _: char) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_str(self, _: &str) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_bytes(self, _: &[u8]) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_none(self) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_unit(self) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_unit_struct(self, _: Name) -> Counted {
+        Ok(())
+    }
+
+    fn serialize_unit_variant(self, _: Name, _: u32, _: Name) -> Counted {
+        Ok(())
+    }
+}
+
+impl SerializeSeq for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+
+    fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Counted {
+        Ok(())
+    }
+}
+
+impl SerializeTuple for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+
+    fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Counted {
+        Ok(())
+    }
+}
+
+impl SerializeTupleStruct for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+
+    fn serialize_field<T: Serialize + ?Sized>(&mut self, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Counted {
+        Ok(())
+    }
+}
+
+impl SerializeTupleVariant for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+
+    fn serialize_field<T: Serialize + ?Sized>(&mut self, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Counted {
+        Ok(())
+    }
+}
+
+impl SerializeMap for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Counted {
+        Ok(())
+    }
+}
+
+impl SerializeStruct for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+
+    fn serialize_field<T: Serialize + ?Sized>(&mut self, _: Name, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Counted {
+        Ok(())
+    }
+}
+
+impl SerializeStructVariant for &mut Counter {
+    type Ok = ();
+    type Error = fmt::Error;
+
+    fn serialize_field<T: Serialize + ?Sized>(&mut self, _: Name, value: &T) -> Counted {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Counted {
+        Ok(())
+    }
+}
