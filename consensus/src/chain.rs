@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockTree, GenesisError, PublicKey, Rules, State, U256,
+    Block, BlockId, BlockNode, BlockTree, Bundling, GenesisError, PublicKey, Rules, State, U256,
     VersionedGenesis,
 };
 use synod_machine::Time;
@@ -27,6 +27,7 @@ pub struct Chain {
     rule: Rule,
     relay: BlockRelay,
     payment_route: PaymentRoute,
+    bundling: Bundling,
     trusted_block: Option<BlockId>,
     has_finality: bool,
     is_simulated: bool,
@@ -161,6 +162,7 @@ impl Chain {
             has_finality: rule
                 .finalized(&BlockTree::new(first.clone(), U256::ZERO), first)
                 .is_some(),
+            bundling: Bundling::NONE,
             trusted_block: None,
             is_simulated: true,
             selections: Arc::default(),
@@ -188,6 +190,16 @@ impl Chain {
         }
     }
 
+    /// The same chain for a simulation in which payments stand for other transactions.
+    ///
+    /// # Panics
+    ///
+    /// If the chain is [real](Self::real).
+    pub fn with_bundling(self: Arc<Self>, bundling: Bundling) -> Arc<Self> {
+        assert!(self.is_simulated, "real nodes have no bundles");
+        Arc::new(Self { bundling, ..Arc::unwrap_or_clone(self) })
+    }
+
     /// The same chain for a new peer that follows only branches with this block, however heavy
     /// others are. A recent block protects it from keys that had stake long ago (Buterin 2014,
     /// "Proof of stake: how I learned to love weak subjectivity").
@@ -205,6 +217,12 @@ impl Chain {
     /// How payments reach those who make blocks.
     pub const fn payment_route(&self) -> PaymentRoute {
         self.payment_route
+    }
+
+    /// What each payment stands for. An engine that limits its proposals by a rule of its own asks
+    /// this for their lengths and their numbers of transactions.
+    pub const fn bundling(&self) -> Bundling {
+        self.bundling
     }
 
     /// Whether blocks become final, at once or later.

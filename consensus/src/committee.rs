@@ -48,7 +48,10 @@ impl Committee {
         chain.has_validators().then(|| Self {
             links: Links::new(me, count, uses_relays),
             relay: Relay::default(),
-            forwarding: chain.rule().leader_timeout().map(Forwarding::new),
+            forwarding: chain
+                .rule()
+                .leader_timeout()
+                .map(|timeout| Forwarding::new(timeout, chain)),
             feed: chain.rule().voters_decide().then(|| Feed::new(params.extra)),
             state: EngineState::default(),
             timer: None,

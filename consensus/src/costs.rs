@@ -27,14 +27,15 @@ impl Costs {
         if signatures == 1 {
             self.checked += 1;
         } else {
-            self.batched += signatures as u32;
+            self.batched = self.batched.saturating_add(signatures as u32);
         }
     }
 
     /// Counts the check of a block or proposal. The payments in the mempool were checked before.
     pub(crate) fn add_payments(&mut self, block: &Block, mempool: &Mempool) {
         let unchecked = block.payments().iter().filter(|tx| !mempool.contains(&tx.id()));
-        self.batched += unchecked.map(|tx| tx.inputs.len() as u32).sum::<u32>();
+        let signatures = mempool.bundling().transactions(unchecked.map(|tx| tx.inputs.len()).sum());
+        self.batched = self.batched.saturating_add(signatures.try_into().unwrap_or(u32::MAX));
     }
 
     /// Tells the host.
@@ -53,6 +54,6 @@ impl AddAssign for Costs {
     fn add_assign(&mut self, other: Self) {
         self.made += other.made;
         self.checked += other.checked;
-        self.batched += other.batched;
+        self.batched = self.batched.saturating_add(other.batched);
     }
 }

@@ -22,8 +22,8 @@ use core::fmt::Debug;
 use core::time::Duration;
 
 pub use synod_ledger::{
-    Block, BlockId, BlockTree, Certificate, Header, Height, IdMap, IdSet, PublicKey, SharedHeader,
-    Signature, Tx, TxId, U256, commit_digest, digest, faulty_max, quorum,
+    Block, BlockId, BlockTree, Bundling, Certificate, Header, Height, IdMap, IdSet, PublicKey,
+    SharedHeader, Signature, Tx, TxId, U256, commit_digest, digest, faulty_max, quorum,
 };
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
 

@@ -8,7 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_ledger::{Block, BlockId, Evidence, Height, PublicKey, SharedHeader, Tx, TxId};
+use synod_ledger::{Block, BlockId, Evidence, Height, Payload, PublicKey, SharedHeader, Tx, TxId};
 use synod_machine::{Bytes, Wire};
 
 use crate::Reply;
@@ -105,6 +105,12 @@ impl Message {
             Self::Request(tx) => core::slice::from_ref(tx),
             _ => &[],
         }
+    }
+
+    /// All payments and ids of payments in the message, also those in blocks and proposals.
+    #[doc(hidden)]
+    pub fn payload(&self) -> Payload {
+        if let Self::Other(message) = self { message.payload() } else { Payload::of(self) }
     }
 
     /// The values on a message of an engine, as [`Engine::describe_message`] gives them.

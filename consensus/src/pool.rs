@@ -79,9 +79,9 @@ pub(crate) struct PaymentPool {
 
 impl PaymentPool {
     /// A pool with the payments of this peer's user, which are not in the mempool yet.
-    pub(crate) fn restore(limits: MempoolLimits, local: LocalTxs) -> Self {
+    pub(crate) fn restore(mempool: Mempool, local: LocalTxs) -> Self {
         Self {
-            mempool: Mempool::new(limits),
+            mempool,
             has_forgotten: local.len() >= CONFIRMED_MAX,
             local,
             has_all_open: false,
@@ -385,7 +385,8 @@ impl PaymentPool {
     }
 
     fn set_timer(&mut self, out: &mut Out<Replica>) {
-        let next = self.offer_at.into_iter().chain(self.batches.deadline()).min();
+        let next =
+            self.offer_at.into_iter().chain(self.batches.deadline(self.mempool.bundling())).min();
         if let Some(at) = next.filter(|at| self.timer_at.is_none_or(|set| *at < set)) {
             self.timer_at = Some(at);
             out.set(Timer::Offer, at);

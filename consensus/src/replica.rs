@@ -613,7 +613,8 @@ impl Protocol for Replica {
         let mut store =
             ChainStore::restore(params.chain.clone(), &params.limits, headers, snapshot);
         store.play_time = play_time;
-        let mut pool = PaymentPool::restore(params.limits.mempool, local_txs);
+        let mempool = Mempool::new(params.limits.mempool).with_bundling(params.chain.bundling());
+        let mut pool = PaymentPool::restore(mempool, local_txs);
         // The host tells when payments may go, and none may go before.
         pool.hold(params.chain.genesis().is_play() && params.chain.about().is_final());
         Self {

@@ -6,6 +6,7 @@ use alloc::boxed::Box;
 use serde::{Deserialize, Serialize};
 use synod_consensus::light;
 use synod_dht::{Node, content_routing, neighbours};
+use synod_ledger::{Bundling, Payload};
 use synod_machine::Wire;
 
 use crate::{Behaviour, Item, gossip_router, relay};
@@ -93,6 +94,31 @@ impl<N> Message<N> {
             Self::Discovery(message) => Message::Discovery(Box::new(message.map(f))),
             Self::Relay(message) => Message::Relay(message),
         }
+    }
+}
+
+impl Message {
+    /// All payments and ids of payments in the message.
+    #[doc(hidden)]
+    pub fn payload(&self) -> Payload {
+        use synod_dht::gossip::Message::{IHave, IWant, Known};
+        match self {
+            // These ids do not say what they name, and nearly all items are payments.
+            Self::Gossip(IHave(ids) | IWant(ids) | Known(ids)) => Payload::of_ids(ids.len()),
+            Self::Gossip(message) => Payload::of(message),
+            Self::Replica(message) => message.payload(),
+            Self::Relay(message) => message.payload(),
+            // Overlays carry content as plain bytes.
+            Self::Discovery(_) => Payload::default(),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn weighed_len(&self, bundling: Bundling) -> usize {
+        let len = bundling.weigh(self.encoded_len(), || self.payload());
+        let Self::Relay(message) = self else { return len };
+        let short_ids = message.short_id_bytes();
+        len + bundling.transactions(short_ids) - short_ids
     }
 }
 

@@ -40,6 +40,7 @@ use synod_consensus::Replica;
 use synod_consensus::adversary::{FaultyValidator, GrindingMinter, NothingAtStakeMinter};
 use synod_consensus::light::Light;
 use synod_dht::{ContentExchange, ContentRouting, Neighbours};
+use synod_ledger::Bundling;
 use synod_machine::{
     Effect, Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
 };
@@ -74,6 +75,8 @@ pub fn content_key(key: Key) -> Key {
 pub struct Peer {
     stepped: Stepped,
     behaviour: Behaviour,
+    /// That of the chain. Each message that is sent needs it.
+    bundling: Bundling,
     relay: Option<Box<Relay>>,
     /// The secret blocks of a selfish miner.
     selfish_pool: Option<Box<SelfishPool>>,
@@ -123,6 +126,7 @@ impl Peer {
         let mut peer = Self {
             stepped: Stepped { chain_node: true, neighbours: true },
             behaviour: parts.behaviour,
+            bundling: Bundling::NONE,
             relay: None,
             selfish_pool: None,
             chain: None,
@@ -134,9 +138,10 @@ impl Peer {
         let mut faulty_validator = None;
         if let ChainNodeParams::Full(params) = &keeper {
             faulty_validator = FaultyValidator::new(params).map(Box::new);
-            peer.relay = Relay::new(params.chain.relay());
+            peer.relay = Relay::new(params.chain.relay(), params.chain.bundling());
         }
         let mut node = ChainNode::restore(keeper, chain.into_iter());
+        peer.bundling = node.chain().bundling();
         peer.router = Router::new(gossip, &mut node);
         peer.chain = Some(Box::new(ChainSide {
             faulty_validator,
@@ -475,6 +480,11 @@ impl Protocol for Peer {
         self.start_parts(now, &mut honest_effects);
         self.apply_behaviour(&mut honest_effects, out);
         self.begin_behaviour(now, out);
+    }
+
+    #[inline]
+    fn weighed_len(&self, message: &Message) -> usize {
+        message.weighed_len(self.bundling)
     }
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_consensus::{BlockRelay, RelayMode, Replica};
 use synod_dht::gossip;
-use synod_ledger::{Block, BlockId, Coinbase, Evidence, SharedHeader, Tx};
+use synod_ledger::{Block, BlockId, Bundling, Coinbase, Evidence, Payload, SharedHeader, Tx};
 use synod_machine::{Effect, Input, Out, PeerId, Reject, Wire, wire};
 
 use crate::{Item, Peer};
@@ -59,6 +59,7 @@ pub struct Padding(pub usize);
 #[derive(Debug)]
 pub(crate) struct Relay {
     params: BlockRelay,
+    bundling: Bundling,
     /// The last blocks that this peer has passed on.
     offered: VecDeque<Block>,
     /// The last blocks that this peer has requested or received.
@@ -69,10 +70,11 @@ pub(crate) struct Relay {
 
 impl Relay {
     /// The relay of a network with these parameters, if it needs one.
-    pub(crate) fn new(params: BlockRelay) -> Option<Box<Self>> {
+    pub(crate) fn new(params: BlockRelay, bundling: Bundling) -> Option<Box<Self>> {
         (params != BlockRelay::default()).then(|| {
             Box::new(Self {
                 params,
+                bundling,
                 offered: Default::default(),
                 known: Default::default(),
                 incomplete: Default::default(),
@@ -215,7 +217,8 @@ impl Relay {
     }
 
     fn padding(&self, block: &Block) -> usize {
-        (self.params.bytes_min as usize).saturating_sub(block.len())
+        (self.params.bytes_min as usize)
+            .saturating_sub(block.len().max(self.bundling.block_len(block)))
     }
 
     fn offered(&self, id: BlockId) -> Option<&Block> {
@@ -281,6 +284,33 @@ impl Message {
             Self::Block(block, _) | Self::Download(block, _) => block.id(),
             Self::Compact(compact, _) => compact.header.id(),
             Self::Header(header) => header.id(),
+        }
+    }
+
+    /// The payments in the message.
+    pub(crate) fn payload(&self) -> Payload {
+        match self {
+            Self::Block(block, _) | Self::Download(block, _) => Payload::of(block),
+            Self::Payments(_, payments) => Payload::of(payments),
+            Self::Announce(_)
+            | Self::Compact(..)
+            | Self::GetBlock(_)
+            | Self::GetPayments(..)
+            | Self::Header(_) => Payload::default(),
+        }
+    }
+
+    /// The bytes with which the message names payments of a block.
+    pub(crate) fn short_id_bytes(&self) -> usize {
+        match self {
+            Self::Compact(compact, _) => size_of_val(compact.payments.as_slice()),
+            Self::GetPayments(_, positions) => positions.iter().map(wire::encoded_len).sum(),
+            Self::Announce(_)
+            | Self::Block(..)
+            | Self::Download(..)
+            | Self::GetBlock(_)
+            | Self::Header(_)
+            | Self::Payments(..) => 0,
         }
     }
 }

@@ -21,7 +21,8 @@ use crate::pool::PaymentPool;
 use crate::sync::Neighbours;
 use crate::{Chain, Message, PaymentRoute, Replica};
 
-/// The first window. If 128 validators send it at once, the leader gets less than half a megabyte.
+/// The transactions of the first window. If 128 validators send it at once, the leader gets less
+/// than half a megabyte.
 const WINDOW_MIN: usize = 16;
 /// The maximum number of doublings of the interval between attempts.
 const DOUBLINGS_MAX: u32 = 5;
@@ -62,14 +63,14 @@ pub(crate) struct Step<'a> {
 }
 
 impl Forwarding {
-    pub(super) const fn new(interval: Duration) -> Self {
+    pub(super) const fn new(interval: Duration, chain: &Chain) -> Self {
         Self {
             interval,
             leader: None,
             oldest: None,
             doublings: 0,
             backlog: VecDeque::new(),
-            window: WINDOW_MIN,
+            window: first_window(chain),
             window_end: None,
             turn: 0,
         }
@@ -150,7 +151,7 @@ impl Forwarding {
         let waiting = |id: &TxId| mempool.get(id).filter(|_| !proposed.contains(id));
         let has_arrived = self.window_end.take().is_some_and(|id| waiting(&id).is_none());
         if reason == Resend::Overdue {
-            self.window = WINDOW_MIN;
+            self.window = first_window(step.chain);
             self.turn += 1;
         } else if has_arrived {
             self.window = (2 * self.window).min(INVENTORY_MAX);
@@ -186,6 +187,11 @@ impl Forwarding {
             }
         }
     }
+}
+
+/// The number of payments in the first window.
+const fn first_window(chain: &Chain) -> usize {
+    WINDOW_MIN.div_ceil(chain.bundling().size() as usize)
 }
 
 /// Sends payments with those that they depend on. Gossip has usually brought them, so their ids are

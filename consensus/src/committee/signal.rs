@@ -4,6 +4,7 @@
 //! drops them without blaming the sender.
 
 use serde::{Deserialize, Serialize};
+use synod_ledger::Payload;
 use synod_machine::Wire as _;
 
 use super::links::Advert;
@@ -29,6 +30,14 @@ impl Signal {
             Self::Follow { .. } => "follow",
             Self::Links(_) => "links",
             Self::Relayed(envelope) => envelope.vote().map_or("engine", Message::kind),
+        }
+    }
+
+    /// The payments in a relayed proposal.
+    pub(crate) fn payload(&self) -> Payload {
+        match self {
+            Self::Follow { .. } | Self::Links(_) => Payload::default(),
+            Self::Relayed(envelope) => envelope.vote().map(Message::payload).unwrap_or_default(),
         }
     }
 }

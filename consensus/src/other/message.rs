@@ -10,6 +10,7 @@ use core::fmt::{self, Debug};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use spin::Once;
+use synod_ledger::Payload;
 use synod_machine::registry::Tag;
 use synod_machine::{Reject, wire};
 
@@ -35,6 +36,9 @@ struct Content {
     /// Counters and traces ask for it several times for each receiver.
     #[serde(skip)]
     kind: Once<&'static str>,
+    /// Known only in simulations that weigh messages.
+    #[serde(skip)]
+    payload: Once<Payload>,
 }
 
 trait Value: Any + Debug + Send + Sync {}
@@ -48,6 +52,7 @@ impl OtherMessage {
             bytes: wire::encode(&message),
             value: Some(Box::new(message)),
             kind: Once::new(),
+            payload: Once::new(),
         }))
     }
 
@@ -95,6 +100,15 @@ impl OtherMessage {
             (engine.message_kind)(&self.0.bytes).or_else(variant)
         });
         kind.unwrap_or("engine")
+    }
+
+    /// The payments in the message.
+    pub(crate) fn payload(&self) -> Payload {
+        *self.0.payload.call_once(|| {
+            let of_engine = || (ENGINES.tagged(self.0.tag)?.payload)(self);
+            let of_signal = self.signal().ok().map(|signal| signal.payload());
+            of_signal.or_else(of_engine).unwrap_or_default()
+        })
     }
 
     /// See [`Engine::describe_message`](crate::engine::Engine::describe_message).

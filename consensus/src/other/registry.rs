@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-use synod_ledger::{EngineFields, OtherParams, Validator};
+use synod_ledger::{EngineFields, OtherParams, Payload, Validator};
 use synod_machine::registry::{Registry, tag_of};
 use synod_machine::{Rng, wire};
 
@@ -66,6 +66,7 @@ pub struct EngineType {
     pub(super) kinds: &'static [&'static str],
     pub(super) message_kind: fn(&[u8]) -> Option<&'static str>,
     pub(super) describe_message: fn(&OtherMessage) -> Option<String>,
+    pub(super) payload: fn(&OtherMessage) -> Option<Payload>,
     pub(crate) faulty_max: fn(usize) -> usize,
     records_max: fn(usize) -> usize,
     adversaries: Vec<&'static str>,
@@ -83,6 +84,7 @@ impl EngineType {
             kinds: wire::variant_names::<E::Message>(),
             message_kind: E::message_kind,
             describe_message: |it| E::describe_message(&it.decode(tag_of(E::ABOUT.name)).ok()?),
+            payload: |it| Some(Payload::of(&it.decode::<E::Message>(tag_of(E::ABOUT.name)).ok()?)),
             faulty_max: E::faulty_max,
             records_max: E::records_max,
             adversaries: adversary::all::<E>().into_iter().map(|(name, _)| name).collect(),

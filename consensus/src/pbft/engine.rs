@@ -346,6 +346,7 @@ impl PbftEngine {
     fn requests_report(&mut self, cx: &Context<'_>) -> Option<Command<Block>> {
         let proposed: usize = self.proposals().iter().map(|block| block.payments().len()).sum();
         let pending = cx.arrivals_count().saturating_sub(proposed);
+        let pending = cx.chain().bundling().transactions(pending);
         let pending = u32::try_from(pending).unwrap_or(u32::MAX);
         let oldest = cx.oldest_payments().next().map(|tx| tx.id().0);
         let report = Some(RequestReport { pending, oldest });
@@ -459,6 +460,7 @@ impl PbftEngine {
 /// coins are spent.
 fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx> {
     let count_max = cx.chain().pbft().map_or(0, |rule| rule.params().batch_max as usize);
+    let bundling = cx.chain().bundling();
     let mut bytes_left = cx.chain().rules().payload_bytes_max();
     let mut payments: Vec<Tx> = Vec::new();
     let mut chosen: IdSet<TxId> = IdSet::default();
@@ -469,11 +471,11 @@ fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx
         if !tx.inputs.iter().all(|input| exists(&input.coin)) {
             continue;
         }
-        let Some(left) = bytes_left.checked_sub(tx.len()) else { break };
+        let Some(left) = bytes_left.checked_sub(bundling.room_for(tx)) else { break };
         bytes_left = left;
         chosen.insert(tx.id());
         payments.push(tx.clone());
-        if payments.len() >= count_max {
+        if bundling.transactions(payments.len() + 1) > count_max {
             break;
         }
     }

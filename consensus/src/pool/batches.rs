@@ -12,7 +12,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{PublicKey, TX_BYTES_MAX, Tx};
+use synod_ledger::{Bundling, PublicKey, TX_BYTES_MAX, Tx};
 use synod_machine::{Bytes, Out, PeerId, Time};
 
 use crate::message::{Batch, KeyBeginning, PAYMENTS_BYTES_MAX, SERVED_MAX};
@@ -87,8 +87,9 @@ impl Batches {
     }
 
     /// When the waiting payments have to leave.
-    pub(super) fn deadline(&self) -> Option<Time> {
-        let is_full = self.count >= PAYMENTS_MAX || self.bytes + TX_BYTES_MAX > PAYMENTS_BYTES_MAX;
+    pub(super) fn deadline(&self, bundling: Bundling) -> Option<Time> {
+        let is_full = bundling.transactions(self.count) >= PAYMENTS_MAX
+            || self.bytes + TX_BYTES_MAX > PAYMENTS_BYTES_MAX;
         let deadline = if is_full { Time::ZERO } else { self.leaves_at };
         (self.count > 0).then_some(deadline)
     }

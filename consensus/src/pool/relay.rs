@@ -62,7 +62,7 @@ impl PaymentPool {
         neighbours: &Neighbours,
         out: &mut Out<Replica>,
     ) {
-        match self.batches.deadline() {
+        match self.batches.deadline(self.mempool.bundling()) {
             Some(at) if at <= now => {
                 let full = neighbours.iter().filter(|it| it.best_tip(store.tree()).is_some());
                 self.batches.send(now, full.map(|it| it.peer), out);

@@ -98,7 +98,7 @@ impl Raft {
     fn append(&mut self, me: ValidatorId, block: Block, cx: &mut Context<'_>) {
         let call = self.call(self.log.position(self.log.last()), Some(block.clone()));
         if let Role::Leader(progress) = &mut self.role {
-            progress.pace.on_appended(cx.now, block.len());
+            progress.pace.on_appended(cx.now, cx.chain().bundling().block_len(&block));
         }
         self.log.put(block, cx);
         self.call_all(me, &Message::AppendEntries(call), cx);

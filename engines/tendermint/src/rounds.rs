@@ -82,9 +82,10 @@ impl Tendermint {
     pub(crate) fn learn_from(&mut self, proposal: &Proposal, cx: &Context<'_>) {
         let State { height, round, step, .. } = self.state;
         let is_late = (proposal.round, Step::Propose) < (round, step);
-        let own_bytes = self.bytes_max.min(cx.mempool().bytes());
-        if proposal.block.height() == height && is_late && 2 * proposal.block.len() > own_bytes {
-            self.bytes_max = (own_bytes.min(proposal.block.len()) / 2).max(PROPOSAL_BYTES_MIN);
+        let own_bytes = self.bytes_max.min(cx.mempool().room_needed());
+        let bytes = cx.chain().bundling().block_len(&proposal.block);
+        if proposal.block.height() == height && is_late && 2 * bytes > own_bytes {
+            self.bytes_max = (own_bytes.min(bytes) / 2).max(PROPOSAL_BYTES_MIN);
         }
     }
 

@@ -82,8 +82,13 @@ impl Maker {
         }
         let mut payments = Vec::new();
         let mut room = BATCH_BYTES_MAX - OVERHEAD_BYTES;
-        while let Some(tx) = self.queue.front().filter(|tx| tx.len() <= room) {
-            room -= tx.len();
+        while let Some(tx) = self.queue.front() {
+            let bytes = cx.chain().bundling().room_for(tx);
+            // A bundle may be longer than a batch.
+            if bytes > room && !payments.is_empty() {
+                break;
+            }
+            room = room.saturating_sub(bytes);
             payments.extend(self.queue.pop_front());
         }
         self.made += 1;
