@@ -104,12 +104,14 @@ pub struct Trial {
     /// When each acknowledged payment was submitted.
     pub(crate) submitted_at: HashMap<TxId, Time>,
     last_ticket: u64,
+    /// The peer whose turn it is to get a bundle.
+    next_receiver: usize,
     /// The client that waits for each payment, from its submission until it is committed.
     waiting: HashMap<TxId, u32>,
     pub(crate) acknowledged: BTreeMap<TxId, Acknowledged>,
     /// The same payments, in the order of their acknowledgement.
     pub(crate) acknowledged_order: Vec<TxId>,
-    /// The number of payments that peers refused, by reason.
+    /// The number of transactions that peers refused, by reason.
     pub(crate) refused: BTreeMap<&'static str, u64>,
     /// The number of protocol violations by offending peer and reason.
     pub(crate) rejects: BTreeMap<(PeerId, Reject), u64>,
@@ -170,6 +172,7 @@ impl Trial {
             submitted: HashMap::new(),
             submitted_at: HashMap::new(),
             last_ticket: 0,
+            next_receiver: 0,
             waiting: HashMap::new(),
             acknowledged: BTreeMap::new(),
             acknowledged_order: Vec::new(),
@@ -584,8 +587,8 @@ impl Experiment for Trial {
         }
     }
 
-    fn input_work(_: &Peer, input: &Input<Peer>) -> Work {
-        work::of_input(input)
+    fn input_work(peer: &Peer, input: &Input<Peer>) -> Work {
+        work::of_input(peer.full_replica(), input)
     }
 
     fn effect_work(peer: &Peer, effect: &Effect<Peer>) -> Work {

@@ -6,6 +6,7 @@
 
 mod actions;
 mod adversaries;
+mod bundles;
 mod chain;
 mod error;
 mod genesis;
@@ -240,10 +241,12 @@ impl Scenario {
         if let Some((overlays, searches)) = drawn.overlays.as_mut().zip(self.searches.as_ref()) {
             overlays.searches = Some(searches.plan(graph.peer_count(), &self.stop, seed));
         }
+        let chain = self.draw_chain(seed)?;
+        warnings.extend(self.bundle_warning(&chain));
         Ok(ScenarioPlan {
             name: self.name.clone(),
             seed,
-            chain: self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?,
+            chain,
             gossip,
             limits: self.limits.limits().map_err(|error| error.within("limits"))?,
             power: drawn.power,
@@ -273,7 +276,7 @@ impl Scenario {
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
     /// peers.
     pub fn chain(&self) -> Result<std::sync::Arc<Chain>, ScenarioError> {
-        self.chain.chain(self.peers, self.seed).map_err(|error| error.within("chain"))
+        self.draw_chain(self.seed)
     }
 
     /// Like [`Scenario::draw`], with the files in `folder`, in any form that
@@ -292,7 +295,7 @@ impl Scenario {
 
     /// Draws everything but the topology and the links.
     fn draw_peers(&self, seed: u64) -> Result<Drawn, ScenarioError> {
-        let chain = self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?;
+        let chain = self.draw_chain(seed)?;
         self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
         let mut actions = Vec::new();
         for (index, action) in self.actions.iter().enumerate() {

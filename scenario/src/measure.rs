@@ -29,6 +29,7 @@ pub use self::latency::LatencyHistogram;
 pub use self::log::{LoggedBlock, LoggedTx, ProcessUsage, RunLog};
 use self::simulated::SimulatedRun;
 pub use self::throughput::{Throughput, carried_per_second};
+pub(crate) use self::traffic::is_sent_per_transaction;
 pub use crate::compat::measure::*;
 use crate::energy::EnergyModel;
 use crate::metrics::{ChainMetric, Figures};
@@ -124,7 +125,7 @@ impl Measurement {
         Self::new(world, &params, &EnergyModel::default(), sent_so_far(world), cpu_time)
     }
 
-    /// The window's payments, in order of time.
+    /// The window's payments, in order of time. A bundle is one of them.
     pub fn payments(&self) -> Vec<MeasuredPayment> {
         let mut accepted: Vec<&LoggedTx> = self.log.accepted().collect();
         accepted.sort_unstable_by_key(|tx| (tx.accepted, tx.committed));
@@ -220,8 +221,20 @@ pub const VOTES: [&str; 3] = ["commit", "pre_prepare", "prepare"];
 type SentByKind = BTreeMap<&'static str, MessageCount>;
 
 fn sent_so_far(world: &World<Trial>) -> SentByKind {
-    let by_kind = world.net().counters().traffic.by_kind().into_iter();
-    by_kind.filter(|it| it.sent.messages > 0).map(|it| (it.kind, it.sent)).collect()
+    sent_by_kind(world).filter(|(_, sent)| sent.messages > 0).collect()
+}
+
+/// What all peers have sent since the start of the run, as single transactions would count it.
+pub(crate) fn sent_by_kind(
+    world: &World<Trial>,
+) -> impl Iterator<Item = (&'static str, MessageCount)> {
+    let bundle = world.experiment().chain().bundling().size();
+    world.net().counters().traffic.by_kind().into_iter().map(move |mut traffic| {
+        if is_sent_per_transaction(traffic.kind) {
+            traffic.sent.messages *= u64::from(bundle);
+        }
+        (traffic.kind, traffic.sent)
+    })
 }
 
 /// What was sent between two samples, each of which counts from the start of the run.

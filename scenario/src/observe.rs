@@ -30,9 +30,9 @@ pub struct Found {
     pub at: Time,
     /// The peer that found it.
     pub by: PeerId,
-    /// Its encoded length, in bytes.
+    /// Its encoded length in bytes, or its weighed length in a run with bundles.
     pub bytes: usize,
-    /// The number of payments in it.
+    /// The number of transactions in it.
     pub payments: usize,
     /// The number of peers that have, or once had, the block on their chain.
     pub reached: u32,
@@ -262,14 +262,15 @@ impl Observed {
             Some(position) => *position,
             None => self.add(now, peer, replica, parent),
         };
+        let bundling = replica.chain().bundling();
         self.found.push(Found {
             id: tip,
             parent: Some(parent),
             height,
             at: now,
             by,
-            bytes: block.as_ref().map_or(0, synod_ledger::Block::len),
-            payments: block.map_or(0, |block| block.payments().len()),
+            bytes: block.as_ref().map_or(0, |block| bundling.block_len(block)),
+            payments: block.map_or(0, |block| bundling.transactions(block.payments().len())),
             reached: 0,
             waited: Duration::ZERO,
             reached_at: [None; 4],

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_ledger::{Block, BlockId};
-use synod_machine::PeerId;
+use synod_machine::{MessageCount, PeerId};
 use synod_peer::Record;
 use synod_sim::{RunStatus, World};
 
 use crate::chain_experiment::FullPeers;
-use crate::measure::{RunLog, Throughput, log_so_far};
+use crate::measure::{RunLog, Throughput, log_so_far, sent_by_kind};
 use crate::payer::signer;
 use crate::{Found, REACHES, Trial};
 
@@ -286,10 +286,10 @@ fn spread(trial: &Trial) -> Spread {
 
 fn payments(trial: &Trial, log: &RunLog) -> Payments {
     Payments {
-        acknowledged: log.accepted().count() as u64,
+        acknowledged: log.accepted_count() as u64,
         confirmed: log.committed_count() as u64,
         refused: trial.refused.iter().map(|(reason, count)| (reason.to_string(), *count)).collect(),
-        conflicts_seen: trial.observed().conflicts,
+        conflicts_seen: trial.observed().conflicts * u64::from(log.bundling.size()),
         confirmed_per_second: log.throughput_by(Throughput::InWindow),
     }
 }
@@ -329,13 +329,13 @@ pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (u
 
 fn messages(world: &World<Trial>) -> Vec<KindFigures> {
     let node_blocks = world.net().len() as f64 * world.experiment().observed().height() as f64;
-    let figures = |traffic: synod_machine::Traffic| KindFigures {
-        kind: traffic.kind,
-        messages: traffic.sent.messages,
-        bytes: traffic.sent.bytes,
-        per_node_block: ratio(traffic.sent.messages as f64, node_blocks),
+    let figures = |(kind, sent): (&'static str, MessageCount)| KindFigures {
+        kind,
+        messages: sent.messages,
+        bytes: sent.bytes,
+        per_node_block: ratio(sent.messages as f64, node_blocks),
     };
-    world.net().counters().traffic.by_kind().into_iter().map(figures).collect()
+    sent_by_kind(world).map(figures).collect()
 }
 
 /// The process's peak resident memory as reported by Linux, in bytes.

@@ -88,7 +88,7 @@ impl Waits {
         };
         Self {
             seconds: length,
-            accepted: stays.len() as f64,
+            accepted: log.bundling.transactions(stays.len()) as f64,
             early: wait(0.25, 0.5),
             late: wait(0.5, 1.0),
         }

@@ -168,7 +168,7 @@ impl LoadTally {
         };
         Counts {
             scheduled,
-            accepted: log.accepted().count() as u64,
+            accepted: log.accepted_count() as u64,
             unknown: self.unknown.len() as u64,
             not_sent: self.not_sent,
             confirmed: log.committed_count() as u64,

@@ -25,7 +25,7 @@ pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) 
         seconds: Duration::from_nanos(run.world.net().now().0).as_secs_f64(),
         // The genesis is not counted.
         blocks: trial.observed().found().len() as u64 - 1,
-        payments: trial.acknowledged().len() as u64,
+        payments: trial.chain().bundling().transactions(trial.acknowledged().len()) as u64,
     };
     let measured = Measurement::so_far(&run.world);
     let sent = measured.log.sent.iter().map(|(kind, count)| (kind.as_str(), count));

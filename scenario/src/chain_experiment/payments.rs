@@ -40,17 +40,33 @@ impl Trial {
         Some(tx)
     }
 
-    /// Submits a payment to a random full peer that is online. Returns the payment's ticket, or
-    /// `None` if the random draws find no online peer.
+    /// Submits a payment to a full peer that is online. Returns the payment's ticket, or `None` if
+    /// no such peer is found.
     pub(super) fn submit(&mut self, net: &mut NetOf<Self>, tx: Tx) -> Option<u64> {
-        let draws: Vec<PeerId> = (0..SUBMISSION_DRAWS)
-            .map(|_| PeerId(self.rng.below(net.len() as u64) as u32))
-            .collect();
-        let Some(peer) = draws.into_iter().find(|peer| net.full_peer(*peer).is_some()) else {
+        let is_bundle = self.plan.chain.bundling().size() > 1;
+        let receiver = if is_bundle { self.peer_in_turn(net) } else { self.random_peer(net) };
+        let Some(peer) = receiver else {
             self.payer.on_refused(&tx.id());
             return None;
         };
         Some(self.submit_at(net, peer, tx))
+    }
+
+    fn random_peer(&mut self, net: &NetOf<Self>) -> Option<PeerId> {
+        let draws: Vec<PeerId> = (0..SUBMISSION_DRAWS)
+            .map(|_| PeerId(self.rng.below(net.len() as u64) as u32))
+            .collect();
+        draws.into_iter().find(|peer| net.full_peer(*peer).is_some())
+    }
+
+    /// Bundles go to the peers in turn. At random, they would load them far less evenly than their
+    /// transactions do.
+    fn peer_in_turn(&mut self, net: &NetOf<Self>) -> Option<PeerId> {
+        let turns = self.next_receiver..self.next_receiver + net.len();
+        let mut peers = turns.map(|turn| PeerId((turn % net.len()) as u32));
+        let peer = peers.find(|peer| net.full_peer(*peer).is_some())?;
+        self.next_receiver = peer.0 as usize + 1;
+        Some(peer)
     }
 
     /// Submits a payment to a peer and returns the payment's ticket.
@@ -87,7 +103,8 @@ impl Trial {
                     SubmitError::TooMany { .. } => "too_many",
                     SubmitError::Tx(error) => error.reason().name(),
                 };
-                *self.refused.entry(reason).or_default() += 1;
+                *self.refused.entry(reason).or_default() +=
+                    u64::from(self.plan.chain.bundling().size());
                 self.retry_client(net, &tx.id());
             }
         }

@@ -3,22 +3,29 @@
 //!
 //! Simulated replicas share their verdicts, so they report the signatures that a real node would
 //! check. Here these get their prices, which are the same for all engines. A payment's signatures
-//! are checked once: when it enters the mempool, or else in its block or proposal.
+//! are checked once: when it enters the mempool, or else in its block or proposal. A bundle costs
+//! as much as its transactions, with the messages and records that each of them would have had.
 
 use synod_consensus::engine::EngineEvent;
 use synod_consensus::{Command as ReplicaCommand, Event as ReplicaEvent, Replica};
-use synod_machine::{Effect, Input};
-use synod_peer::{Command, Event, Peer, Record};
+use synod_ledger::TxId;
+use synod_machine::{Effect, Input, Wire};
+use synod_peer::{Command, Event, Message, Peer, Record};
 use synod_sim::Work;
+
+use crate::measure::is_sent_per_transaction;
 
 /// A signature that is checked alone takes as long as this many in a large batch.
 const SINGLE_SIGNATURE: u64 = 3;
 
 /// The work that an input causes.
-pub(super) fn of_input(input: &Input<Peer>) -> Work {
+pub(super) fn of_input(replica: Option<&Replica>, input: &Input<Peer>) -> Work {
     let mut work = Work::default();
-    if let Input::Command(Command::Replica(ReplicaCommand::Submit { .. })) = input {
-        work.requests = 1;
+    let bundle = bundle_size(replica);
+    match input {
+        Input::Command(Command::Replica(ReplicaCommand::Submit { .. })) => work.requests = bundle,
+        Input::Message { message, .. } => work.messages = further_messages(message, bundle),
+        Input::Command(_) | Input::PeerDown(_) | Input::PeerUp(_) | Input::Timer(_) => {}
     }
     work
 }
@@ -26,11 +33,12 @@ pub(super) fn of_input(input: &Input<Peer>) -> Work {
 /// The work that was done for an effect.
 pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Work {
     let mut work = Work::default();
+    let bundle = bundle_size(replica);
     match effect {
         Effect::Emit(Event::Replica(ReplicaEvent::Pooled(id))) => {
             let payment = replica.and_then(|replica| replica.mempool().get(id));
-            work.verified = payment.map_or(1, |tx| tx.inputs.len() as u64);
-            work.executed = 1;
+            work.verified = bundle * payment.map_or(1, |tx| tx.inputs.len() as u64);
+            work.executed = bundle;
         }
         Effect::Emit(Event::Replica(ReplicaEvent::Other(event))) => match *event {
             EngineEvent::SignatureBatch(checked) => work.verified = checked.into(),
@@ -42,15 +50,31 @@ pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Wor
         },
         Effect::Persist {
             record: Record::Replica(synod_consensus::Record::Body(block)), ..
-        } => work.executed = block.payments().len() as u64,
-        Effect::Broadcast { .. }
-        | Effect::Cancel(_)
+        } => work.executed = bundle * block.payments().len() as u64,
+        Effect::Forget(key) | Effect::Persist { key, .. }
+            if key.shelf == synod_consensus::Record::payment_key(TxId::default()).shelf =>
+        {
+            work.records = bundle - 1;
+        }
+        Effect::Broadcast { to, message } => {
+            work.messages = to.len() as u64 * further_messages(message, bundle)
+        }
+        Effect::Send { message, .. } => work.messages = further_messages(message, bundle),
+        Effect::Cancel(_)
         | Effect::Emit(_)
         | Effect::Forget(_)
         | Effect::Persist { .. }
         | Effect::Reject { .. }
-        | Effect::Send { .. }
         | Effect::Set { .. } => {}
     }
     work
+}
+
+fn bundle_size(replica: Option<&Replica>) -> u64 {
+    replica.map_or(1, |replica| replica.chain().bundling().size().into())
+}
+
+/// The number of messages that a message stands for, beside itself.
+fn further_messages(message: &Message, bundle: u64) -> u64 {
+    if bundle > 1 && is_sent_per_transaction(message.kind()) { bundle - 1 } else { 0 }
 }

@@ -71,7 +71,8 @@ pub struct ChainConfig {
     /// little compared with the subsidies.
     pub balance: Coins,
     /// The number of unspent outputs into which each initial balance is split. The more outputs a
-    /// wallet has, the fewer of its payments spend unconfirmed change.
+    /// wallet has, the fewer of its payments spend unconfirmed change. With `load.bundle` or
+    /// `load.transaction-bytes`, the simulator raises the default to what the load needs.
     pub coins: u32,
 }
 

@@ -210,7 +210,7 @@ impl LoadConfig {
             let expected = "none with `clients`, because each client waits for one transaction";
             return Err(ScenarioError::field("bundle", expected, bundle));
         }
-        let bytes = self.transaction_bytes.unwrap_or_else(|| self.payment_bytes_max());
+        let bytes = self.transaction_len();
         let size_max = bundle::BYTES_MAX / bytes.max(1);
         if size > size_max {
             let expected = format!(
@@ -222,9 +222,10 @@ impl LoadConfig {
         Ok(())
     }
 
-    /// An upper bound for the encoded length of a payment with these inputs and outputs.
-    const fn payment_bytes_max(&self) -> u32 {
-        self.inputs * INPUT_BYTES_MAX + self.outputs * OUTPUT_BYTES_MAX
+    /// The chosen size of a transaction, or else an upper bound for its inputs and outputs.
+    pub(super) fn transaction_len(&self) -> u32 {
+        let own = PAYMENT_BYTES + self.inputs * INPUT_BYTES_MAX + self.outputs * OUTPUT_BYTES_MAX;
+        self.transaction_bytes.unwrap_or(own)
     }
 }
 
@@ -254,6 +255,9 @@ const RATE_MAX: f64 = 1e6;
 
 /// The highest valid [`ClientsConfig::count`].
 const CLIENTS_MAX: u32 = 100_000;
+
+/// The id of the chain, and the numbers of inputs and outputs.
+const PAYMENT_BYTES: u32 = 15;
 
 /// An outpoint, a key and a signature, with the longest index.
 const INPUT_BYTES_MAX: u32 = 134;

@@ -170,7 +170,7 @@ impl<'a> Run<'a> {
     /// The number of the window's transactions.
     fn accepted(&self) -> Figure {
         self.transactions()?;
-        Ok(self.log.accepted().count() as f64)
+        Ok(self.log.accepted_count() as f64)
     }
 
     /// How many of them were committed by the end, if any were.
@@ -195,7 +195,7 @@ impl<'a> Run<'a> {
 
     fn refused_share(&self) -> Figure {
         let accepted = self.transactions()?.iter().filter(|tx| tx.accepted.is_some()).count();
-        let answered = self.log.refused + accepted as u64;
+        let answered = self.log.refused + self.log.bundling.transactions(accepted) as u64;
         ratio(self.log.refused as f64, answered as f64).ok_or("no peer answered a transaction")
     }
 

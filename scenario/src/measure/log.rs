@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use synod_ledger::{Height, SignatureCount};
+use synod_ledger::{Bundling, Height, SignatureCount};
 use synod_machine::{MessageCount, Time};
 
 use super::{LatencyHistogram, Throughput, ratio, secs};
@@ -18,6 +18,8 @@ pub struct RunLog {
     pub window: Range<Time>,
     /// The transactions of the whole run, unless the backend has not followed any.
     pub transactions: Option<Vec<LoggedTx>>,
+    /// What each of these stands for. All numbers of the log count single transactions.
+    pub bundling: Bundling,
     /// The number of transactions that a peer refused, in the whole run.
     pub refused: u64,
     /// The blocks of the whole run, without the genesis.
@@ -96,9 +98,14 @@ impl RunLog {
         self.transactions.iter().flatten().filter(|tx| tx.is_accepted_in(&self.window))
     }
 
+    /// Their number.
+    pub fn accepted_count(&self) -> usize {
+        self.bundling.transactions(self.accepted().count())
+    }
+
     /// How many of these were committed by the end.
     pub fn committed_count(&self) -> usize {
-        self.accepted().filter(|tx| tx.committed.is_some()).count()
+        self.bundling.transactions(self.accepted().filter(|tx| tx.committed.is_some()).count())
     }
 
     /// Their times from submission to acknowledgement.
@@ -113,7 +120,8 @@ impl RunLog {
 
     /// The committed transactions per second, by an estimator.
     pub fn throughput_by(&self, estimator: Throughput) -> f64 {
-        estimator.of(self.transactions.as_deref().unwrap_or_default(), &self.window)
+        let logged = estimator.of(self.transactions.as_deref().unwrap_or_default(), &self.window);
+        logged * f64::from(self.bundling.size())
     }
 
     /// The share of the window's blocks that are not on the main chain.

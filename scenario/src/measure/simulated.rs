@@ -43,6 +43,7 @@ impl<'a> SimulatedRun<'a> {
         RunLog {
             window: self.params.from..self.params.until,
             transactions: Some(self.transactions()),
+            bundling: trial.chain().bundling(),
             refused: trial.refused.values().sum(),
             blocks: self.blocks(),
             reorganisation_depth: depths.max().copied().unwrap_or(0),

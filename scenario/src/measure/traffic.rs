@@ -26,6 +26,12 @@ pub(crate) fn sent_for<'a>(
     total
 }
 
+/// Whether each transaction has a message of this kind for itself. With a bundle, such a message
+/// stands for as many as the bundle has transactions.
+pub(crate) fn is_sent_per_transaction(kind: &str) -> bool {
+    matches!(kind, "push_payment" | "request")
+}
+
 fn purpose_of(engine: &About, kind: &str) -> Purpose {
     match kind {
         _ if engine.votes.contains(&kind) => Purpose::Consensus,

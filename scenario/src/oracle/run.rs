@@ -244,7 +244,7 @@ fn report(world: &World<Trial>, verdict: Verdict) -> RunReport {
         events: net.stats().events,
         height: observed.height(),
         blocks: observed.found().len() as u64 - 1,
-        payments: trial.acknowledged().len() as u64,
+        payments: trial.chain().bundling().transactions(trial.acknowledged().len()) as u64,
         deepest: observed.reorganisations.keys().next_back().copied().unwrap_or_default(),
         refused: refused.sum(),
         met: notable_events(world),
@@ -468,9 +468,10 @@ impl OracleRun<'_> {
             self.plan.chain.pbft().map_or(u32::MAX, |rule| rule.params().batch_max.max(1));
         let pools = || validators(self.world).map(Replica::mempool);
         let pending_max = pools().map(Mempool::len).max().unwrap_or_default();
-        let by_count = u32::try_from(pending_max).unwrap_or(u32::MAX).div_ceil(batch_max);
+        let payments_max = (batch_max / self.plan.chain.bundling().size()).max(1);
+        let by_count = u32::try_from(pending_max).unwrap_or(u32::MAX).div_ceil(payments_max);
         // A long payment may leave half of a block empty.
-        let bytes_max = 2 * pools().map(Mempool::bytes).max().unwrap_or_default();
+        let bytes_max = 2 * pools().map(Mempool::room_needed).max().unwrap_or_default();
         by_count.max(bytes_max.div_ceil(self.plan.chain.rules().payload_bytes_max()) as u32)
     }
 
