@@ -21,7 +21,7 @@ use synod_consensus::{
 use synod_dht::gossip::{self, GossipItem};
 use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
-use synod_ledger::{Block, BlockId, CompactTarget, PublicKey, Tx, TxId, digest};
+use synod_ledger::{Block, BlockId, CompactTarget, Payload, PublicKey, Tx, TxId, digest};
 use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time};
 use synod_peer::{Behaviour, Command, Event, Gossip, GossipParams, Message, Params, Peer, Record};
 use synod_sim::model::ChurnEvent;
@@ -589,6 +589,20 @@ impl Experiment for Trial {
 
     fn input_work(peer: &Peer, input: &Input<Peer>) -> Work {
         work::of_input(peer.full_replica(), input)
+    }
+
+    fn carried_transactions(&self, input: &Input<Peer>) -> u64 {
+        let payments = match input {
+            Input::Command(Command::Replica(ReplicaCommand::Submit { .. })) => 1,
+            Input::Message { message, .. } => message.payload().payments,
+            Input::Command(_) | Input::PeerDown(_) | Input::PeerUp(_) | Input::Timer(_) => 0,
+        };
+        self.plan.chain.bundling().transactions(payments) as u64
+    }
+
+    fn command_bytes(&self, command: &Command) -> u64 {
+        let Command::Replica(ReplicaCommand::Submit { tx, .. }) = command else { return 0 };
+        self.plan.chain.bundling().weigh(tx.len(), || Payload::of(tx)) as u64
     }
 
     fn effect_work(peer: &Peer, effect: &Effect<Peer>) -> Work {
