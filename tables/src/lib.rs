@@ -1,4 +1,5 @@
-//! Reads the tables that users bring: [`latencies`], [`edges`] and the calls of a [`history`].
+//! Reads the tables that users bring: [`latencies`], [`edges`], the times of [`arrivals`] and the
+//! calls of a [`history`].
 //!
 //! One reader settles separators, titles, headers, gaps and numbers for all of them. It goes
 //! through a text row by row, and a kind of table keeps only what it needs. What can be read in two
@@ -7,6 +8,7 @@
 //! The texts come from `synod_machine::text::decode`, which settles encodings. This crate is a part
 //! of synod, and its names may change.
 
+pub mod arrivals;
 pub mod edges;
 mod header;
 pub mod history;

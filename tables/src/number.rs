@@ -94,6 +94,11 @@ impl Unit {
         }
     }
 
+    /// The nanoseconds in this unit.
+    pub(crate) const fn nanos(self) -> u64 {
+        10_u64.pow((self.0 + 9).unsigned_abs())
+    }
+
     /// How many of `other` make one of this.
     pub(crate) fn per(self, other: Self) -> f64 {
         10_f64.powi(self.0 - other.0)
@@ -105,6 +110,14 @@ impl Number {
     pub(crate) fn plain(text: &str) -> Option<Self> {
         let spelling = Spelling::of(text).filter(|it| it.unit.is_none() && !text.contains(','))?;
         spelling.value(Some('.').filter(|_| spelling.mark != Mark::None), 0)
+    }
+
+    /// The product with a factor, rounded to a whole number. 15 decimal places count.
+    pub(crate) fn times(self, factor: u64) -> Option<u128> {
+        let factor = u128::from(factor);
+        let one = 10_u128.pow(15);
+        let places = self.fraction / 10_u128.pow(DIGITS_MAX - 15);
+        self.whole.checked_mul(factor)?.checked_add((places * factor + one / 2) / one)
     }
 
     /// The nearest floating-point number.

@@ -40,7 +40,16 @@ pub(crate) struct Table<'a> {
 impl<'a> Table<'a> {
     /// Reads the top of a text. It has a header only if the format knows the names.
     pub(crate) fn open(text: &'a str, format: &'static Format) -> Result<Self, TableError> {
-        let mut top = Rows::new(text, separator(text, format), format);
+        Self::with_separator(text, format, separator(text, format))
+    }
+
+    /// Like [`Self::open`], if the separator is known.
+    pub(crate) fn with_separator(
+        text: &'a str,
+        format: &'static Format,
+        separator: Separator,
+    ) -> Result<Self, TableError> {
+        let mut top = Rows::new(text, separator, format);
         top.may_mix = format.is_loose;
         let mut table =
             Self { titles: Vec::new(), header: None, body: top.clone(), top, hidden: Vec::new() };
@@ -104,6 +113,18 @@ impl<'a> Table<'a> {
             }
         }
         self.header = Some(header);
+        Ok(())
+    }
+
+    /// Makes the last title the header. The two look alike in a table of one column.
+    pub(crate) fn take_last_title_as_header(
+        &mut self,
+        format: &'static Format,
+    ) -> Result<(), TableError> {
+        let Some((line, text)) = self.titles.pop() else { return Ok(()) };
+        let row = Rows::new(text, self.separator(), format).next().transpose();
+        let row = row.map_err(|error| TableError { line, ..error })?;
+        self.header = row.map(|row| Header::new(Row { line, ..row }));
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! Every kind of table in every form in which it is saved. The modules have what is particular to
 //! one kind.
 
+mod arrivals;
 mod edges;
 mod history;
 mod latencies;
@@ -24,7 +25,13 @@ struct Kind {
 type Reading = (String, Vec<String>);
 
 /// Each sample has the number 1290 once.
-const KINDS: [Kind; 4] = [
+const KINDS: [Kind; 5] = [
+    Kind {
+        module: "arrivals",
+        sample: "time\n80.5\n1290\n2",
+        read: arrivals::reading,
+        has_named_columns: true,
+    },
     Kind {
         module: "edges",
         sample: "source,target\n0,1\n1,1290\n2,0",
