@@ -92,7 +92,7 @@ const EDGES: [(&str, &[&str]); 26] = [
     ("node", &["consensus", "dht", "ledger", "machine", "peer"]),
     ("parallel", &[]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),
-    ("scenario", &["consensus", "dht", "ledger", "machine", "parallel", "peer", "sim"]),
+    ("scenario", &["consensus", "dht", "ledger", "machine", "parallel", "peer", "sim", "tables"]),
     ("sim", &["machine", "tables"]),
     ("tables", &[]),
     (

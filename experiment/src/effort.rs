@@ -123,7 +123,9 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
 /// The messages in a second of virtual time.
 fn messages_per_second(scenario: &Scenario) -> f64 {
     let peers = f64::from(scenario.peers);
-    let rate = scenario.load.as_ref().map_or(0.0, |load| load.rate.unwrap_or(10.0));
+    let rate = scenario.load.as_ref().map_or(0.0, |load| {
+        load.rate_max().map_or(10.0, |rate| rate / f64::from(load.bundle_size()))
+    });
     if scenario.chain.engine.about().is_final() {
         let votes = scenario.chain().ok().and_then(|chain| chain.rule().votes_per_block());
         let votes = votes.unwrap_or(peers);

@@ -218,9 +218,12 @@ fn scenario(
         return Err(field_error("duration", "more than 0", duration));
     }
     let rate = table.get("load").and_then(|load| read::<f64>(load.get("rate")?.clone()).ok());
+    let changes = table.get("load").and_then(|load| load.get("changes")?.as_array());
+    let has_changes = changes.is_some_and(|changes| !changes.is_empty());
     let is_chosen =
         experiment.axes.iter().any(|axis| axis.cases.is_empty() && axis.fields == ["duration"]);
-    if let Some((count, rate)) = experiment.payments_max.zip(rate).filter(|_| !is_chosen) {
+    let steady_rate = rate.filter(|_| !has_changes);
+    if let Some((count, rate)) = experiment.payments_max.zip(steady_rate).filter(|_| !is_chosen) {
         let enough = Span::from_millis(((f64::from(count) / rate).ceil() * 1_000.0) as u64);
         *duration = (*duration).min(enough.max(*warm_up).max(Span::from_millis(1_000)));
     }
@@ -251,6 +254,10 @@ fn scenario(
         } else {
             Topology::RandomRegular { degree }
         };
+    }
+    if experiment.knee.is_some() && has_changes {
+        let expected = "none with `[knee]`, because the search sets one rate for each run";
+        return Err(field_error("load.changes", expected, "some"));
     }
     if experiment.knee.is_some() && rate.is_none() {
         return Err(field_error(

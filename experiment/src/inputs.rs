@@ -1,5 +1,5 @@
-//! The files that the scenarios of an experiment name: latencies and lists of edges. The folder of
-//! the results has a copy of each, so that it stays complete wherever it goes.
+//! The files that the scenarios of an experiment name: latencies, edges and arrivals. The folder
+//! of the results has a copy of each, so that it stays complete wherever it goes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -38,7 +38,7 @@ use crate::overlay::{Overlay, OverlayHost, SearchResults};
 use crate::payer::Payer;
 use crate::reach::Reach;
 use crate::twins::Twins;
-use crate::{ChurnSchedule, ScenarioPlan};
+use crate::{ArrivalSchedule, ChurnSchedule, ScenarioPlan};
 
 /// The simulated time that a peer needs to read a record from its disk.
 const LOAD_TIME: Duration = Duration::from_micros(100);
@@ -98,6 +98,7 @@ pub struct Trial {
     /// when they watch a healed network settle.
     pub(crate) ends_at_height: bool,
     payer: Payer,
+    arrivals: ArrivalSchedule,
     rng: Rng,
     /// Submitted payments without an answer, by ticket, and when they were submitted.
     submitted: HashMap<u64, (Tx, Time)>,
@@ -168,6 +169,7 @@ impl Trial {
             is_over: false,
             ends_at_height: true,
             payer: Payer::new(&plan),
+            arrivals: ArrivalSchedule::of(&plan),
             rng: Rng::new(plan.seed, 0, "trial"),
             submitted: HashMap::new(),
             submitted_at: HashMap::new(),
@@ -314,8 +316,8 @@ impl Trial {
         for index in 0..self.churn.len() {
             self.schedule_churn(net, index);
         }
-        if self.plan.load.rate > 0.0 {
-            net.alarm(self.plan.load.from, Alarm::Pay);
+        if let Some(first) = self.arrivals.first(&mut self.rng) {
+            net.alarm(first, Alarm::Pay);
         }
         self.begin_clients(net);
         self.twins.partition(net);

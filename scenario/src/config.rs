@@ -50,7 +50,7 @@ pub use gossip::{
     RumourConfig,
 };
 pub use kinds::kinds_with_field;
-pub use load::{Arrivals, Bundle, ClientsConfig, LoadConfig};
+pub use load::{Arrivals, Bundle, ClientsConfig, LoadConfig, RateChange};
 pub use mining::{MiningConfig, Power};
 pub use other_engine::OtherEngine;
 pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};
@@ -243,6 +243,10 @@ impl Scenario {
         }
         let chain = self.draw_chain(seed)?;
         warnings.extend(self.bundle_warning(&chain));
+        let workload = match &self.load {
+            Some(load) => load.workload(&mut drawn.load, &read, &mut warnings)?,
+            None => Workload::PLAIN,
+        };
         Ok(ScenarioPlan {
             name: self.name.clone(),
             seed,
@@ -267,7 +271,7 @@ impl Scenario {
             adversaries: drawn.adversaries,
             roster: Roster { has_chain: self.chain.enabled, light: drawn.light },
             overlays: drawn.overlays,
-            workload: self.load.as_ref().map_or(Workload::PLAIN, LoadConfig::workload),
+            workload,
             has_real_signatures: self.real_signatures,
             warnings,
         })
@@ -285,12 +289,13 @@ impl Scenario {
         self.draw(seed, |name| input::read_data(&folder.join(name)))
     }
 
-    /// The paths of the files that the scenario names: its regions and its list of edges.
+    /// The paths of the files that the scenario names: its regions, edges and times of arrivals.
     pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let is_file = |name: &&mut String| Regions::builtin_names().all(|known| known != *name);
         let edges =
             if let Topology::File { path } = &mut self.topology { Some(path) } else { None };
-        self.links.regions.as_mut().filter(is_file).into_iter().chain(edges)
+        let times = self.load.as_mut().and_then(|load| load.times.as_mut());
+        self.links.regions.as_mut().filter(is_file).into_iter().chain(edges).chain(times)
     }
 
     /// Draws everything but the topology and the links.

@@ -4,6 +4,7 @@
 //! This crate connects the simulator (`sim`), which is independent of any protocol, with the peers
 //! (`peer`), which are independent of the simulator.
 
+mod arrival_schedule;
 pub mod attack;
 pub mod averaging;
 pub mod bundled;
@@ -36,6 +37,7 @@ pub mod stats;
 pub mod swarm;
 mod twins;
 
+pub use arrival_schedule::ArrivalSchedule;
 pub use chain_experiment::{Acknowledged, Alarm, Trial};
 pub use churn_schedule::ChurnSchedule;
 pub use compat::root::*;

@@ -12,6 +12,7 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Graph, LinkModel};
 
 use crate::ChurnSchedule;
+use crate::arrival_schedule::{Pace, exponential, wait};
 use crate::config::{Action, Arrivals, Impact};
 use crate::overlay::OverlayPlan;
 
@@ -173,8 +174,9 @@ pub(crate) fn with_own_stream(mut gossip: Gossip, seed: u64, peer: PeerId) -> Go
 /// The payments of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Load {
-    /// The mean number of payments per second of virtual time. It is 0 without payments and with a
-    /// closed loop of clients.
+    /// The mean number of transactions per second of virtual time. It is 0 without payments and
+    /// with a closed loop of clients. If the rate changes or a file has the times, another value
+    /// above 0 does not change the [schedule](crate::ArrivalSchedule).
     pub rate: f64,
     /// The clients of a closed loop, if there is one.
     pub clients: Option<Clients>,
@@ -197,13 +199,14 @@ pub struct Load {
 /// The settings of a load that [`Load`], which cannot grow, does not have.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Workload {
+    pub(crate) pace: Pace,
     pub(crate) bundle: u32,
     pub(crate) transaction_bytes: Option<u32>,
 }
 
 impl Workload {
-    /// Single payments of their own size.
-    pub(crate) const PLAIN: Self = Self { bundle: 1, transaction_bytes: None };
+    /// Single payments of their own size, at a steady rate.
+    pub(crate) const PLAIN: Self = Self { pace: Pace::Steady, bundle: 1, transaction_bytes: None };
 }
 
 /// A closed loop of clients: each pays again after its previous payment is committed.
@@ -231,21 +234,19 @@ impl Load {
         until: Time::ZERO,
     };
 
-    /// Draws the time between two payments of the open loop, or else a client's think time.
+    /// Draws a client's think time, or else the time between two transactions at the mean rate. The
+    /// payments of an open loop follow an [`ArrivalSchedule`](crate::ArrivalSchedule).
     pub fn draw_wait(&self, rng: &mut Rng) -> Duration {
         let factor = match self.arrivals {
             Arrivals::Constant => 1.0,
-            Arrivals::Poisson => -(((rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64).ln(),
+            Arrivals::Poisson => exponential(rng),
         };
         match self.clients {
             Some(clients) => clients.think.mul_f64(factor),
-            None => Duration::from_secs_f64((factor / self.rate).min(WAIT_SECS_MAX)),
+            None => wait(factor, self.rate),
         }
     }
 }
-
-/// The longest time between two payments. It is 200 years, which no run lasts.
-const WAIT_SECS_MAX: f64 = 200.0 * 365.0 * 86_400.0;
 
 /// The end of a run: whichever condition is met first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

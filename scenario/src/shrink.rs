@@ -159,21 +159,25 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
     }
 }
 
-/// The load with half the rate of payments or half the clients. Returns `None` if the rate is at
-/// most [`RATE_MIN`], or if no client would remain.
+/// The load with half the rates or half the clients. Returns `None` if the rate is at most
+/// [`RATE_MIN`], if no client would remain, or if a file has the times.
 fn half_load(load: &LoadConfig) -> Option<LoadConfig> {
     let rate = load.rate.map(|rate| rate / 2.0);
     let clients = load.clients.map(|clients| ClientsConfig { count: clients.count / 2, ..clients });
     let has_payments = rate.is_none_or(|rate| rate > RATE_MIN / 2.0)
         && clients.is_none_or(|clients| clients.count > 0);
-    has_payments.then(|| LoadConfig { rate, clients, ..load.clone() })
+    let mut half = LoadConfig { rate, clients, ..load.clone() };
+    for change in &mut half.changes {
+        change.rate /= 2.0;
+    }
+    (has_payments && load.times.is_none()).then_some(half)
 }
 
 /// Only rates above this one are halved, in payments per second.
 const RATE_MIN: f64 = 1e-3;
 
 /// Simplifications of one setting each, the most helpful for a reader first.
-const SIMPLIFICATIONS: [fn(&mut Scenario); 19] = [
+const SIMPLIFICATIONS: [fn(&mut Scenario); 20] = [
     |scenario| scenario.churn = None,
     |scenario| scenario.load = None,
     |scenario| scenario.absent = PeerSelection::Listed(Vec::new()),
@@ -197,6 +201,12 @@ const SIMPLIFICATIONS: [fn(&mut Scenario); 19] = [
             load.conflicts = 0.0;
             load.inputs = 1;
             load.outputs = 2;
+        }
+    },
+    |scenario| {
+        if let Some(load) = &mut scenario.load {
+            load.changes.clear();
+            load.transaction_bytes = None;
         }
     },
 ];

@@ -366,6 +366,9 @@ fn processor(processor: &Processor) -> String {
 
 fn load(scenario: &Scenario, experiment: &Experiment) -> String {
     let Some(load) = &scenario.load else { return "no payments".to_owned() };
+    if let Some(path) = &load.times {
+        return format!("payments, sent to random peers at the times of {path}");
+    }
     let is_axis =
         experiment.axes.iter().any(|axis| axis.fields == ["load.rate"] && axis.values.len() > 1);
     let amount = match (&experiment.knee, load.clients, load.rate) {
@@ -382,6 +385,7 @@ fn load(scenario: &Scenario, experiment: &Experiment) -> String {
         (None, Some(clients), _) => {
             format!("{} clients that each wait for their last payment", clients.count)
         }
+        (None, None, _) if !load.changes.is_empty() => "payments at a changing rate".to_owned(),
         (None, None, Some(rate)) if !is_axis => format!("{} payments a second", number(rate)),
         (None, None, _) => "payments".to_owned(),
     };

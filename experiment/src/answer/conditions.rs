@@ -97,7 +97,9 @@ fn load(experiment: &Experiment, scenario: &Scenario) -> Option<String> {
     Some(match (&experiment.knee, load.clients, load.rate) {
         (Some(knee), ..) => format!("a load of {} of the capacity", percent(knee.share)),
         (None, Some(clients), _) => format!("{} clients", clients.count),
-        (None, None, rate) => words::payments_per_second(&number(rate?)),
+        (None, None, _) if !load.changes.is_empty() => "a changing rate".to_owned(),
+        (None, None, None) => format!("the arrivals of `{}`", load.times.as_ref()?),
+        (None, None, Some(rate)) => words::payments_per_second(&number(rate)),
     })
 }
 

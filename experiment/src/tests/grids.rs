@@ -211,6 +211,8 @@ fn a_search_for_the_knee_needs_an_initial_rate() {
     let expected = "peers = 4, engine = pow: load.rate: expected the rate at which the search for \
                     the knee begins, got none";
     assert!(error.ends_with(expected), "{error}");
+    let error = knee("rate = 2.0\nchanges = [{ at = '1 h', rate = 4.0 }]").expect_err("two rates");
+    assert!(error.contains("load.changes: expected none with `[knee]`"), "{error}");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use synod_node::api::client::Client;
 use synod_node::config::load_genesis;
 use synod_scenario::payer::{CONFLICT_DELAY, PEOPLE, Payer, PaymentOrder, SUBMISSION_DRAWS};
 use synod_scenario::real::START_SPREAD;
-use synod_scenario::{Clients, Load, ScenarioPlan};
+use synod_scenario::{ArrivalSchedule, Clients, Load, ScenarioPlan};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
@@ -30,6 +30,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
 pub(super) struct Users {
     load: Load,
+    arrivals: ArrivalSchedule,
     chain: Arc<Chain>,
     payer: Mutex<Payer>,
     rng: Mutex<Rng>,
@@ -59,6 +60,7 @@ impl Users {
         let apis = network.indices().into_iter();
         Ok(Self {
             load: plan.load.clone(),
+            arrivals: ArrivalSchedule::of(plan),
             payer: Mutex::new(Payer::with_keys(keys, plan.seed, &chain, &plan.load)),
             chain,
             rng: Mutex::new(Rng::new(plan.seed, 0, "load")),
@@ -71,14 +73,16 @@ impl Users {
     /// Pays until the load ends or the task is aborted.
     pub(super) async fn pay(self: Arc<Self>) {
         let mut tasks = JoinSet::new();
-        let mut due_at = self.load.from.max(self.clock.now());
+        let start = self.load.from.max(self.clock.now());
         if let Some(clients) = self.load.clients {
             for _ in 0..clients.count {
                 let delay = lock(&self.rng).below(START_SPREAD.as_nanos() as u64);
-                tasks.spawn(Arc::clone(&self).pay_in_turn(clients, Time(due_at.0 + delay)));
+                tasks.spawn(Arc::clone(&self).pay_in_turn(clients, Time(start.0 + delay)));
             }
         }
-        while self.load.rate > 0.0 && due_at <= self.load.until {
+        let mut arrivals = self.arrivals.clone();
+        let mut next = arrivals.first(&mut lock(&self.rng)).map(|first| first.max(start));
+        while let Some(due_at) = next.filter(|due_at| *due_at <= self.load.until) {
             self.clock.sleep_until(due_at).await;
             let order = lock(&self.payer).next_payment(&self.chain);
             if let Some(PaymentOrder { tx, conflicting, .. }) = order {
@@ -92,7 +96,7 @@ impl Users {
             if tasks.len() >= UNANSWERED_MAX {
                 tasks.join_next().await;
             }
-            due_at = due_at + self.load.draw_wait(&mut lock(&self.rng));
+            next = arrivals.after(due_at, &mut lock(&self.rng));
         }
         tasks.join_all().await;
     }

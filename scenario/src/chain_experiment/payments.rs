@@ -18,8 +18,9 @@ impl Trial {
         if net.now() > self.plan.load.until || self.is_over {
             return;
         }
-        let wait = self.plan.load.draw_wait(&mut self.rng);
-        net.alarm(net.now() + wait, Alarm::Pay);
+        if let Some(next) = self.arrivals.after(net.now(), &mut self.rng) {
+            net.alarm(next, Alarm::Pay);
+        }
         let Some(PaymentOrder { tx, conflicting }) = self.payer.next_payment(&self.plan.chain)
         else {
             return;

@@ -1,6 +1,9 @@
 //! The section `load` of a scenario: when payments are made, and what they look like.
 
 mod bundle;
+mod pace;
+
+use std::io;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,15 +16,25 @@ use crate::plan::Workload;
 use crate::{Clients, Load};
 
 pub use bundle::Bundle;
+pub use pace::RateChange;
 
 /// Payments with real signatures, submitted to random peers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct LoadConfig {
-    /// Open loop: the mean number of payments per second of virtual time, above 0. Payments do not
+    /// Open loop: the mean number of transactions per second of virtual time, above 0. They do not
     /// wait for earlier ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<f64>,
+    /// Later values of `rate`, in the order of their times, as in `[{ at = "10 s", rate = 50.0 }]`.
+    /// A rate of 0 pauses the load.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<RateChange>,
+    /// Open loop, instead of `rate`: the path of a file with the time of each transaction, relative
+    /// to the scenario's folder. It has up to 10 million lines with seconds after `from`, or with
+    /// Unix timestamps, which count from the earliest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub times: Option<String>,
     /// Closed loop, instead of `rate`: each client waits until its payment is confirmed before it
     /// makes the next.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,10 +104,12 @@ pub enum Arrivals {
 }
 
 impl Default for LoadConfig {
-    /// The defaults of a file. A valid load also needs `rate` or `clients`.
+    /// The defaults of a file. A valid load also needs `rate`, `times` or `clients`.
     fn default() -> Self {
         Self {
             rate: None,
+            changes: Vec::new(),
+            times: None,
             clients: None,
             arrivals: Arrivals::default(),
             hot: 0.0,
@@ -112,26 +127,35 @@ impl Default for LoadConfig {
 impl LoadConfig {
     /// The number of transactions that one simulated payment stands for.
     pub fn bundle_size(&self) -> u32 {
-        self.bundle.map_or(1, |bundle| bundle.size(self.rate.unwrap_or_default()))
+        self.bundle.map_or(1, |bundle| bundle.size(self.rate_max().unwrap_or_default()))
     }
 
     /// The expected number of simulated payments in a run that ends at `end`: the transactions of
-    /// the open loop divided by the size of a bundle. It is 0 for clients.
+    /// the open loop divided by the size of a bundle. It is 0 for `clients` and for `times`.
     pub fn payments_until(&self, end: Span) -> f64 {
         let until = self.until.map_or(end, |until| until.min(end));
-        let secs = (until.secs() - self.from.secs()).max(0.0);
-        self.rate.unwrap_or_default() * secs / f64::from(self.bundle_size())
+        self.transactions_until(until) / f64::from(self.bundle_size())
     }
 
-    /// What the plan keeps beside its [`Load`].
-    pub(super) fn workload(&self) -> Workload {
-        Workload { bundle: self.bundle_size(), transaction_bytes: self.transaction_bytes }
+    /// What the plan keeps beside `load`, whose rate becomes the mean of a varying one.
+    pub(super) fn workload(
+        &self,
+        load: &mut Load,
+        read: impl Fn(&str) -> io::Result<String>,
+        warnings: &mut Vec<String>,
+    ) -> Result<Workload, ScenarioError> {
+        Ok(Workload {
+            pace: self.pace(load, read, warnings)?,
+            bundle: self.bundle_size(),
+            transaction_bytes: self.transaction_bytes,
+        })
     }
 
     pub(super) fn load(&self, stop: &StopConfig) -> Result<Load, ScenarioError> {
         let rate = self.rate.unwrap_or_default();
         let clients = self.clients.map(|clients| clients.clients()).transpose();
         let clients = clients.map_err(|error| error.within("clients"))?;
+        self.check_pace()?;
         match (self.rate, clients) {
             (Some(_), None) if !(rate > 0.0 && rate <= RATE_MAX) => {
                 let expected =
@@ -141,8 +165,11 @@ impl LoadConfig {
             (Some(_), Some(_)) => {
                 return Err(ScenarioError::field("rate", RATE_OR_CLIENTS, "both"));
             }
-            (None, None) => return Err(ScenarioError::field("rate", RATE_OR_CLIENTS, "neither")),
-            (Some(_), None) | (None, Some(_)) => {}
+            (None, None) if self.times.is_none() => {
+                let expected = "`rate` or `times` (open loop), or `clients` (closed loop)";
+                return Err(ScenarioError::field("rate", expected, "none of them"));
+            }
+            (_, None) | (None, Some(_)) => {}
         }
         if !(1..=INPUTS_MAX).contains(&(self.inputs as usize)) {
             return Err(ScenarioError::field(

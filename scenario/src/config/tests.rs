@@ -306,8 +306,8 @@ fn invalid_values_name_the_field_and_the_line() {
         ),
         (
             "[load]\nhot = 1.0\n",
-            "line 6, column 1: load.rate: expected either `rate` (open loop) or `clients` (closed \
-             loop), got neither",
+            "line 6, column 1: load.rate: expected `rate` or `times` (open loop), or `clients` \
+             (closed loop), got none of them",
         ),
         (
             "[load]\nrate = 1.0\nclients = { count = 3 }\n",

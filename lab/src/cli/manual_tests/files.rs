@@ -6,7 +6,6 @@ use synod_experiment::{Experiment, grid};
 use synod_localnet::settings::Settings;
 use synod_node::config::{Config, parse_genesis};
 use synod_scenario::Scenario;
-use synod_sim::model::{Regions, Topology};
 use toml::{Table, Value};
 
 /// Checks that the text is JSON: one value, or several as `--json` prints them for a stream.
@@ -115,9 +114,8 @@ scenario.topology.kind = 'complete'
 /// Parses a scenario and plans a run, which also checks the names of regions. A scenario that needs
 /// other files, or many peers, is only parsed.
 fn check_scenario(text: &str) -> Result<(), String> {
-    let scenario = Scenario::parse(text).map_err(|error| error.to_string())?;
-    let needs_file = matches!(scenario.topology, Topology::File { .. })
-        || scenario.links.regions.as_ref().is_some_and(|name| Regions::builtin(name).is_none());
+    let mut scenario = Scenario::parse(text).map_err(|error| error.to_string())?;
+    let needs_file = scenario.files_mut().next().is_some();
     if needs_file || scenario.peers > PLANNED_PEERS_MAX {
         return Ok(());
     }

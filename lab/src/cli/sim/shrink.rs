@@ -9,7 +9,6 @@ use synod_localnet::LocalnetError;
 use synod_scenario::Scenario;
 use synod_scenario::checked_run::{RunOptions, examine};
 use synod_scenario::shrink::shrink;
-use synod_sim::model::{Regions, Topology};
 
 use super::Overrides;
 use super::batch::single;
@@ -113,14 +112,7 @@ fn name_files_from_anywhere(scenario: &mut Scenario, folder: &Path) {
             *name = path;
         }
     };
-    if let Topology::File { path } = &mut scenario.topology {
-        absolute(path);
-    }
-    if let Some(regions) =
-        scenario.links.regions.as_mut().filter(|name| Regions::builtin(name).is_none())
-    {
-        absolute(regions);
-    }
+    scenario.files_mut().for_each(absolute);
 }
 
 /// The reason why a seed fails. `None` if it passes, or if a signal interrupted its run.
@@ -196,6 +188,8 @@ fn text(report: &ShrinkReport) -> String {
 
 #[cfg(test)]
 mod tests {
+    use synod_sim::model::Topology;
+
     use super::*;
 
     #[test]

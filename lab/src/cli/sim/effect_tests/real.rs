@@ -8,7 +8,7 @@ use synod_localnet::LocalnetError;
 use synod_localnet::network::Network;
 use synod_localnet::scenario::{RealScenario, emulation, first_peers};
 use synod_scenario::config::Founders;
-use synod_scenario::{Scenario, real};
+use synod_scenario::{ArrivalSchedule, Scenario, real};
 
 use super::cases::{Cases, parse};
 
@@ -68,5 +68,5 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
     }
     let plan = real_scenario.plan();
     let played = (first_peers(plan), &plan.load, &plan.churn, plan.stop, plan.blocks_above());
-    Some(format!("{text}{played:?}{:?}", scenario.checks))
+    Some(format!("{text}{played:?}{:?}{:?}", ArrivalSchedule::of(plan), scenario.checks))
 }
