@@ -20,7 +20,7 @@ mod signing;
 mod tally;
 
 use std::io::Write;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -30,6 +30,7 @@ use synod_consensus::engine;
 use synod_ledger::{Amount, TxId};
 use synod_node::api::client::Client;
 use synod_node::api::types::{CoinInfo, Status};
+use synod_scenario::padding;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -68,6 +69,8 @@ pub struct LoadPlan {
     pub amount: Amount,
     /// The fee of each payment.
     pub fee: Amount,
+    /// The size to which each payment is padded, within [`transaction_sizes`].
+    pub transaction_bytes: Option<u32>,
     /// The maximum time after `duration` for clients to send late payments, and then the maximum
     /// time to wait until accepted payments are confirmed.
     pub settle: Duration,
@@ -81,11 +84,22 @@ impl LoadPlan {
         self.rate.map(|rate| Schedule::new(rate, self.duration))
     }
 
+    /// The amount that the coins of one payment must have.
+    fn cost_max(&self) -> Amount {
+        let padding = self.transaction_bytes.map_or(Amount::ZERO, padding::cost_max);
+        Amount::checked_sum([self.amount, self.fee, padding]).unwrap_or(Amount::MAX)
+    }
+
     /// The number of payments that these clients send, if there is a rate.
     fn scheduled_for(&self, clients: Range<usize>) -> Option<u64> {
         let count = self.schedule()?.count();
         Some(clients.map(|it| count.saturating_sub(it as u64).div_ceil(self.clients as u64)).sum())
     }
+}
+
+/// The sizes in bytes to which a load can pad its payments.
+pub fn transaction_sizes() -> RangeInclusive<u32> {
+    padding::sizes(1, 2)
 }
 
 /// The number of coins with which a load keeps its rate if blocks take up to ten seconds. Each

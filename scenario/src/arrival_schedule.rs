@@ -202,7 +202,8 @@ mod tests {
     #[test]
     fn the_gaps_between_bundles_are_sums_of_exponential_gaps() {
         for size in [1, 2, 20, 10_000] {
-            let times = times(&plan(&format!("rate = 1.0\nbundle = {size}")), 1, 50_000);
+            let plan = plan(&format!("rate = 1.0\ntransaction-bytes = 10\nbundle = {size}"));
+            let times = times(&plan, 1, 50_000);
             let gaps: Vec<f64> = times.windows(2).map(|pair| pair[1] - pair[0]).collect();
             let (mean, variance) = mean_and_variance(&gaps);
             let size = f64::from(size);

@@ -26,6 +26,7 @@ mod observe;
 pub mod oracle;
 mod outcome;
 pub mod overlay;
+pub mod padding;
 pub mod payer;
 mod plan;
 pub mod private_mining;

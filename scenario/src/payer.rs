@@ -10,10 +10,12 @@ use std::time::Duration;
 
 use synod_consensus::Chain;
 use synod_ledger::{
-    Address, Amount, Balance, Coin, Height, OutPoint, PaymentBuilder, SecretKey, Tx, TxId,
+    Address, Amount, Balance, Coin, Height, OutPoint, Payment, PaymentBuilder, SecretKey, Tx, TxId,
     VALIDATORS_MAX,
 };
 use synod_machine::{Bytes, PeerId, Rng};
+
+use crate::padding;
 
 /// The number of simulated users.
 pub const PEOPLE: u8 = 8;
@@ -66,6 +68,8 @@ pub struct Payer {
     outputs: usize,
     conflicts: f64,
     hot: f64,
+    /// The size to which payments are padded.
+    padded_bytes: Option<u32>,
     rng: Rng,
 }
 
@@ -107,8 +111,16 @@ impl Payer {
             outputs: load.outputs,
             conflicts: load.conflicts,
             hot: load.hot,
+            padded_bytes: None,
             rng,
         }
+    }
+
+    /// Pads the payments to this size, if there is one, as real nodes need it.
+    #[must_use]
+    pub const fn padded_to(mut self, bytes: Option<u32>) -> Self {
+        self.padded_bytes = bytes;
+        self
     }
 
     /// The users' keys.
@@ -122,7 +134,7 @@ impl Payer {
     }
 
     /// Creates a payment by a random user that has coins. Returns `None` if no user has any, or if
-    /// the drawn user's coins do not cover the fee.
+    /// the drawn user's coins do not cover the fee and the padding.
     pub fn next_payment(&mut self, chain: &Chain) -> Option<PaymentOrder> {
         let first = self.draw_payer();
         let has_coins = |user: &usize| !self.coins_of[*user].is_empty();
@@ -199,7 +211,15 @@ impl Payer {
             let to = self.rng.below(u64::from(PEOPLE)) as usize;
             builder = builder.pay(self.addresses[to], Amount(part));
         }
-        builder.build(self.addresses[user]).ok()
+        let tx = builder.build(self.addresses[user]).ok()?;
+        let Some(bytes) = self.padded_bytes else { return Some(tx) };
+        let mut payment = Payment::clone(&tx);
+        padding::pad(&mut payment, bytes)?;
+        let signature = self.keys[user].sign(payment.digest().0.as_slice());
+        for input in &mut payment.inputs {
+            input.signature = signature;
+        }
+        Some(payment.into())
     }
 }
 
@@ -222,6 +242,20 @@ pub fn signer(peer: PeerId) -> SecretKey {
 mod tests {
     use super::*;
     use crate::Load;
+
+    #[test]
+    fn padded_payments_have_their_size_and_are_valid() {
+        let chain = crate::testing::chain();
+        let keys = std::array::from_fn(|user| key(user as u8));
+        for bytes in [512, 513, 45_000] {
+            let mut payer =
+                Payer::with_keys(keys.clone(), 1, &chain, &Load::NONE).padded_to(Some(bytes));
+            let tx = payer.next_payment(&chain).expect("the users have coins").tx;
+            assert_eq!(tx.len(), bytes as usize);
+            let fee = synod_ledger::check_payment(chain.state(), chain.rules(), &tx, Height(1));
+            assert!(fee.is_ok_and(|fee| fee >= chain.rules().params.fee_min), "{bytes}");
+        }
+    }
 
     #[test]
     fn a_larger_exponent_makes_the_first_user_pay_more_often() {

@@ -10,7 +10,7 @@ use crate::config::{
     Action, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail, ValidatorBehaviour,
 };
 use crate::twins::TWINS;
-use crate::{Scenario, ScenarioPlan};
+use crate::{Scenario, ScenarioPlan, padding};
 
 /// The maximum number of peers on one machine. Each needs about 40 MB of memory.
 pub const PEERS_MAX: usize = 500;
@@ -64,6 +64,7 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
     let fields = fields.into_iter().filter(|(is_set, ..)| *is_set);
     let mut refusals: Vec<_> =
         fields.map(|(_, field, reason)| (field.to_owned(), reason)).collect();
+    refusals.extend(refused_size(scenario, plan));
     for (index, adversary) in scenario.adversaries.iter().enumerate() {
         if adversary.behaviour == ValidatorBehaviour::Other(TWINS) {
             refusals.push((format!("adversaries[{index}]"), "two nodes cannot share a key"));
@@ -75,6 +76,23 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
         }
     }
     refusals
+}
+
+/// The bound that `load.transaction-bytes` violates, if payments cannot be padded to it.
+fn refused_size(scenario: &Scenario, plan: &ScenarioPlan) -> Option<(String, &'static str)> {
+    let bytes = plan.transaction_bytes()?;
+    let (min, max) = padding::sizes(plan.load.inputs, plan.load.outputs).into_inner();
+    let coin = scenario.chain.balance.0.0 / u64::from(scenario.chain.coins.max(1));
+    let (bound, reason) = if bytes < min {
+        (format!("< {min}"), "a real transaction with these inputs and outputs has that size")
+    } else if bytes > max {
+        (format!("> {max}"), "a real transaction cannot be padded further")
+    } else if coin / (plan.load.outputs as u64) < padding::cost_max(bytes).0 {
+        (format!("= {bytes}"), "the coins are too small to pay for padding; raise `chain.balance`")
+    } else {
+        return None;
+    };
+    Some((format!("load.transaction-bytes {bound}"), reason))
 }
 
 /// The ways in which real nodes only approximate a scenario. Each begins with the field or action.
@@ -136,6 +154,11 @@ pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
         (
             !scenario.adversaries.is_empty(),
             "adversaries: which peers get which of two messages depends on the order of connections",
+        ),
+        (
+            scenario.load.as_ref().is_some_and(|load| load.transaction_bytes.is_some()),
+            "transaction-bytes: small outputs pad a transaction and stay in the UTXO set; with \
+             fewer than 276 bytes of padding, it can be up to 22 bytes too short",
         ),
         (has_downloads, "download: the limit holds for each link of a peer, not for all together"),
         (

@@ -142,7 +142,14 @@ async fn a_load_combines_small_coins_and_divides_large_ones() {
         );
         assert_eq!(report["clients"], 8, "{report:#}");
     };
-    load(&["--amount", "10"]);
+    let out = net.folder.path().join("acknowledged.jsonl").display().to_string();
+    load(&["--amount", "10", "--transaction-bytes", "1000", "--out", &out]);
+    let lines = std::fs::read_to_string(&out).expect("the load has written its file");
+    let first: Value = serde_json::from_str(lines.lines().next().expect("a line")).expect("JSON");
+    let id = first["id"].as_str().expect("an id");
+    let peer = first["peer"].as_str().expect("a name");
+    let shown = net.synod_json(&["tx", "show", id, "--peer", peer]);
+    assert_eq!(shown["bytes"], 1_000, "{shown:#}");
     net.synod_json(&[
         "wallet",
         "new",

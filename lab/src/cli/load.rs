@@ -28,6 +28,7 @@ use crate::units;
 Example:
   synod load --rate 50 --duration 60s
   synod load --rate max --duration 60s
+  synod load --rate 100 --duration 60s --transaction-bytes 512
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
 
 Payments are scheduled at a fixed rate, even if the network is slow. A latency is measured from
@@ -58,6 +59,9 @@ pub(super) struct LoadArgs {
     /// The fee of each payment, in coins [default: the network's minimum]
     #[arg(long, allow_negative_numbers = true)]
     fee: Option<Amount>,
+    /// Pad each payment to this size with small outputs, which cost up to 0.008 coins
+    #[arg(long, value_name = "N", value_parser = transaction_bytes, allow_negative_numbers = true)]
+    transaction_bytes: Option<u32>,
     /// How long to wait for the last confirmations after sending
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = units::duration)]
     settle: Duration,
@@ -78,6 +82,14 @@ fn rate(text: &str) -> Result<Rate, ModelError> {
     if text == "max" { Ok(Rate(None)) } else { units::rate(text).map(|rate| Rate(Some(rate))) }
 }
 
+fn transaction_bytes(text: &str) -> Result<u32, String> {
+    let sizes = load::transaction_sizes();
+    text.parse().ok().filter(|bytes| sizes.contains(bytes)).ok_or_else(|| {
+        let (min, max) = sizes.into_inner();
+        format!("expected a number of bytes from {min}, the size without padding, to {max}")
+    })
+}
+
 pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, CommandError> {
     let targets = targets(context, &context.by_name(&args.peer))?;
     let payers = payers(context, &args)?;
@@ -93,6 +105,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         clients: usize::from(args.clients),
         amount: args.amount,
         fee,
+        transaction_bytes: args.transaction_bytes,
         settle: args.settle,
         waits_for_finality: false,
     };

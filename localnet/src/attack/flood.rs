@@ -208,6 +208,7 @@ async fn pay(
         clients: 1,
         amount: Amount(Amount::COIN / 100),
         fee,
+        transaction_bytes: None,
         settle: CONFIRMATION_TIMEOUT,
         waits_for_finality: false,
     };
@@ -233,6 +234,7 @@ async fn spend(
         clients: CLIENTS,
         amount: Amount(Amount::COIN / 100),
         fee,
+        transaction_bytes: None,
         settle: Duration::ZERO,
         waits_for_finality: false,
     };

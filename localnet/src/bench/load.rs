@@ -43,6 +43,7 @@ pub async fn load(
         clients: 8,
         amount: Amount(Amount::COIN / 10_000),
         fee: settings.ledger.fee_min,
+        transaction_bytes: None,
         settle: Duration::from_secs(30),
         waits_for_finality: false,
     };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use synod_ledger::{Amount, IdMap, Tx, TxId};
+use synod_ledger::{IdMap, Tx, TxId};
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -224,7 +224,7 @@ impl Sender {
     fn send_waiting(&mut self) {
         while self.has_room() {
             let Some(&due) = self.waiting.front() else { return };
-            let needed = Amount(self.common.plan.amount.0 + self.common.plan.fee.0);
+            let needed = self.common.plan.cost_max();
             let peer = self.common.target_of(due.number);
             let Some(selected) = self.pool.take(needed, peer, |peer| self.common.is_up(peer))
             else {

@@ -30,7 +30,7 @@ pub(super) async fn reserve_coins(
     reservations: &Reservations,
     stop: watch::Receiver<bool>,
 ) -> Result<(LoadClaim, Vec<Vec<OwnCoin>>), LocalnetError> {
-    let needed = plan.amount.checked_add(plan.fee).unwrap_or(Amount::MAX);
+    let needed = plan.cost_max();
     let reserve = async |groups_min| {
         let lists = coins_of(&peer.client, payers).await.map_err(|error| peer.error(error))?;
         let others = targets.iter().filter(|target| target.name != peer.name).take(OTHERS_MAX);

@@ -10,6 +10,7 @@ use std::time::Instant;
 use synod_ledger::{
     Amount, ChainId, IdMap, OutPoint, Output, Payment, SecretKey, Signature, Tx, TxId, TxInput,
 };
+use synod_scenario::padding;
 use tokio::sync::watch;
 
 use super::LoadPlan;
@@ -30,6 +31,8 @@ pub(super) struct Payers {
     chain: ChainId,
     wallets: Vec<(Output, SecretKey)>,
     fee: Amount,
+    /// The size to which payments are padded.
+    bytes: Option<u32>,
 }
 
 /// The signatures of chains of payments, each by the coin that its next payment spends.
@@ -39,7 +42,12 @@ pub(super) struct SignedAhead(IdMap<OutPoint, VecDeque<Signature>>);
 impl Payers {
     pub(super) fn new(chain: ChainId, keys: Vec<SecretKey>, plan: &LoadPlan) -> Self {
         let with_output = |key: SecretKey| (Output::plain(plan.amount, key.address()), key);
-        Self { chain, wallets: keys.into_iter().map(with_output).collect(), fee: plan.fee }
+        Self {
+            chain,
+            wallets: keys.into_iter().map(with_output).collect(),
+            fee: plan.fee,
+            bytes: plan.transaction_bytes,
+        }
     }
 
     /// The payment that spends these coins of one wallet, and its outputs. They must suffice.
@@ -105,18 +113,22 @@ impl Payers {
         let recipient = (payer + offset) % self.wallets.len();
         let (paid, _) = self.wallets[recipient];
         let sum = Amount::checked_sum(coins.iter().map(|coin| coin.amount))?;
-        let change = sum.checked_sub(paid.amount)?.checked_sub(self.fee)?;
+        let mut change = sum.checked_sub(paid.amount)?.checked_sub(self.fee)?;
         let input = |coin: &OwnCoin| TxInput {
             coin: coin.point,
             key: secret.public(),
             signature: Signature::NONE,
         };
         let outputs = [paid, Output { amount: change, ..*own }];
-        let payment = Payment {
+        let mut payment = Payment {
             chain: self.chain,
             inputs: coins.iter().map(input).collect(),
             outputs: outputs.into_iter().filter(|output| output.amount > Amount::ZERO).collect(),
         };
+        if let Some(bytes) = self.bytes {
+            // Without change, the recipient would pay for the padding.
+            change = padding::pad(&mut payment, bytes).filter(|_| change > Amount::ZERO)?;
+        }
         let tx = payment.digest();
         let coin =
             |index, amount, wallet| OwnCoin { point: OutPoint { tx, index }, amount, wallet };
@@ -171,6 +183,7 @@ mod tests {
             chain: ChainId::default(),
             wallets: vec![wallet(1), wallet(2)],
             fee: Amount(1),
+            bytes: None,
         };
         let mut coin = OwnCoin { point: OutPoint::default(), amount: Amount(18), wallet: 1 };
         let mut chain = Chain::new(&coin);

@@ -238,6 +238,7 @@ mod tests {
             clients: 1,
             amount: Amount(5),
             fee: Amount(1),
+            transaction_bytes: None,
             settle,
             waits_for_finality: false,
         }

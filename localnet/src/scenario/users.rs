@@ -57,11 +57,12 @@ impl Users {
             );
         }
         let keys = keys.try_into().unwrap_or_else(|_| unreachable!("each user has a key"));
+        let payer = Payer::with_keys(keys, plan.seed, &chain, &plan.load);
         let apis = network.indices().into_iter();
         Ok(Self {
             load: plan.load.clone(),
             arrivals: ArrivalSchedule::of(plan),
-            payer: Mutex::new(Payer::with_keys(keys, plan.seed, &chain, &plan.load)),
+            payer: Mutex::new(payer.padded_to(plan.transaction_bytes())),
             chain,
             rng: Mutex::new(Rng::new(plan.seed, 0, "load")),
             apis: apis.map(|it| network.client_with_timeout(it, ANSWER_TIME_MAX)).collect(),

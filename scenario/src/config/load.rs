@@ -2,6 +2,8 @@
 
 mod bundle;
 mod pace;
+#[cfg(test)]
+mod tests;
 
 use std::io;
 
@@ -13,7 +15,7 @@ use synod_sim::model::Span;
 
 use super::{ScenarioError, StopConfig, check_period};
 use crate::plan::Workload;
-use crate::{Clients, Load};
+use crate::{Clients, Load, padding};
 
 pub use bundle::Bundle;
 pub use pace::RateChange;
@@ -251,8 +253,8 @@ impl LoadConfig {
 
     /// The chosen size of a transaction, or else an upper bound for its inputs and outputs.
     pub(super) fn transaction_len(&self) -> u32 {
-        let own = PAYMENT_BYTES + self.inputs * INPUT_BYTES_MAX + self.outputs * OUTPUT_BYTES_MAX;
-        self.transaction_bytes.unwrap_or(own)
+        let unpadded = || *padding::sizes(self.inputs as usize, self.outputs as usize).start();
+        self.transaction_bytes.unwrap_or_else(unpadded)
     }
 }
 
@@ -282,15 +284,6 @@ const RATE_MAX: f64 = 1e6;
 
 /// The highest valid [`ClientsConfig::count`].
 const CLIENTS_MAX: u32 = 100_000;
-
-/// The id of the chain, and the numbers of inputs and outputs.
-const PAYMENT_BYTES: u32 = 15;
-
-/// An outpoint, a key and a signature, with the longest index.
-const INPUT_BYTES_MAX: u32 = 134;
-
-/// An address, a kind and the longest amount.
-const OUTPUT_BYTES_MAX: u32 = 31;
 
 const RATE_OR_CLIENTS: &str = "either `rate` (open loop) or `clients` (closed loop)";
 
