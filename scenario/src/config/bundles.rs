@@ -41,7 +41,10 @@ impl Scenario {
         let ChainConfig { coins, balance, fee_min, .. } = self.chain;
         let is_default = coins == ChainConfig::default().coins;
         let Some(load) = self.weighed_load().filter(|_| is_default) else { return coins };
-        let waiting = load.payments_until(self.stop.time).min(self.limits.payments.into());
+        // A file of times is not read yet, so it may fill a mempool.
+        let payments =
+            if load.times.is_some() { f64::INFINITY } else { load.payments_until(self.stop.time) };
+        let waiting = payments.min(self.limits.payments.into());
         let affordable = balance.0.0 / FEES_PER_COIN / fee_min.0.0.max(100);
         let needed = (waiting / f64::from(PEOPLE)).ceil() as u32;
         needed.min(affordable.try_into().unwrap_or(u32::MAX)).min(COINS_MAX).max(coins)
