@@ -1,6 +1,7 @@
 //! The six ordering protocols in simulated networks. They share one program, which saves five
 //! builds of the simulator.
 
+mod bundles;
 mod costs;
 mod faults;
 mod published;
