@@ -14,6 +14,7 @@ use synod_scenario::config::Retarget;
 use synod_scenario::overlay::compare::{Mode, SPAN};
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioError};
+use synod_sim::model::{Distribution, Span};
 
 pub use self::bound::MemoryBound;
 use crate::grid::{GridCell, Workload, cell_name, field_error};
@@ -87,9 +88,16 @@ impl MemoryNeed {
     /// The memory of a scenario with this many links at its end.
     pub fn of_scenario(scenario: &Scenario, links: u64) -> Self {
         let Growth { blocks, payments } = Growth::of(scenario);
-        let block_bytes = BLOCK_BYTES + BLOCK_BYTES_PER_PEER * f64::from(scenario.peers);
+        let engine = &scenario.chain.engine;
+        let validators = f64::from(engine.validator_count(scenario.peers));
+        let signers = if engine.about().is_final() { validators } else { 0.0 };
+        let block_bytes = BLOCK_BYTES
+            + BLOCK_BYTES_PER_PEER * f64::from(scenario.peers)
+            + BLOCK_BYTES_PER_VALIDATOR_PAIR * signers * signers;
         let outputs = scenario.load.as_ref().map_or(0, |load| load.outputs);
-        let payment_bytes = PAYMENT_BYTES + COIN_BYTES * f64::from(outputs);
+        let payment_bytes = PAYMENT_BYTES
+            + PAYMENT_BYTES_PER_VALIDATOR * validators
+            + COIN_BYTES * f64::from(outputs);
         Self::of_network(scenario, links).with("stop", "blocks", blocks, block_bytes).with(
             "load",
             "payments",
@@ -211,6 +219,7 @@ impl MemoryBound {
 /// How much a scenario's chain grows.
 struct Growth {
     blocks: f64,
+    /// A bundle of transactions is one payment.
     payments: f64,
 }
 
@@ -225,26 +234,40 @@ impl Growth {
             (Makers::Miners, Retarget::Lwma { .. }) => hash_rate.min(1.0),
             _ => 1.0,
         };
-        // Validators make a block when there is a payment, but each takes some round trips.
-        let rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(0.0);
+        let load_secs_until = |secs: f64| {
+            let Some(load) = &scenario.load else { return 0.0 };
+            let end = load.until.map_or(secs, |until| until.secs().min(secs));
+            (end - load.from.secs()).max(0.0)
+        };
+        let payments_until = |secs: f64| {
+            let end = Span::from_nanos((secs * 1e9) as u64);
+            scenario.load.as_ref().map_or(0.0, |load| load.payments_until(end))
+        };
+        let stop_secs = scenario.stop.time.secs();
+        // Validators make a block when there is a payment, but each takes a round trip at least.
         let blocks_per_sec = if has_votes {
-            rate.min(VOTED_BLOCKS_PER_SEC)
+            let rate = payments_until(stop_secs) / load_secs_until(stop_secs).max(1.0);
+            let delay = scenario.links.delay.as_ref().map(Distribution::mean_secs);
+            let round_trip = 2.0 * delay.unwrap_or(REGIONS_DELAY_SECS);
+            rate.min(1.0 / round_trip).min(VOTED_BLOCKS_PER_SEC_MAX)
         } else {
             blocks_per_block_time / chain.block_time.secs()
         };
         let blocks_max = scenario.stop.blocks.map_or(f64::INFINITY, |blocks| blocks as f64);
-        let secs = scenario.stop.time.secs().min(blocks_max / blocks_per_sec);
+        let secs = stop_secs.min(blocks_max / blocks_per_sec);
         let Some(load) = &scenario.load else {
             return Self { blocks: secs * blocks_per_sec, payments: 0.0 };
         };
-        let load_end = load.until.map_or(secs, |until| until.secs().min(secs));
-        let load_secs = (load_end - load.from.secs()).max(0.0);
-        let blocks = blocks_per_sec * if has_votes { load_secs } else { secs };
+        let blocks = blocks_per_sec * if has_votes { load_secs_until(secs) } else { secs };
         // Payments for which neither blocks nor mempools have room are refused and forgotten.
         let encoded_bytes = ENCODED_INPUT_BYTES + ENCODED_OUTPUT_BYTES * f64::from(load.outputs);
-        let room = blocks * f64::from(chain.block_bytes_max) / encoded_bytes
+        let tx_bytes = load.transaction_bytes.map_or(encoded_bytes, f64::from);
+        let weighed_bytes = tx_bytes * f64::from(load.bundle_size());
+        // Engines that only order fill their blocks by the encoded length.
+        let payment_bytes = if has_votes { encoded_bytes } else { weighed_bytes };
+        let room = blocks * f64::from(chain.block_bytes_max) / payment_bytes
             + f64::from(scenario.limits.payments);
-        Self { blocks, payments: (rate * load_secs).min(room) }
+        Self { blocks, payments: payments_until(secs).min(room) }
     }
 }
 
@@ -263,8 +286,12 @@ const COIN_BYTES: f64 = 100.0;
 const BLOCK_BYTES: f64 = 1_500.0;
 /// A block in one peer's tree and on its disk.
 const BLOCK_BYTES_PER_PEER: f64 = 150.0;
+/// Each validator keeps a certificate of its own for a final block, with the others' signatures.
+const BLOCK_BYTES_PER_VALIDATOR_PAIR: f64 = 140.0;
 /// An acknowledged payment without its outputs.
 const PAYMENT_BYTES: f64 = 1_500.0;
+/// What each validator keeps of a payment.
+const PAYMENT_BYTES_PER_VALIDATOR: f64 = 40.0;
 /// A peer's part in an overlay.
 const fn overlay_bytes(mode: Mode) -> f64 {
     match mode {
@@ -282,8 +309,10 @@ const QUERY_BYTES: f64 = 500.0;
 const SESSION_BYTES: f64 = 100.0;
 /// What the process of an idle node does not share with others.
 const REAL_PEER_BYTES: f64 = 5e6;
-/// The pace of validators on slow links.
-const VOTED_BLOCKS_PER_SEC: f64 = 1.0;
+/// On fast links, the timers of batches set the pace of validators.
+const VOTED_BLOCKS_PER_SEC_MAX: f64 = 10.0;
+/// The delay between continents.
+const REGIONS_DELAY_SECS: f64 = 0.1;
 /// A payment with one input in a block, without its outputs.
 const ENCODED_INPUT_BYTES: f64 = 140.0;
 const ENCODED_OUTPUT_BYTES: f64 = 30.0;
@@ -323,6 +352,20 @@ mod tests {
         ] {
             assert_eq!(refused(fields), field, "{fields}");
         }
+    }
+
+    #[test]
+    fn fifty_validators_need_about_what_was_measured_and_a_bundle_counts_once() {
+        let megabytes = |load: &str| {
+            let pbft = "chain.engine = { kind = 'pbft', validators = 50 }";
+            need(&format!("peers = 50\nstop.time = '10 s'\n{pbft}\nload = {load}")).bytes() / 1e6
+        };
+        // With links of 50 ms, these runs take 109 and 82 MB more than an empty one.
+        let busy = megabytes("{ rate = 1e3 }");
+        assert!((54.0..109.0).contains(&busy), "{busy}");
+        let quiet = megabytes("{ rate = 50.0 }");
+        assert!((27.0..82.0).contains(&quiet), "{quiet}");
+        assert_eq!(megabytes("{ rate = 5e4, bundle = 50 }"), busy);
     }
 
     #[test]
