@@ -4,6 +4,7 @@ mod assumptions;
 mod conditions;
 mod contest;
 mod opening;
+mod saturation;
 mod thresholds;
 mod unmeasured;
 
@@ -140,6 +141,7 @@ pub(crate) fn answer(
     }
     let mut cautions = cautions(summary, experiment, cells, &headline);
     cautions.extend(capacity_caution(summary, experiment, runs));
+    cautions.extend(saturation::cautions(summary, runs));
     let mut assumptions = assumptions::of(summary, experiment, cells);
     if manifest.origin.models != MODELS {
         cautions.push(
@@ -153,7 +155,9 @@ pub(crate) fn answer(
     let is_asked_for =
         |it: &&Metric| names.contains(&it.name) || experiment.show.contains(&it.name);
     let unmeasured = unmeasured::notes(summary, manifest.metrics.iter().filter(is_asked_for));
-    let notes = cautions.iter().cloned().chain(growths).chain(unmeasured).collect();
+    let saturated = saturation::notes(summary, runs);
+    let notes =
+        cautions.iter().cloned().chain(saturated).chain(growths).chain(unmeasured).collect();
     let of_contest = contest.as_ref().zip(compared).and_then(|(contest, axis)| {
         let lookup = Lookup::new(summary);
         ContestOpening { summary, contest, lookup, axis, reference: &reference }
@@ -282,7 +286,7 @@ fn capacity_caution(summary: &Summary, experiment: &Experiment, runs: &Runs<'_>)
     let highest = (0..summary.cells.len()).filter_map(undecided).reduce(f64::max)?;
     Some(format!(
         "The capacity is a lower bound{place}: at rates of up to {} a second, the wait neither \
-         settled nor reached its limit.",
+         settled nor reached its limit. That bound is the search's, not the protocol's.",
         words::number(highest)
     ))
 }

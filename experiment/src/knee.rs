@@ -15,7 +15,7 @@ mod wait;
 
 use synod_machine::Time;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::measure::{RunLog, Throughput};
+use synod_scenario::measure::{RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{ChainMetric, Figures};
 
 use crate::config::Knee;
@@ -29,6 +29,8 @@ pub struct KneeSearch {
     knee: f64,
     /// See [`RunRecord::undecided_rate`].
     undecided_rate: Option<f64>,
+    /// See [`RunRecord::knee_saturation`].
+    saturation: Option<Saturation>,
     curve: Vec<(f64, f64)>,
     carried: Vec<(f64, f64)>,
 }
@@ -40,6 +42,8 @@ pub struct Attempt {
     pub rate: f64,
     /// The end of its window.
     pub end: Time,
+    /// The number of transactions that one payment stands for.
+    pub bundle: u32,
 }
 
 impl Attempt {
@@ -51,17 +55,17 @@ impl Attempt {
         plan.stop.time = plan.stop.time + extension;
     }
 
-    /// A run of twice the length, unless it would have too many transactions.
+    /// A run of twice the length, unless it would have too many payments.
     fn doubled(self) -> Option<Self> {
         let end = Time(self.end.0.checked_mul(2)?);
-        let transactions = self.rate * end.since(Time::ZERO).as_secs_f64();
-        (transactions <= TRANSACTIONS_MAX).then_some(Self { end, ..self })
+        let payments = self.rate * end.since(Time::ZERO).as_secs_f64() / f64::from(self.bundle);
+        (payments <= PAYMENTS_MAX).then_some(Self { end, ..self })
     }
 }
 
-/// The search makes no run longer if it would then have more transactions. They need some hundred
-/// megabytes.
-const TRANSACTIONS_MAX: f64 = 500_000.0;
+/// The search makes no run longer if it would then have more payments. They need a gigabyte or
+/// two.
+const PAYMENTS_MAX: f64 = 500_000.0;
 
 /// Whether a network sustains a rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,11 +93,14 @@ impl KneeSearch {
     ) -> Result<Option<Self>, String> {
         let mut curve = Vec::new();
         let mut carried = Vec::new();
+        let mut saturations = Vec::new();
         let mut run_and_note = |attempt: Attempt| {
             let (log, figures) = run(attempt).map_err(Halt::Failed)?.ok_or(Halt::Stopped)?;
             // Of several runs at one rate, the last is the longest.
             curve.retain(|(rate, _)| *rate != attempt.rate);
             carried.retain(|(rate, _)| *rate != attempt.rate);
+            saturations.retain(|(rate, _)| *rate != attempt.rate);
+            saturations.push((attempt.rate, log.saturation.clone()));
             if let Ok(latency) = figures.get(ChainMetric::ClientLatencyP50) {
                 curve.push((attempt.rate, latency));
             }
@@ -103,7 +110,10 @@ impl KneeSearch {
         match search(config, first, &mut run_and_note) {
             Ok((knee, undecided_rate)) => {
                 let measured_rate = config.share * knee;
-                Ok(Some(Self { measured_rate, knee, undecided_rate, curve, carried }))
+                let failed = saturations.into_iter().filter(|(rate, _)| *rate > knee);
+                let first_failed = failed.min_by(|one, other| one.0.total_cmp(&other.0));
+                let saturation = first_failed.and_then(|(_, saturation)| saturation);
+                Ok(Some(Self { measured_rate, knee, undecided_rate, saturation, curve, carried }))
             }
             Err(Halt::Failed(reason)) => Err(reason),
             Err(Halt::Stopped) => Ok(None),
@@ -114,6 +124,7 @@ impl KneeSearch {
     pub fn add_to(self, record: &mut RunRecord) {
         record.figures.insert(ChainMetric::Knee.spec().name.to_owned(), self.knee);
         record.undecided_rate = self.undecided_rate;
+        record.knee_saturation = self.saturation;
         record.curve = self.curve;
         record.carried = self.carried;
     }
@@ -295,8 +306,15 @@ mod tests {
     }
 
     #[test]
+    fn the_budget_counts_a_bundle_once() {
+        let single = Attempt { rate: 50_000.0, end: Time::from_secs(20), bundle: 1 };
+        assert_eq!(single.doubled(), None);
+        assert!(Attempt { bundle: 4, ..single }.doubled().is_some());
+    }
+
+    #[test]
     fn a_stopped_search_returns_none_and_a_failed_run_returns_its_error() {
-        let first = Attempt { rate: 1.0, end: Time::from_secs(10) };
+        let first = Attempt { rate: 1.0, end: Time::from_secs(10), bundle: 1 };
         for committed in [None, Some(0.9)] {
             let knee = Knee { committed, ..Knee::default() };
             assert!(matches!(KneeSearch::run(&knee, first, |_| Ok(None)), Ok(None)));

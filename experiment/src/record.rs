@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use synod_machine::{MessageCount, Time};
 use synod_scenario::config::Arrivals;
 use synod_scenario::measure::waits::{Explanation, explain};
-use synod_scenario::measure::{MeasureParams, Measurement};
+use synod_scenario::measure::{CoreUse, MeasureParams, Measurement, Saturation};
 use synod_scenario::metrics::{AttackMetric, ChainMetric, Figures, MetricId, SearchMetric};
 use synod_scenario::{ScenarioPlan, Watch};
 
@@ -21,7 +21,7 @@ use crate::knee::{Attempt, KneeSearch};
 use crate::summary::{Metric, Platform, RunFailure};
 
 /// Above this [`ChainMetric::CoreWaitShare`], the times of a real run are not to be trusted.
-pub const CORE_WAIT_SHARE_MAX: f64 = 0.1;
+pub const CORE_WAIT_SHARE_MAX: f64 = CoreUse::WAIT_SHARE_MAX;
 
 /// The measurements of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -52,6 +52,12 @@ pub struct RunRecord {
     /// the search may make. The capacity may be that high.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undecided_rate: Option<f64>,
+    /// What was saturated within the window. Attacks, searches and early releases do not have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub saturation: Option<Saturation>,
+    /// The same at the lowest rate above the knee that its search has tried.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub knee_saturation: Option<Saturation>,
     /// See [`Experiment::explain`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
@@ -224,7 +230,7 @@ fn measure_scenario(
     };
     let mut knee = None;
     if let Some(config) = &experiment.knee {
-        let first = Attempt { rate: plan.load.rate, end: params.until };
+        let first = Attempt { rate: plan.load.rate, end: params.until, bundle: plan.bundle() };
         let search = KneeSearch::run(config, first, |attempt| {
             let mut plan = plan.clone();
             attempt.apply(&mut plan, first.end);
@@ -240,6 +246,7 @@ fn measure_scenario(
     }
     let Some((measurement, world)) = measure(plan, params.until)? else { return Ok(None) };
     let mut record = RunRecord::new(&measurement.figures, &measurement.log.sent);
+    record.saturation.clone_from(&measurement.log.saturation);
     record.payments = measurement.payments().iter().map(|it| (it.at, it.took)).collect();
     if let Some(knee) = knee {
         knee.add_to(&mut record);

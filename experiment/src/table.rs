@@ -49,6 +49,8 @@ pub fn json_lines(results: &Results) -> String {
             "figures": record.figures,
             "unmeasured": record.unmeasured,
             "sent": record.sent,
+            "saturation": record.saturation,
+            "knee_saturation": record.knee_saturation,
         });
         writeln!(text, "{line}").expect(WRITE_TO_STRING);
     }

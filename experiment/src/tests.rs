@@ -7,6 +7,7 @@ mod edits;
 mod grids;
 mod openings;
 mod runs;
+mod saturation;
 mod verdicts;
 
 /// Two consensus engines on four and eight peers, for a minute.

@@ -4,6 +4,7 @@
 mod clients;
 mod engine_log;
 mod fault_actions;
+mod limits;
 mod parts;
 mod payments;
 mod starts;
@@ -28,6 +29,7 @@ use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
 use self::engine_log::EngineLog;
+pub(crate) use self::limits::LimitLog;
 use self::starts::Starts;
 use crate::by_role::Roles;
 use crate::compat::ReleasedPlan;
@@ -121,6 +123,7 @@ pub struct Trial {
     /// Safety violations: two certified blocks at one height, and the peer that detected them.
     violations: Vec<(PeerId, SafetyViolation)>,
     pub(crate) engine_log: EngineLog,
+    pub(crate) limits: LimitLog,
     churn: Vec<(PeerId, ChurnSchedule)>,
     /// Peers that a fault action stopped. Churn does not start them.
     kept_down: BTreeSet<PeerId>,
@@ -183,6 +186,7 @@ impl Trial {
             replied: 0,
             violations: Vec::new(),
             engine_log: EngineLog::new(&plan.chain),
+            limits: LimitLog::default(),
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
             starts: Starts::new(plan.graph.peer_count()),
@@ -410,6 +414,7 @@ impl Trial {
                 if !self.plan.adversaries.contains_key(&peer) {
                     self.twins.on_progress(net, peer);
                 }
+                self.note_leader(net, peer, height);
                 self.on_committed_blocks(net, peer);
                 self.stop_if_done(net);
             }

@@ -11,6 +11,7 @@ mod client;
 mod formulas;
 mod latency;
 mod log;
+mod saturation;
 mod search;
 mod simulated;
 mod theory;
@@ -27,6 +28,8 @@ use synod_sim::{RunStatus, World};
 use self::formulas::Run;
 pub use self::latency::LatencyHistogram;
 pub use self::log::{LoggedBlock, LoggedTx, ProcessUsage, RunLog};
+use self::saturation::Sample;
+pub use self::saturation::{Bound, Busiest, CoreUse, Saturation};
 use self::simulated::SimulatedRun;
 pub use self::throughput::{Throughput, carried_per_second};
 pub(crate) use self::traffic::is_sent_per_transaction;
@@ -98,6 +101,7 @@ impl Measurement {
         }
         let mut samples = Vec::new();
         let mut cpu_times = Vec::new();
+        let mut loads = Vec::new();
         for until in [params.from, params.until, end] {
             loop {
                 let status = advance(&mut world, until, EVENTS_PER_REPORT)?;
@@ -111,9 +115,11 @@ impl Measurement {
             }
             samples.push(sent_so_far(&world));
             cpu_times.push(world.net().processor_time());
+            loads.push(Sample::of(&world));
         }
         let sent = sent_between(&samples[0], &samples[1]);
-        let measurement = Self::new(&world, params, energy, sent, cpu_times[1] - cpu_times[0]);
+        let mut measurement = Self::new(&world, params, energy, sent, cpu_times[1] - cpu_times[0]);
+        measurement.log.saturation = Some(Saturation::between(&world, &loads[0], &loads[1]));
         Ok(Some((measurement, world)))
     }
 
@@ -122,7 +128,10 @@ impl Measurement {
     pub fn so_far(world: &World<Trial>) -> Self {
         let cpu_time = world.net().processor_time();
         let params = MeasureParams::so_far(world);
-        Self::new(world, &params, &EnergyModel::default(), sent_so_far(world), cpu_time)
+        let energy = EnergyModel::default();
+        let mut measurement = Self::new(world, &params, &energy, sent_so_far(world), cpu_time);
+        measurement.log.saturation = Some(Saturation::so_far(world));
+        measurement
     }
 
     /// The window's payments, in order of time. A bundle is one of them.

@@ -130,7 +130,7 @@ mod tests {
     /// A server that commits 100 transactions a second, each 2 s after its turn. It refuses those
     /// that would wait longer than `queue_max` seconds for their turn.
     fn server(queue_max: f64) -> impl FnMut(Attempt) -> Result<RunLog, Halt> {
-        move |Attempt { rate, end }| {
+        move |Attempt { rate, end, .. }| {
             let mut transactions = Vec::new();
             let mut free_at: f64 = 0.0;
             for due in (0..).map(|number| f64::from(number) / rate).take_while(|it| at(*it) < end) {
@@ -152,7 +152,11 @@ mod tests {
     fn the_verdict_on_a_rate_does_not_depend_on_the_first_window() {
         for seconds in [1.0, 5.0, 20.0, 160.0] {
             let verdicts = [10.0, 99.0, 105.0, 300.0].map(|rate| {
-                judge(Attempt { rate, end: at(seconds) }, 10.0, &mut server(f64::INFINITY))
+                judge(
+                    Attempt { rate, end: at(seconds), bundle: 1 },
+                    10.0,
+                    &mut server(f64::INFINITY),
+                )
             });
             let expected = [Verdict::Holds, Verdict::Holds, Verdict::Fails, Verdict::Fails];
             assert_eq!(verdicts, expected.map(Ok), "{seconds} s");
@@ -161,21 +165,23 @@ mod tests {
 
     #[test]
     fn a_short_queue_that_refuses_transactions_does_not_sustain_their_rate() {
-        let first = Attempt { rate: 150.0, end: at(100.0) };
+        let first = Attempt { rate: 150.0, end: at(100.0), bundle: 1 };
         assert_eq!(judge(first, 10.0, &mut server(0.5)), Ok(Verdict::Fails));
     }
 
     #[test]
     fn a_wait_that_still_grows_at_the_end_of_the_budget_is_undecided() {
-        let first = Attempt { rate: 1_000.0, end: at(200.0) };
+        let first = Attempt { rate: 1_000.0, end: at(200.0), bundle: 1 };
         assert_eq!(judge(first, 1e6, &mut server(f64::INFINITY)), Ok(Verdict::Undecided));
     }
 
     #[test]
     fn the_default_limit_is_five_waits_at_a_low_load_whatever_the_first_attempt() {
         for (rate, seconds) in [(1.0, 20.0), (100.0, 1.0), (100.0, 150.0), (3_000.0, 20.0)] {
-            let limit =
-                default_limit(Attempt { rate, end: at(seconds) }, &mut server(f64::INFINITY));
+            let limit = default_limit(
+                Attempt { rate, end: at(seconds), bundle: 1 },
+                &mut server(f64::INFINITY),
+            );
             let limit = limit.expect("the server is steady at a low rate");
             assert!((limit - 10.05).abs() < 0.5, "{limit} from {rate} for {seconds} s");
         }

@@ -60,20 +60,22 @@ impl Runner for RealPeers {
         let started_at = Instant::now();
         let measure = |attempt| self.measure(experiment, cell, seed, attempt, stop);
         let end = Time(cell.window.warm_up.nanos()) + cell.window.duration.duration();
+        let at_rate = |rate| Attempt { rate, end, bundle: 1 };
         let mut knee = None;
         if let Some((config, scenario)) = experiment.knee.as_ref().zip(cell.scenario()) {
             let rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
             let run = |attempt| Ok(measure(Some(attempt))?.map(|it| (it.log, it.figures)));
-            let Some(search) = KneeSearch::run(config, Attempt { rate, end }, run)? else {
+            let Some(search) = KneeSearch::run(config, at_rate(rate), run)? else {
                 return Ok(None);
             };
             knee = Some(search);
         }
-        let attempt = knee.as_ref().map(|knee| Attempt { rate: knee.measured_rate, end });
+        let attempt = knee.as_ref().map(|knee| at_rate(knee.measured_rate));
         let Some(Measured { log, figures }) = measure(attempt)? else { return Ok(None) };
         let mut record = RunRecord::new(&figures, &log.sent);
         record.cell.clone_from(&cell.values);
         record.seed = seed;
+        record.saturation.clone_from(&log.saturation);
         if let Some(knee) = knee {
             knee.add_to(&mut record);
         }

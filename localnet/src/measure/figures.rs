@@ -7,7 +7,7 @@ use synod_ledger::{Height, TxId};
 use synod_machine::Time;
 use synod_scenario::ScenarioPlan;
 use synod_scenario::energy::EnergyModel;
-use synod_scenario::measure::{LoggedBlock, LoggedTx, RunLog, Throughput};
+use synod_scenario::measure::{LoggedBlock, LoggedTx, RunLog, Saturation, Throughput};
 use synod_scenario::metrics::Figures;
 
 use super::costs::Counters;
@@ -58,6 +58,7 @@ pub(super) fn of_chain(
     log.blocks = blocks(seen);
     log.reorganisation_depth = seen.reorganisation_depth;
     log.throughput = Throughput::BetweenCommits;
+    log.saturation = Saturation::of_processes(&usage);
     Measured { figures: Figures::of_real_run(&log, &usage, plan, energy), log }
 }
 

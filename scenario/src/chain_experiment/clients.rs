@@ -31,7 +31,7 @@ impl Trial {
             return;
         }
         let retry_at = net.now() + clients.retry;
-        let Some(PaymentOrder { tx, .. }) = self.payer.next_payment(&self.plan.chain) else {
+        let Some(PaymentOrder { tx, .. }) = self.next_payment() else {
             return net.alarm(retry_at, Alarm::Client(client));
         };
         let id = tx.id();

@@ -21,8 +21,7 @@ impl Trial {
         if let Some(next) = self.arrivals.after(net.now(), &mut self.rng) {
             net.alarm(next, Alarm::Pay);
         }
-        let Some(PaymentOrder { tx, conflicting }) = self.payer.next_payment(&self.plan.chain)
-        else {
+        let Some(PaymentOrder { tx, conflicting }) = self.next_payment() else {
             return;
         };
         self.submit(net, tx);
@@ -98,6 +97,7 @@ impl Trial {
             }
             Err(error) => {
                 self.payer.on_refused(&tx.id());
+                self.limits.on_refused(&error);
                 let reason = match error {
                     SubmitError::Halted { .. } => "halted",
                     SubmitError::Loading => "loading",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use synod_ledger::{Bundling, Height, SignatureCount};
 use synod_machine::{MessageCount, Time};
 
-use super::{LatencyHistogram, Throughput, ratio, secs};
+use super::{LatencyHistogram, Saturation, Throughput, ratio, secs};
 use crate::metrics::Figure;
 
 /// The transactions, blocks and counters of a simulated or real run.
@@ -32,6 +32,8 @@ pub struct RunLog {
     pub cpu_seconds: Option<f64>,
     /// The estimator of the metric `payments_per_second`.
     pub throughput: Throughput,
+    /// What was saturated within the window, if the backend has measured that.
+    pub saturation: Option<Saturation>,
 }
 
 /// The times of a transaction.

@@ -50,6 +50,7 @@ impl<'a> SimulatedRun<'a> {
             sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
             cpu_seconds: (!cpu_time.is_zero()).then(|| secs(cpu_time)),
             throughput: Throughput::InWindow,
+            saturation: None,
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::escape;
-use synod_scenario::measure::Measurement;
+use synod_scenario::measure::{Measurement, Saturation};
 use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread, Trial};
@@ -36,6 +36,12 @@ pub(super) struct RunReport {
     /// Why the validators made no blocks at the end, if they were kept from it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stalled: Option<String>,
+    /// What was saturated in words, and why the figures may not be the protocol's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) saturated: Option<String>,
+    /// The same in figures. Both are missing if the run has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) saturation: Option<Saturation>,
     /// What the searches found and cost, for each overlay.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) searches: Vec<SearchResults>,
@@ -87,6 +93,8 @@ impl RunReport {
             failed: None,
             outcome: None,
             stalled: None,
+            saturated: None,
+            saturation: None,
             searches: Vec::new(),
             figures: None,
             has_chain: file.scenario.chain.enabled,
@@ -97,6 +105,9 @@ impl RunReport {
     pub(super) fn measure(&mut self, world: &World<Trial>) {
         self.searches = world.experiment().search_results(world.net());
         self.figures = self.has_chain.then(|| Measurement::so_far(world).figures);
+        let saturation = Saturation::so_far(world);
+        self.saturated = Some(saturated(&saturation, &[]));
+        self.saturation = Some(saturation);
     }
 
     pub(super) fn json(&self) -> String {
@@ -145,6 +156,7 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
         }
         runs => {
             shell.print(&runs_table(shell, runs));
+            saturation_lines(runs).iter().for_each(|line| shell.print(line));
             let all = runs.iter().flat_map(|run| run.searches.iter().map(|it| (run.seed, it)));
             searches::table(shell, all).iter().for_each(|table| shell.print(&format!("\n{table}")));
         }
@@ -173,6 +185,11 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
         format!("rejects    {}", format_counts(&outcome.rejects, "none")),
         format!("lost       {} messages", outcome.messages_lost),
     ]);
+    lines.extend(
+        run.saturated
+            .iter()
+            .map(|words| format!("saturated  {}", words.replace("; ", ";\n           "))),
+    );
     let counted = (!outcome.engine_events.is_empty())
         .then(|| format!("engine     {}", format_counts(&outcome.engine_events, "")));
     lines.extend(counted.into_iter().chain([String::new()]));
@@ -205,6 +222,31 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
     let blocks = rate(cost.node_blocks, cost.node_blocks_per_second);
     lines.extend(run.has_chain.then(|| format!("blocks     {blocks} processed by all peers")));
     lines.join("\n")
+}
+
+/// What was saturated in a run and in those that are like it, and whether a bound was the limit.
+fn saturated(run: &Saturation, alike: &[&Saturation]) -> String {
+    let words = run.describe_with(alike.iter().copied());
+    match run.caution() {
+        Some(reason) => format!("{words}; the figures are not the protocol's: {reason}"),
+        None => words,
+    }
+}
+
+/// A line for each group of runs in which the same was saturated.
+fn saturation_lines(runs: &[RunReport]) -> Vec<String> {
+    let mut groups: Vec<Vec<&Saturation>> = Vec::new();
+    for run in runs.iter().filter_map(|run| run.saturation.as_ref()) {
+        let is_like = |other: &Saturation| run.is_like(other) && run.caution() == other.caution();
+        match groups.iter_mut().find(|group| is_like(group[0])) {
+            Some(group) => group.push(run),
+            None => groups.push(vec![run]),
+        }
+    }
+    let line = |group: &Vec<&Saturation>| {
+        format!("saturated in {} of them: {}", group.len(), saturated(group[0], group))
+    };
+    groups.iter().map(line).collect()
 }
 
 fn chain_lines(outcome: &Outcome) -> Vec<String> {

@@ -1,0 +1,74 @@
+//! What a run counts so that its report can say [what limited it](crate::measure::Saturation).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use synod_consensus::SubmitError;
+use synod_ledger::Height;
+use synod_machine::{PeerId, Reject, Time};
+use synod_sim::NetOf;
+
+use super::{FullPeers, Trial};
+use crate::measure::Bound;
+use crate::payer::PaymentOrder;
+
+/// Totals since the start of a run. They count simulated payments.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LimitLog {
+    /// The payments that were due.
+    pub(crate) due: u64,
+    /// Those that a bound has stopped.
+    pub(crate) stopped: BTreeMap<Bound, u64>,
+    /// For how long each earlier leader has led.
+    terms: BTreeMap<PeerId, Duration>,
+    /// The present leader, and when it became known.
+    leader: Option<(PeerId, Time)>,
+    /// The greatest height at which the leader was looked up.
+    height: Height,
+}
+
+impl LimitLog {
+    /// For how long each peer has led until now.
+    pub(crate) fn terms(&self, now: Time) -> BTreeMap<PeerId, Duration> {
+        let mut terms = self.terms.clone();
+        if let Some((leader, since)) = self.leader {
+            *terms.entry(leader).or_default() += now.since(since);
+        }
+        terms
+    }
+
+    pub(super) fn on_refused(&mut self, error: &SubmitError) {
+        let bound = match error {
+            SubmitError::TooMany { .. } => Bound::Unconfirmed,
+            SubmitError::Tx(error) if error.reason() == Reject::TxPoolFull => Bound::Mempool,
+            SubmitError::Halted { .. } | SubmitError::Loading | SubmitError::Tx(_) => return,
+        };
+        *self.stopped.entry(bound).or_default() += 1;
+    }
+}
+
+impl Trial {
+    /// Makes the payment that is due, unless the users lack the coins.
+    pub(super) fn next_payment(&mut self) -> Option<PaymentOrder> {
+        let order = self.payer.next_payment(&self.plan.chain);
+        self.limits.due += 1;
+        if order.is_none() {
+            *self.limits.stopped.entry(Bound::Coins).or_default() += 1;
+        }
+        order
+    }
+
+    /// Asks the first peer that reaches a height who the leader is.
+    pub(super) fn note_leader(&mut self, net: &NetOf<Self>, peer: PeerId, height: Height) {
+        let limits = &mut self.limits;
+        if height <= limits.height {
+            return;
+        }
+        limits.height = height;
+        if let Some((leader, since)) = limits.leader {
+            *limits.terms.entry(leader).or_default() += net.now().since(since);
+        }
+        let leader = net.full_peer(peer).and_then(|it| it.replica().engine_state().leader);
+        limits.leader = leader.map(|leader| (PeerId(leader.0.into()), net.now()));
+    }
+}

@@ -1,0 +1,121 @@
+//! Finds the [`Saturation`] of a simulated run.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use synod_machine::{PeerId, Time};
+use synod_sim::{BusyShare, BusyTimes, Resource, World};
+
+use super::{Bound, Busiest, Saturation};
+use crate::chain_experiment::LimitLog;
+use crate::measure::ratio;
+use crate::{Found, Trial};
+
+/// The totals of a run at one moment. The default is its start.
+#[derive(Default)]
+pub(in crate::measure) struct Sample {
+    at: Time,
+    busy: BusyTimes,
+    limits: LimitLog,
+}
+
+impl Sample {
+    pub(in crate::measure) fn of(world: &World<Trial>) -> Self {
+        let limits = world.experiment().limits.clone();
+        Self { at: world.net().now(), busy: world.net().busy_times(), limits }
+    }
+}
+
+impl Saturation {
+    /// That of a run from its beginning until now.
+    pub fn so_far(world: &World<Trial>) -> Self {
+        Self::between(world, &Sample::default(), &Sample::of(world))
+    }
+
+    pub(in crate::measure) fn between(world: &World<Trial>, first: &Sample, last: &Sample) -> Self {
+        let chain = world.experiment().chain();
+        let shares = last.busy.shares_since(&first.busy);
+        let leader = leader(first, last);
+        let kinds = shares.chunk_by(|one, other| one.resource == other.resource);
+        let mut busy = Vec::from_iter(kinds.map(|shares| busiest(world, shares, leader)));
+        busy.sort_by(|one, other| other.share.total_cmp(&one.share));
+
+        let mut blocks = world.experiment().observed().main_chain().split_off(1);
+        blocks.retain(|block| (first.at..=last.at).contains(&block.at));
+        let full_share = |size: fn(&Found) -> usize, size_max: usize| {
+            let is_full = |it: &Found| it.payments > 0 && size(it) as f64 >= FULL * size_max as f64;
+            let full = blocks.iter().filter(|block| is_full(block)).count();
+            ratio(full as f64, blocks.len() as f64).unwrap_or(0.0)
+        };
+        let batch_max = chain.pbft().map(|rule| rule.params().batch_max as usize);
+        Self {
+            busy,
+            full_blocks: full_share(|block| block.bytes, chain.rules().payload_bytes_max()),
+            full_batches: batch_max.map_or(0.0, |max| full_share(|block| block.payments, max)),
+            bounds: bounds(&first.limits, &last.limits),
+            cores: None,
+        }
+    }
+}
+
+/// A block with this share of the greatest size counts as full.
+const FULL: f64 = 0.95;
+
+/// The peer that has led for most of the time.
+fn leader(first: &Sample, last: &Sample) -> Option<PeerId> {
+    let before: BTreeMap<PeerId, Duration> = first.limits.terms(first.at);
+    let mut terms = last.limits.terms(last.at).into_iter();
+    let term = terms.find(|(peer, term)| {
+        let term = term.saturating_sub(before.get(peer).copied().unwrap_or_default());
+        2 * term > last.at.since(first.at)
+    });
+    term.map(|(peer, _)| peer)
+}
+
+/// Names the greatest of the shares of one kind, which are sorted by peer.
+fn busiest(world: &World<Trial>, shares: &[BusyShare], leader: Option<PeerId>) -> Busiest {
+    let greater =
+        |one: BusyShare, other: BusyShare| if other.share > one.share { other } else { one };
+    let mut top = shares.iter().copied().fold(shares[0], greater);
+    let alike = Vec::from_iter(shares.iter().filter(|it| it.share >= ALIKE * top.share));
+    let find = |peer: PeerId| {
+        let index = alike.binary_search_by_key(&peer, |it| it.peer).ok()?;
+        Some(*alike[index])
+    };
+    let net = world.net();
+    let are_alike = |count: usize| {
+        let online = || net.peers().take(count).filter(|peer| net.is_up(*peer));
+        online().count() > 1 && online().all(|peer| find(peer).is_some())
+    };
+    let validators = world.experiment().chain().genesis().engine.validators().len();
+    let name = top.resource.name();
+    let place = if top.resource == Resource::SharedCores {
+        format!("the {name}")
+    } else if validators < net.len() && are_alike(net.len()) {
+        format!("all peers' {name}s")
+    } else if are_alike(validators) {
+        format!("all validators' {name}s")
+    } else if let Some(of_leader) = leader.and_then(find).filter(|it| it.share >= top.share - TIE) {
+        top = of_leader;
+        format!("the leader's {name}")
+    } else if alike.len() > 1 {
+        format!("the {name}s of peer {} and {} more", top.peer.0, alike.len() - 1)
+    } else {
+        format!("the {name} of peer {}", top.peer.0)
+    };
+    Busiest { resource: top.resource, peer: top.peer.0, place, share: top.share }
+}
+
+/// A resource with this part of the greatest share is as busy.
+const ALIKE: f64 = 0.9;
+/// The leader is named even if another peer's share is greater by so little.
+const TIE: f64 = 0.01;
+
+fn bounds(first: &LimitLog, last: &LimitLog) -> Vec<Bound> {
+    let due = last.due - first.due;
+    let is_limit = |(bound, count): &(&Bound, &u64)| {
+        let stopped = **count - first.stopped.get(*bound).copied().unwrap_or(0);
+        stopped > 0 && 100 * stopped >= due
+    };
+    last.stopped.iter().filter(is_limit).map(|(bound, _)| *bound).collect()
+}
