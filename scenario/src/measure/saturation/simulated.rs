@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use synod_consensus::Chain;
 use synod_machine::{PeerId, Time};
 use synod_sim::{BusyShare, BusyTimes, Resource, World};
 
@@ -42,24 +43,40 @@ impl Saturation {
 
         let mut blocks = world.experiment().observed().main_chain().split_off(1);
         blocks.retain(|block| (first.at..=last.at).contains(&block.at));
-        let full_share = |size: fn(&Found) -> usize, size_max: usize| {
-            let is_full = |it: &Found| it.payments > 0 && size(it) as f64 >= FULL * size_max as f64;
-            let full = blocks.iter().filter(|block| is_full(block)).count();
-            ratio(full as f64, blocks.len() as f64).unwrap_or(0.0)
+        let count = blocks.len();
+        blocks.retain(|block| block.payments > 0);
+        let share_of = |is_full: fn(&Found, &Chain) -> bool| {
+            let full = blocks.iter().filter(|block| is_full(block, chain)).count();
+            ratio(full as f64, count as f64).unwrap_or(0.0)
         };
-        let batch_max = chain.pbft().map(|rule| rule.params().batch_max as usize);
         Self {
             busy,
-            full_blocks: full_share(|block| block.bytes, chain.rules().payload_bytes_max()),
-            full_batches: batch_max.map_or(0.0, |max| full_share(|block| block.payments, max)),
+            full_blocks: share_of(has_most_bytes),
+            full_batches: share_of(has_most_transactions),
             bounds: bounds(&first.limits, &last.limits),
             cores: None,
         }
     }
 }
 
-/// A block with this share of the greatest size counts as full.
-const FULL: f64 = 0.95;
+/// Whether a block has no room for one more payment like its own.
+fn has_most_bytes(block: &Found, chain: &Chain) -> bool {
+    let payments = (block.payments / chain.bundling().transactions(1)).max(1);
+    let bytes_max = chain.rules().params.block_bytes_max as usize;
+    let votes_max = VOTE_BYTES_MAX * chain.genesis().engine.validators().len();
+    // The limit does not hold for the bundles in the blocks that are derived from an order.
+    let is_limited = payments == 1 || block.bytes <= bytes_max + votes_max;
+    is_limited && block.bytes + block.bytes / payments > chain.rules().payload_bytes_max()
+}
+
+/// More than a validator's part of a certificate.
+const VOTE_BYTES_MAX: usize = 100;
+
+/// Whether one more payment would exceed pBFT's `batch-max`.
+fn has_most_transactions(block: &Found, chain: &Chain) -> bool {
+    let with_one_more = block.payments + chain.bundling().transactions(1);
+    chain.pbft().is_some_and(|rule| with_one_more > rule.params().batch_max as usize)
+}
 
 /// The peer that has led for most of the time.
 fn leader(first: &Sample, last: &Sample) -> Option<PeerId> {
