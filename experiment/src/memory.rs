@@ -65,7 +65,7 @@ struct Part {
 impl MemoryNeed {
     /// The memory in which a scenario with this many links starts.
     pub fn of_network(scenario: &Scenario, links: u64) -> Self {
-        let coins = f64::from(scenario.chain.coins) * f64::from(PEOPLE);
+        let coins = f64::from(scenario.coins()) * f64::from(PEOPLE);
         let named = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
         let modes = named.filter_map(|name| name.parse().ok()).chain(scenario.gossip.table());
         let overlays: f64 = BTreeSet::from_iter(modes).into_iter().map(overlay_bytes).sum();

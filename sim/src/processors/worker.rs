@@ -45,7 +45,10 @@ impl<P: Protocol> WorkerQueue<P> {
     }
 
     pub(crate) fn drop_messages_from(&mut self, sender: PeerId) {
-        let is_dropped = |delayed: &DelayedInput<P>| matches!(delayed.input, Input::Message { from, .. } if from == sender);
+        let is_dropped = |delayed: &DelayedInput<P>| {
+            let Input::Message { from, .. } = &delayed.input else { return false };
+            *from == sender
+        };
         self.waiting.retain(|(delayed, _)| !is_dropped(delayed));
         self.current.take_if(|delayed| is_dropped(delayed));
     }
