@@ -18,6 +18,11 @@ impl Authors {
         self.0 != before
     }
 
+    #[inline]
+    pub(crate) fn contains(self, author: ValidatorId) -> bool {
+        self.0 & bit(author) != 0
+    }
+
     /// The members that `other` lacks, in their order.
     #[inline]
     pub(crate) fn without(self, other: Self) -> impl Iterator<Item = ValidatorId> {

@@ -65,7 +65,7 @@ impl<D> Dag<D> {
 
     /// The vertices of a round and author.
     pub(crate) fn at(&self, round: u64, author: ValidatorId) -> impl Iterator<Item = &Vertex<D>> {
-        self.vertices.at(round, author).map(|stored| &stored.vertex)
+        self.vertices.at(round, author).map(|(_, stored)| &stored.vertex)
     }
 
     /// The vertices of all earlier rounds, the oldest first.
@@ -85,24 +85,32 @@ impl<D> Dag<D> {
     pub(crate) fn history(&self, last: &[Ref]) -> Vec<&Vertex<D>> {
         let mut open: BTreeSet<&Ref> = last.iter().filter(|it| !self.decided.covers(it)).collect();
         let mut history = Vec::new();
-        // The vertices of a round have mostly the same parents. For these authors, the round before
-        // has nothing left to find.
-        let mut exhausted = Authors::default();
-        let mut round = 0;
+        let available = open.iter().rev().find(|reference| self.vertices.contains(reference));
+        let top = available.map_or(0, |reference| reference.round);
+        // The vertices of a round have mostly the same parents. For each round from the top down,
+        // these are the authors of whom nothing is left to find.
+        let mut exhausted: Vec<Authors> = Vec::new();
         // Parents are of earlier rounds, so no vertex comes twice.
         while let Some(reference) = open.pop_last() {
             let Some(vertex) = self.get(reference) else { continue };
-            if vertex.round != round {
-                round = vertex.round;
-                exhausted = Authors::default();
-            }
-            for parent in vertex.parents_except(exhausted) {
+            let before = exhausted.get((top - vertex.round) as usize + 1);
+            for parent in vertex.parents_except(before.copied().unwrap_or_default()) {
                 let is_ordered = self.decided.covers(parent);
+                if is_ordered && parent.round + 1 < vertex.round {
+                    continue;
+                }
+                let depth = (top - parent.round) as usize;
+                if exhausted.len() <= depth {
+                    exhausted.resize(depth + 1, Authors::default());
+                }
+                if exhausted[depth].contains(parent.author) {
+                    continue;
+                }
                 if !is_ordered {
                     open.insert(parent);
                 }
-                if parent.round + 1 == round && (is_ordered || !self.has_twin(parent)) {
-                    exhausted.insert(parent.author);
+                if is_ordered || !self.has_twin(parent) {
+                    exhausted[depth].insert(parent.author);
                 }
             }
             history.push(vertex);
@@ -132,7 +140,7 @@ impl<D> Dag<D> {
 
     /// Whether another vertex of the same round and author is here.
     fn has_twin(&self, reference: &Ref) -> bool {
-        self.at(reference.round, reference.author).any(|vertex| vertex.reference() != *reference)
+        self.vertices.at(reference.round, reference.author).any(|(other, _)| other != reference)
     }
 }
 

@@ -68,14 +68,14 @@ impl<T> RefMap<T> {
         removed
     }
 
-    /// The values of a round and author.
-    pub(crate) fn at(&self, round: u64, author: ValidatorId) -> impl Iterator<Item = &T> {
+    /// The entries of a round and author.
+    pub(crate) fn at(&self, round: u64, author: ValidatorId) -> impl Iterator<Item = &(Ref, T)> {
         let rest = self
             .rounds
             .get(&round)
             .map_or(&[][..], |round| &round.entries[round.authors.count_before(author)..]);
         let rest = rest.iter().skip_while(move |(reference, _)| reference.author < author);
-        rest.take_while(move |(reference, _)| reference.author == author).map(|(_, value)| value)
+        rest.take_while(move |(reference, _)| reference.author == author)
     }
 
     /// The entries of all earlier rounds.
@@ -137,7 +137,7 @@ mod tests {
             }
             let Ref { round, author, .. } = draw();
             let at = model.iter().filter(|(it, _)| (it.round, it.author) == (round, author));
-            assert!(map.at(round, author).eq(at.map(|(_, value)| value)), "step {step}");
+            assert!(map.at(round, author).map(|(it, value)| (it, value)).eq(at), "step {step}");
             assert!(map.keys().eq(model.keys()), "step {step}");
             assert!(model.iter().all(|(it, value)| map.get(it) == Some(value)), "step {step}");
             let other = draw();
