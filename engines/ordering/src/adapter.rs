@@ -371,8 +371,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
         self.core.maker.take_new_payments(self.me, validators, self.host);
         self.advance(protocol, mischief);
-        while let Some(endorsement) = self.core.blocks.execute_next(self.me, self.host) {
-            self.host.broadcast(MessageOf::<P>::Endorsement(endorsement));
+        for endorsements in self.core.blocks.execute(self.me, self.host).chunks(RESENT_MAX) {
+            self.host.broadcast(MessageOf::<P>::Endorsement(endorsements.into()));
         }
         if let Some(block) = self.core.blocks.next_certified(self.quorum()) {
             debug_assert!(self.is_certified(&block), "a validator must verify each endorsement");

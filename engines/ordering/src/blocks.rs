@@ -63,6 +63,8 @@ pub(crate) struct Blocks {
     /// This validator's latest, the newest first. Others may need them after it has the
     /// certificate.
     own: VecDeque<Endorsement>,
+    /// How many of these were made together, the last time.
+    last_executed_count: usize,
     /// The batches of executed commits, each with the height of the last block by then.
     executed: VecDeque<(Height, Batch)>,
 }
@@ -76,13 +78,19 @@ impl Blocks {
         self.own.iter().take_while(|own| own.0.height > height).cloned().collect()
     }
 
-    /// Executes the next block, if there is one, and signs it. Returns that endorsement and the one
-    /// before, so that a single lost message does not hold up all later blocks.
-    pub(crate) fn execute_next(
-        &mut self,
-        me: ValidatorId,
-        cx: &mut Context<'_>,
-    ) -> Option<Arc<[Endorsement]>> {
+    /// Executes and signs the blocks that are due. Returns these endorsements and those of the last
+    /// time, so that a single lost message does not hold up all later blocks.
+    pub(crate) fn execute(&mut self, me: ValidatorId, cx: &mut Context<'_>) -> Vec<Endorsement> {
+        let count = core::iter::from_fn(|| self.execute_next(me, cx)).count();
+        if count == 0 {
+            return Vec::new();
+        }
+        let repeated = core::mem::replace(&mut self.last_executed_count, count);
+        self.own.iter().take(count + repeated).cloned().collect()
+    }
+
+    /// Returns `None` if no block is due.
+    fn execute_next(&mut self, me: ValidatorId, cx: &mut Context<'_>) -> Option<()> {
         while self.uncertified.len() < UNCERTIFIED_MAX {
             let commit = self.commits.front()?;
             let last = &self.position.frontier;
@@ -106,7 +114,7 @@ impl Blocks {
             };
             let executed = cx.execute(selection, commit.stamp, &self.position);
             self.endorse(me, executed, cx);
-            return Some(self.own.iter().take(2).cloned().collect());
+            return Some(());
         }
         None
     }
