@@ -98,7 +98,11 @@ impl MemoryNeed {
         let payment_bytes = PAYMENT_BYTES
             + PAYMENT_BYTES_PER_VALIDATOR * validators
             + COIN_BYTES * f64::from(outputs);
-        Self::of_network(scenario, links).with("stop", "blocks", blocks, block_bytes).with(
+        let has_dag = payments > 0.0 && engine.about().votes.contains(&"vertex");
+        let dags = if has_dag { validators } else { 0.0 };
+        let dag_bytes = DAG_BYTES_PER_VALIDATOR_PAIR * validators * validators;
+        let network = Self::of_network(scenario, links).with("peers", "DAGs", dags, dag_bytes);
+        network.with("stop", "blocks", blocks, block_bytes).with(
             "load",
             "payments",
             payments,
@@ -288,6 +292,8 @@ const BLOCK_BYTES: f64 = 1_500.0;
 const BLOCK_BYTES_PER_PEER: f64 = 150.0;
 /// Each validator keeps a certificate of its own for a final block, with the others' signatures.
 const BLOCK_BYTES_PER_VALIDATOR_PAIR: f64 = 140.0;
+/// A validator of a DAG stores some rounds of vertices, each with a parent by every validator.
+const DAG_BYTES_PER_VALIDATOR_PAIR: f64 = 500.0;
 /// An acknowledged payment without its outputs.
 const PAYMENT_BYTES: f64 = 1_500.0;
 /// What each validator keeps of a payment.
