@@ -41,7 +41,7 @@ pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError
 pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, ExperimentError> {
     let mut warnings = BTreeSet::new();
     for cell in cells.iter().filter(|cell| !cell.files.is_empty()) {
-        warnings.extend(cell.plan(seed).map_err(ExperimentError::Empty)?.warnings().to_vec());
+        warnings.extend(cell.plan(seed, None).map_err(ExperimentError::Empty)?.warnings().to_vec());
     }
     Ok(warnings)
 }
@@ -67,9 +67,13 @@ impl GridCell {
         Ok(self.files.get(name).ok_or(io::ErrorKind::NotFound)?.to_string())
     }
 
-    /// The plan of the cell's scenario.
-    pub(crate) fn plan(&self, seed: u64) -> Result<ScenarioPlan, String> {
-        let scenario = self.scenario().ok_or("the cell has no scenario")?;
+    /// The plan of the cell's scenario, with another rate if one is given. Its bundles and coins
+    /// follow that rate.
+    pub(crate) fn plan(&self, seed: u64, rate: Option<f64>) -> Result<ScenarioPlan, String> {
+        let mut scenario = self.scenario().ok_or("the cell has no scenario")?.clone();
+        if let Some(load) = &mut scenario.load {
+            load.rate = rate.or(load.rate);
+        }
         scenario.draw(seed, |name| self.read(name)).map_err(|it| it.unplaced().to_string())
     }
 }

@@ -15,6 +15,7 @@ mod wait;
 
 use synod_machine::Time;
 use synod_scenario::ScenarioPlan;
+use synod_scenario::config::Bundle;
 use synod_scenario::measure::{RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{ChainMetric, Figures};
 
@@ -43,7 +44,7 @@ pub struct Attempt {
     /// The end of its window.
     pub end: Time,
     /// The number of transactions that one payment stands for.
-    pub bundle: u32,
+    pub bundle: Bundle,
 }
 
 impl Attempt {
@@ -58,7 +59,8 @@ impl Attempt {
     /// A run of twice the length, unless it would have too many payments.
     fn doubled(self) -> Option<Self> {
         let end = Time(self.end.0.checked_mul(2)?);
-        let payments = self.rate * end.since(Time::ZERO).as_secs_f64() / f64::from(self.bundle);
+        let transactions = self.rate * end.since(Time::ZERO).as_secs_f64();
+        let payments = transactions / f64::from(self.bundle.size(self.rate));
         (payments <= PAYMENTS_MAX).then_some(Self { end, ..self })
     }
 }
@@ -307,14 +309,14 @@ mod tests {
 
     #[test]
     fn the_budget_counts_a_bundle_once() {
-        let single = Attempt { rate: 50_000.0, end: Time::from_secs(20), bundle: 1 };
+        let single = Attempt { rate: 50_000.0, end: Time::from_secs(20), bundle: Bundle::Size(1) };
         assert_eq!(single.doubled(), None);
-        assert!(Attempt { bundle: 4, ..single }.doubled().is_some());
+        assert!(Attempt { bundle: Bundle::Size(4), ..single }.doubled().is_some());
     }
 
     #[test]
     fn a_stopped_search_returns_none_and_a_failed_run_returns_its_error() {
-        let first = Attempt { rate: 1.0, end: Time::from_secs(10), bundle: 1 };
+        let first = Attempt { rate: 1.0, end: Time::from_secs(10), bundle: Bundle::Size(1) };
         for committed in [None, Some(0.9)] {
             let knee = Knee { committed, ..Knee::default() };
             assert!(matches!(KneeSearch::run(&knee, first, |_| Ok(None)), Ok(None)));

@@ -8,7 +8,7 @@ use nix::time::{ClockId, clock_gettime};
 use nix::unistd::gethostname;
 use serde::{Deserialize, Serialize};
 use synod_machine::{MessageCount, Time};
-use synod_scenario::config::Arrivals;
+use synod_scenario::config::{Arrivals, Bundle};
 use synod_scenario::measure::waits::{Explanation, explain};
 use synod_scenario::measure::{CoreUse, MeasureParams, Measurement, Saturation};
 use synod_scenario::metrics::{AttackMetric, ChainMetric, Figures, MetricId, SearchMetric};
@@ -213,7 +213,6 @@ fn measure_scenario(
     seed: u64,
     stop: &AtomicBool,
 ) -> Result<Option<RunRecord>, String> {
-    let mut plan = cell.plan(seed)?;
     let window_start = Time(cell.window.warm_up.nanos());
     let params = MeasureParams {
         from: window_start,
@@ -230,9 +229,12 @@ fn measure_scenario(
     };
     let mut knee = None;
     if let Some(config) = &experiment.knee {
-        let first = Attempt { rate: plan.load.rate, end: params.until, bundle: plan.bundle() };
+        let load = cell.scenario().and_then(|scenario| scenario.load.as_ref());
+        let rate = load.and_then(|load| load.rate).ok_or("the cell has no rate")?;
+        let bundle = load.and_then(|load| load.bundle).unwrap_or(Bundle::Size(1));
+        let first = Attempt { rate, end: params.until, bundle };
         let search = KneeSearch::run(config, first, |attempt| {
-            let mut plan = plan.clone();
+            let mut plan = cell.plan(seed, Some(attempt.rate))?;
             attempt.apply(&mut plan, first.end);
             plan.stop.time = attempt.end;
             // Constant intervals, so that random gaps between payments do not count as a lack of
@@ -241,9 +243,9 @@ fn measure_scenario(
             Ok(measure(plan, attempt.end)?.map(|(it, _)| (it.log, it.figures)))
         })?;
         let Some(search) = search else { return Ok(None) };
-        plan.load.rate = search.measured_rate;
         knee = Some(search);
     }
+    let plan = cell.plan(seed, knee.as_ref().map(|search| search.measured_rate))?;
     let Some((measurement, world)) = measure(plan, params.until)? else { return Ok(None) };
     let mut record = RunRecord::new(&measurement.figures, &measurement.log.sent);
     record.saturation.clone_from(&measurement.log.saturation);

@@ -33,9 +33,7 @@ pub struct RecordableRun<'a> {
 impl RecordableRun<'_> {
     /// The plan that was measured.
     pub fn plan(&self) -> Result<ScenarioPlan, String> {
-        let mut plan = self.cell.plan(self.seed)?;
-        plan.load.rate = self.rate.unwrap_or(plan.load.rate);
-        Ok(plan)
+        self.cell.plan(self.seed, self.rate)
     }
 }
 

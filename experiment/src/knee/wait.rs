@@ -119,6 +119,7 @@ const LOW_RATE_SAMPLE_MIN: f64 = 40.0;
 
 #[cfg(test)]
 mod tests {
+    use synod_scenario::config::Bundle;
     use synod_scenario::measure::LoggedTx;
 
     use super::*;
@@ -153,7 +154,7 @@ mod tests {
         for seconds in [1.0, 5.0, 20.0, 160.0] {
             let verdicts = [10.0, 99.0, 105.0, 300.0].map(|rate| {
                 judge(
-                    Attempt { rate, end: at(seconds), bundle: 1 },
+                    Attempt { rate, end: at(seconds), bundle: Bundle::Size(1) },
                     10.0,
                     &mut server(f64::INFINITY),
                 )
@@ -165,13 +166,13 @@ mod tests {
 
     #[test]
     fn a_short_queue_that_refuses_transactions_does_not_sustain_their_rate() {
-        let first = Attempt { rate: 150.0, end: at(100.0), bundle: 1 };
+        let first = Attempt { rate: 150.0, end: at(100.0), bundle: Bundle::Size(1) };
         assert_eq!(judge(first, 10.0, &mut server(0.5)), Ok(Verdict::Fails));
     }
 
     #[test]
     fn a_wait_that_still_grows_at_the_end_of_the_budget_is_undecided() {
-        let first = Attempt { rate: 1_000.0, end: at(200.0), bundle: 1 };
+        let first = Attempt { rate: 1_000.0, end: at(200.0), bundle: Bundle::Size(1) };
         assert_eq!(judge(first, 1e6, &mut server(f64::INFINITY)), Ok(Verdict::Undecided));
     }
 
@@ -179,7 +180,7 @@ mod tests {
     fn the_default_limit_is_five_waits_at_a_low_load_whatever_the_first_attempt() {
         for (rate, seconds) in [(1.0, 20.0), (100.0, 1.0), (100.0, 150.0), (3_000.0, 20.0)] {
             let limit = default_limit(
-                Attempt { rate, end: at(seconds), bundle: 1 },
+                Attempt { rate, end: at(seconds), bundle: Bundle::Size(1) },
                 &mut server(f64::INFINITY),
             );
             let limit = limit.expect("the server is steady at a low rate");

@@ -129,5 +129,5 @@ fn predicted(metric: MetricId, cell: &GridCell) -> Option<f64> {
 
 fn plan(cell: &GridCell) -> Option<ScenarioPlan> {
     let scenario = cell.scenario()?;
-    cell.plan(scenario.seed).ok()
+    cell.plan(scenario.seed, None).ok()
 }

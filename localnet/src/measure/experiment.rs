@@ -12,6 +12,7 @@ use synod_experiment::knee::{Attempt, KneeSearch};
 use synod_experiment::record::{RunCost, RunRecord, Runner, computer_name};
 use synod_experiment::summary::{Metric, Platform};
 use synod_machine::Time;
+use synod_scenario::config::Bundle;
 
 use super::figures::Measured;
 use super::{MACHINES, Options, metrics, search, window};
@@ -60,7 +61,7 @@ impl Runner for RealPeers {
         let started_at = Instant::now();
         let measure = |attempt| self.measure(experiment, cell, seed, attempt, stop);
         let end = Time(cell.window.warm_up.nanos()) + cell.window.duration.duration();
-        let at_rate = |rate| Attempt { rate, end, bundle: 1 };
+        let at_rate = |rate| Attempt { rate, end, bundle: Bundle::Size(1) };
         let mut knee = None;
         if let Some((config, scenario)) = experiment.knee.as_ref().zip(cell.scenario()) {
             let rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);

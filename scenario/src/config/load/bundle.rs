@@ -18,7 +18,7 @@ pub enum Bundle {
 
 impl Bundle {
     /// The number of transactions in a bundle, if the highest rate is `rate_max` a second.
-    pub(super) fn size(self, rate_max: f64) -> u32 {
+    pub fn size(self, rate_max: f64) -> u32 {
         match self {
             Self::Auto => ((rate_max / AUTO_PAYMENTS_PER_SEC).ceil() as u32).max(1),
             Self::Size(size) => size,
