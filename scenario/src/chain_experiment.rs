@@ -433,6 +433,9 @@ impl Trial {
                 {
                     self.engine_log.decided.entry((block, peer)).or_insert(net.now());
                 }
+                if let EngineEvent::Count(what) = event {
+                    self.limits.on_counted(what);
+                }
                 self.engine_log.on_event(event, is_honest);
             }
             ReplicaEvent::Primary { view, .. } => {

@@ -369,7 +369,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
         for batch in self.core.blocks.take_done(height) {
             self.core.maker.on_done(&batch, self.host);
         }
+        let held_back = self.core.maker.held_back_count();
         self.core.maker.take_new_payments(self.me, validators, self.host);
+        // By this name, reports tell that a bound of ours was the limit.
+        (held_back..self.core.maker.held_back_count()).for_each(|_| self.host.count("held back"));
         self.advance(protocol, mischief);
         for endorsements in self.core.blocks.execute(self.me, self.host).chunks(RESENT_MAX) {
             self.host.broadcast(MessageOf::<P>::Endorsement(endorsements.into()));

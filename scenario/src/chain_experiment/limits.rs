@@ -37,10 +37,23 @@ impl LimitLog {
         terms
     }
 
+    /// An engine has counted an event. This is one of `engines/ordering`.
+    pub(super) fn on_counted(&mut self, what: &str) {
+        if what == "held back" {
+            *self.stopped.entry(Bound::Batches).or_default() += 1;
+        }
+    }
+
     pub(super) fn on_refused(&mut self, error: &SubmitError) {
         let bound = match error {
             SubmitError::TooMany { .. } => Bound::Unconfirmed,
             SubmitError::Tx(error) if error.reason() == Reject::TxPoolFull => Bound::Mempool,
+            // The payment spends the change of one that is not confirmed yet.
+            SubmitError::Tx(error)
+                if matches!(error.reason(), Reject::TxMissingCoin | Reject::TooMany) =>
+            {
+                Bound::Coins
+            }
             SubmitError::Halted { .. } | SubmitError::Loading | SubmitError::Tx(_) => return,
         };
         *self.stopped.entry(bound).or_default() += 1;

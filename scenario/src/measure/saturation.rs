@@ -49,7 +49,9 @@ pub struct Busiest {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Bound {
-    /// The users had no coins for a transaction that was due.
+    /// A transaction had to wait, because too many bytes of its validator's batches were open.
+    Batches,
+    /// The users had no coins for a transaction that was due, or none that its peer knew.
     Coins,
     /// A full mempool refused a transaction.
     Mempool,
@@ -87,6 +89,7 @@ impl Saturation {
             return None;
         }
         let reason = |bound: &Bound| match bound {
+            Bound::Batches => "validators keep only 1 MB of batches open (use `load.bundle`)",
             Bound::Coins => "the users ran out of coins (raise `chain.coins`)",
             Bound::Mempool => "full mempools refused transactions (raise `limits.payments`)",
             Bound::Unconfirmed => {

@@ -41,6 +41,11 @@ impl Maker {
         !self.queue.is_empty() && self.open_bytes < OPEN_BYTES_MAX
     }
 
+    /// The number of payments that wait because too many bytes of own batches are open.
+    pub(crate) fn held_back_count(&self) -> usize {
+        if self.is_ready() { 0 } else { self.queue.len() }
+    }
+
     pub(crate) fn take_new_payments(
         &mut self,
         me: ValidatorId,

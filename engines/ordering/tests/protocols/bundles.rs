@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use synod_consensus::engine::{self, About, Makers};
-use synod_scenario::Scenario;
+use synod_consensus::engine::{self, About, Makers, Time};
+use synod_scenario::measure::{Bound, Saturation};
+use synod_scenario::{Scenario, Trial};
 
-use crate::figures;
+use crate::{figures, plan};
 
 /// Four peers in four regions, with the load from the third second on.
 fn run(about: &About, seconds: u64, load: &str, fields: &str) -> BTreeMap<&'static str, f64> {
@@ -88,4 +89,16 @@ fn the_payments_in_a_message_are_weighed_after_it_was_encoded_and_decoded() {
 fn a_proposal_holds_as_many_transactions_in_bundles_as_without() {
     let full = run(find("pbft"), 6, "rate = 40000.0, bundle = 250", "");
     assert_eq!(full["payments_per_block"], 1_000.0, "that is `batch-max`");
+}
+
+#[test]
+fn open_batches_limit_long_payments_and_the_report_says_so_but_not_bundles_of_the_same_size() {
+    let bounds = |load: &str| {
+        let fields = format!("links.delay = '200 ms'\n{load}");
+        let mut world = Trial::world(plan("bullshark", 4, 5, &fields));
+        world.run(Time::from_secs(5), u64::MAX);
+        Saturation::so_far(&world).bounds
+    };
+    assert_eq!(bounds("load.rate = 40.0\nload.outputs = 2000"), [Bound::Batches]);
+    assert_eq!(bounds("load.rate = 15000.0\nload.bundle = 250"), []);
 }
