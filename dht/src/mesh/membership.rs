@@ -8,6 +8,9 @@
 //!
 //! Both a peer's own choices and the grafts that a full mesh keeps are reservoir samples (Vitter
 //! 1985, algorithm R). They need no timer, and n neighbours cause O(degree · log n) changes.
+//!
+//! Only a neighbour that raises the number of neighbours to a new maximum may displace a member.
+//! Otherwise a few peers could connect again and again until they had won every place.
 
 use core::cmp::Ordering;
 
@@ -23,11 +26,20 @@ impl<T: GossipItem> Mesh<T> {
     pub(super) fn on_peer_up(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
         if self.neighbours.insert(peer) {
             let earlier_count = self.neighbours.count() - 1;
+            let is_additional =
+                earlier_count <= self.params.degree || earlier_count >= self.neighbours.count_max;
+            if is_additional {
+                self.neighbours.count_max = earlier_count + 1;
+                self.neighbours.get_mut(peer).expect("it was inserted").has_draw = true;
+            }
             match earlier_count.cmp(&self.params.degree) {
                 Ordering::Less if self.degree() < self.params.degree_low => self.graft(peer, out),
                 Ordering::Less => {}
                 Ordering::Equal => self.choose_anew(now, out),
-                Ordering::Greater => self.sample_new_neighbour(peer, out),
+                // A mesh that has lost most of its members takes any neighbour.
+                Ordering::Greater if self.degree() < self.choice_count() => self.graft(peer, out),
+                Ordering::Greater if is_additional => self.sample_new_neighbour(peer, out),
+                Ordering::Greater => {}
             }
             self.refuse_surplus(now, out);
         }
@@ -37,6 +49,7 @@ impl<T: GossipItem> Mesh<T> {
     /// v1.1, "Prune Backoff": a `GRAFT` during the back-off is answered by another `PRUNE`, and the
     /// back-off begins again. An honest peer sends such a `GRAFT` only if it crosses our `PRUNE`.
     pub(super) fn on_graft(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {
+        let is_full = self.degree() >= self.params.degree_high;
         let Some(neighbour) = self.neighbours.get_mut(from) else { return };
         if neighbour.is_grafted() {
             return self.neighbours.admit(from);
@@ -46,10 +59,10 @@ impl<T: GossipItem> Mesh<T> {
             out.reject(from, Reject::TooMany);
             return out.send(from, Message::Prune);
         }
-        let was_refused = neighbour.is_refused;
-        if self.degree() >= self.params.degree_high {
+        if is_full {
             // A neighbour has one draw, or its retries would change the mesh for ever.
-            let replaced = if was_refused { None } else { self.draw_guest_to_replace() };
+            let has_draw = core::mem::take(&mut neighbour.has_draw) && !neighbour.is_refused;
+            let replaced = if has_draw { self.draw_guest_to_replace() } else { None };
             let Some(replaced) = replaced else { return self.refuse(now, from, out) };
             self.refuse(now, replaced, out);
         }
@@ -77,11 +90,8 @@ impl<T: GossipItem> Mesh<T> {
     }
 
     /// Makes a new neighbour as likely to be chosen as every other, in the place of a random
-    /// choice. A mesh that has lost most of its members takes it in any case.
+    /// choice.
     fn sample_new_neighbour(&mut self, peer: PeerId, out: &mut Out<Self>) {
-        if self.degree() < self.choice_count() {
-            return self.graft(peer, out);
-        }
         let place = self.params.rng.below(self.neighbours.count() as u64) as usize;
         if let Some(&replaced) = self.neighbours.chosen().get(place) {
             self.graft(peer, out);

@@ -13,6 +13,8 @@ use crate::gossip::NEIGHBOURS_MAX;
 pub(super) struct MeshNeighbours {
     neighbours: Vec<MeshNeighbour>,
     degree: usize,
+    /// The greatest number of neighbours since there were few.
+    pub(super) count_max: usize,
 }
 
 /// A neighbour.
@@ -30,6 +32,8 @@ pub(super) struct MeshNeighbour {
     has_chosen_us: bool,
     /// Whether the neighbour's `GRAFT` found no place in a full mesh, or has lost it.
     pub(super) is_refused: bool,
+    /// Whether the neighbour may still draw for a guest's place in a full mesh.
+    pub(super) has_draw: bool,
 }
 
 /// What was exchanged with a neighbour since the last heartbeat. Each count has a limit.
@@ -61,7 +65,7 @@ impl MeshNeighbour {
 
 impl MeshNeighbours {
     pub(super) const fn new() -> Self {
-        Self { neighbours: Vec::new(), degree: 0 }
+        Self { neighbours: Vec::new(), degree: 0, count_max: 0 }
     }
 
     /// The number of neighbours.
@@ -98,6 +102,7 @@ impl MeshNeighbours {
             is_chosen: false,
             has_chosen_us: false,
             is_refused: false,
+            has_draw: false,
         };
         self.neighbours.insert(index, neighbour);
         true

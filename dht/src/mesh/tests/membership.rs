@@ -130,3 +130,17 @@ fn a_new_choice_does_not_overfill_a_full_mesh() {
     }
     assert!(mesh.neighbours.chosen().iter().any(|peer| peer.0 >= 12));
 }
+
+#[test]
+fn a_neighbour_that_connects_again_and_again_wins_no_place() {
+    let mut mesh = mesh_of_degree(12, 20);
+    let outsider = mesh.neighbours.outside_mesh()[0];
+    step(&mut mesh, at(700), Input::PeerDown(outsider));
+    let members = mesh.neighbours.in_mesh(None);
+    for _ in 0..200 {
+        assert_eq!(connect(&mut mesh, 99), []);
+        assert_eq!(receive(&mut mesh, 700, 99, Message::Graft), ["send to p99: Prune"]);
+        step(&mut mesh, at(700), Input::PeerDown(PeerId(99)));
+    }
+    assert_eq!(mesh.neighbours.in_mesh(None), members);
+}
