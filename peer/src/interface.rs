@@ -5,8 +5,9 @@ use alloc::boxed::Box;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::light;
+use synod_consensus::{Chain, PaymentRoute};
 use synod_dht::{Node, content_routing, neighbours};
-use synod_ledger::{Bundling, Payload};
+use synod_ledger::Payload;
 use synod_machine::Wire;
 
 use crate::{Behaviour, Item, gossip_router, relay};
@@ -101,10 +102,7 @@ impl Message {
     /// All payments and ids of payments in the message.
     #[doc(hidden)]
     pub fn payload(&self) -> Payload {
-        use synod_dht::gossip::Message::{IHave, IWant, Known};
         match self {
-            // These ids do not say what they name, and nearly all items are payments.
-            Self::Gossip(IHave(ids) | IWant(ids) | Known(ids)) => Payload::of_ids(ids.len()),
             Self::Gossip(message) => Payload::of(message),
             Self::Replica(message) => message.payload(),
             Self::Relay(message) => message.payload(),
@@ -113,9 +111,18 @@ impl Message {
         }
     }
 
-    #[inline]
-    pub(crate) fn weighed_len(&self, bundling: Bundling) -> usize {
-        let len = bundling.weigh(self.encoded_len(), || self.payload());
+    /// See [`Bundling`](synod_ledger::Bundling).
+    pub(crate) fn weighed_len(&self, chain: &Chain) -> usize {
+        use synod_dht::gossip::Message::{IHave, IWant, Known};
+        let bundling = chain.bundling();
+        let are_payments_gossiped = chain.payment_route() == PaymentRoute::Gossip;
+        let len = bundling.weigh(self.encoded_len(), || match self {
+            // These ids do not say what they name, but nearly all items are then payments.
+            Self::Gossip(IHave(ids) | IWant(ids) | Known(ids)) if are_payments_gossiped => {
+                Payload::of_ids(ids.len())
+            }
+            _ => self.payload(),
+        });
         let Self::Relay(message) = self else { return len };
         let short_ids = message.short_id_bytes();
         len + bundling.transactions(short_ids) - short_ids

@@ -42,7 +42,8 @@ use synod_consensus::light::Light;
 use synod_dht::{ContentExchange, ContentRouting, Neighbours};
 use synod_ledger::Bundling;
 use synod_machine::{
-    Effect, Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
+    Effect, Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, Wire,
+    cache_lines,
 };
 
 pub use self::behaviour::Behaviour;
@@ -75,8 +76,8 @@ pub fn content_key(key: Key) -> Key {
 pub struct Peer {
     stepped: Stepped,
     behaviour: Behaviour,
-    /// That of the chain. Each message that is sent needs it.
-    bundling: Bundling,
+    /// Whether the chain has a [`Bundling`]. Each message that is sent asks.
+    is_weighed: bool,
     relay: Option<Box<Relay>>,
     /// The secret blocks of a selfish miner.
     selfish_pool: Option<Box<SelfishPool>>,
@@ -126,7 +127,7 @@ impl Peer {
         let mut peer = Self {
             stepped: Stepped { chain_node: true, neighbours: true },
             behaviour: parts.behaviour,
-            bundling: Bundling::NONE,
+            is_weighed: false,
             relay: None,
             selfish_pool: None,
             chain: None,
@@ -141,7 +142,7 @@ impl Peer {
             peer.relay = Relay::new(params.chain.relay(), params.chain.bundling());
         }
         let mut node = ChainNode::restore(keeper, chain.into_iter());
-        peer.bundling = node.chain().bundling();
+        peer.is_weighed = node.chain().bundling() != Bundling::NONE;
         peer.router = Router::new(gossip, &mut node);
         peer.chain = Some(Box::new(ChainSide {
             faulty_validator,
@@ -484,7 +485,11 @@ impl Protocol for Peer {
 
     #[inline]
     fn weighed_len(&self, message: &Message) -> usize {
-        message.weighed_len(self.bundling)
+        if self.is_weighed {
+            message.weighed_len(self.chain_node().chain())
+        } else {
+            message.encoded_len()
+        }
     }
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {
