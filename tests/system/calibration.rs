@@ -13,6 +13,8 @@ use crate::support::{Net, program, wait};
 
 /// The largest accepted relative difference between real and simulated figures.
 const TOLERANCE: f64 = 0.1;
+/// The same for a mesh. Each run draws its own, whose size varies by 6 %.
+const MESH_TOLERANCE: f64 = 0.2;
 const SIMULATED_SEEDS: u64 = 10;
 
 type Figure = fn(&MessageCosts) -> Option<f64>;
@@ -34,14 +36,8 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
         stop: &false.into(),
     };
     let real = measure::run(&real_scenario, &options, |_| {}).await.expect("a run with real peers");
-    // Each run draws its own mesh, whose size varies by 6 %. The most similar one is compared.
-    let distance =
-        |costs: &MessageCosts| (costs.pushes_per_payment - real.costs.pushes_per_payment).abs();
-    let simulated = (1..=SIMULATED_SEEDS)
-        .map(|seed| measure::simulate(&with_seed(seed), || Watch::GoOn))
-        .min_by(|one, other| distance(&one.costs).total_cmp(&distance(&other.costs)))
-        .expect("there are seeds");
-    eprintln!("real {real:#?}\nsimulated {simulated:#?}");
+    let simulate = |seed| measure::simulate(&with_seed(seed), || Watch::GoOn).costs;
+    let simulated = Vec::from_iter((1..=SIMULATED_SEEDS).map(simulate));
     assert_eq!((real.peers, real.gossip), (12, "mesh"));
     assert!(real.blocks >= 30, "expected at least 30 blocks, got {}", real.blocks);
     let figures: [(&str, Figure); 5] = [
@@ -55,9 +51,10 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
         let value =
             |costs: &MessageCosts| figure(costs).unwrap_or_else(|| panic!("no value for {name}"));
         let real = value(&real.costs);
-        let simulated = value(&simulated.costs);
+        let simulated = simulated.iter().map(value).sum::<f64>() / SIMULATED_SEEDS as f64;
+        eprintln!("{name}: {real:.1} real, {simulated:.1} simulated");
         assert!(
-            (real / simulated - 1.0).abs() < TOLERANCE,
+            (real / simulated - 1.0).abs() < MESH_TOLERANCE,
             "{name}: {real} on real peers, {simulated} simulated"
         );
     }
