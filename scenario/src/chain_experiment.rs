@@ -433,9 +433,7 @@ impl Trial {
                 {
                     self.engine_log.decided.entry((block, peer)).or_insert(net.now());
                 }
-                if let EngineEvent::Count(what) = event {
-                    self.limits.on_counted(what);
-                }
+                self.limits.on_engine_event(&event);
                 self.engine_log.on_event(event, is_honest);
             }
             ReplicaEvent::Primary { view, .. } => {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_consensus::SubmitError;
+use synod_consensus::engine::EngineEvent;
 use synod_ledger::Height;
 use synod_machine::{PeerId, Reject, Time};
 use synod_sim::NetOf;
@@ -19,6 +20,8 @@ pub(crate) struct LimitLog {
     pub(crate) due: u64,
     /// Those that a bound has stopped.
     pub(crate) stopped: BTreeMap<Bound, u64>,
+    /// Whether blocks are derived from an order, so that their size limits nothing.
+    pub(crate) has_derived_blocks: bool,
     /// For how long each earlier leader has led.
     terms: BTreeMap<PeerId, Duration>,
     /// The present leader, and when it became known.
@@ -37,10 +40,14 @@ impl LimitLog {
         terms
     }
 
-    /// An engine has counted an event. This is one of `engines/ordering`.
-    pub(super) fn on_counted(&mut self, what: &str) {
-        if what == "held back" {
-            *self.stopped.entry(Bound::Batches).or_default() += 1;
+    /// `engines/ordering` counts the payments that it holds back.
+    pub(super) fn on_engine_event(&mut self, event: &EngineEvent) {
+        match event {
+            EngineEvent::Count("held back") => {
+                *self.stopped.entry(Bound::Batches).or_default() += 1
+            }
+            EngineEvent::Decided(_) => self.has_derived_blocks = true,
+            _ => {}
         }
     }
 

@@ -51,7 +51,11 @@ impl Saturation {
         };
         Self {
             busy,
-            full_blocks: share_of(has_most_bytes),
+            full_blocks: if last.limits.has_derived_blocks {
+                0.0
+            } else {
+                share_of(has_most_bytes)
+            },
             full_batches: share_of(has_most_transactions),
             bounds: bounds(&first.limits, &last.limits),
             cores: None,
@@ -62,15 +66,8 @@ impl Saturation {
 /// Whether a block has no room for one more payment like its own.
 fn has_most_bytes(block: &Found, chain: &Chain) -> bool {
     let payments = (block.payments / chain.bundling().transactions(1)).max(1);
-    let bytes_max = chain.rules().params.block_bytes_max as usize;
-    let votes_max = VOTE_BYTES_MAX * chain.genesis().engine.validators().len();
-    // The limit does not hold for the bundles in the blocks that are derived from an order.
-    let is_limited = payments == 1 || block.bytes <= bytes_max + votes_max;
-    is_limited && block.bytes + block.bytes / payments > chain.rules().payload_bytes_max()
+    block.bytes + block.bytes / payments > chain.rules().payload_bytes_max()
 }
-
-/// More than a validator's part of a certificate.
-const VOTE_BYTES_MAX: usize = 100;
 
 /// Whether one more payment would exceed pBFT's `batch-max`.
 fn has_most_transactions(block: &Found, chain: &Chain) -> bool {
