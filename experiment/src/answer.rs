@@ -144,10 +144,10 @@ pub(crate) fn answer(
     cautions.extend(saturation::cautions(summary, runs));
     let mut assumptions = assumptions::of(summary, experiment, cells);
     if manifest.origin.models != MODELS {
-        cautions.push(
-            "Another release began these runs, with other models of lines, energy and searches."
-                .to_owned(),
-        );
+        let caution = "Another release began these runs, with other models of the network.";
+        cautions.push(caution.to_owned());
+    }
+    if manifest.origin.models == 0 {
         assumptions.retain(|(topic, _)| !matches!(topic, Topic::Churn | Topic::Overlays));
     }
     let growths =

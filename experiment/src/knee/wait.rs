@@ -43,7 +43,8 @@ pub(super) fn default_limit(first: Attempt, run: &mut Run<'_>) -> Result<f64, Ha
         let attempts = std::iter::successors(Some(Attempt { rate, ..first }), |it| it.doubled());
         for attempt in attempts.take(LOW_RATE_RUNS_MAX) {
             let waits = Waits::of(&run(attempt)?, attempt.end);
-            let is_measured = waits.is_long_enough() && waits.accepted >= LOW_RATE_SAMPLE_MIN;
+            let payments = waits.accepted / f64::from(attempt.bundle.size(rate));
+            let is_measured = waits.is_long_enough() && payments >= LOW_RATE_SAMPLE_MIN;
             if let Some(wait) = waits.late.filter(|_| is_measured) {
                 return Ok(LIMIT_IN_LOW_WAITS * wait);
             }

@@ -430,8 +430,7 @@ fn resume(
 fn warn_of_other_program(manifest: &Manifest) {
     let Manifest { version, commit, origin, .. } = manifest;
     let difference = if origin.models != MODELS {
-        "another release began this experiment, with other models of lines, energy and searches"
-            .to_owned()
+        "another release began this experiment, with other models of the network".to_owned()
     } else if version != env!("CARGO_PKG_VERSION") || commit != COMMIT {
         format!("another build began this experiment (version {version}, commit {commit})")
     } else {
