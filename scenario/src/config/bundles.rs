@@ -35,18 +35,22 @@ impl Scenario {
     }
 
     /// The number of coins of each wallet in the simulator. With `load.bundle` or
-    /// `load.transaction-bytes`, the default rises to a coin for each payment that can wait at a
-    /// time, so that none has to spend the change of an unconfirmed one.
+    /// `load.transaction-bytes`, the default rises, so that no payment has to spend the change of
+    /// an unconfirmed one.
+    ///
+    /// It does not depend on the size of bundles. The genesis decides elections and lotteries, so
+    /// runs that differ only in their bundles can be compared seed by seed.
     pub fn coins(&self) -> u32 {
         let ChainConfig { coins, balance, fee_min, .. } = self.chain;
         let is_default = coins == ChainConfig::default().coins;
         let Some(load) = self.weighed_load().filter(|_| is_default) else { return coins };
-        // A file of times is not read yet, so it may fill a mempool.
-        let payments =
-            if load.times.is_some() { f64::INFINITY } else { load.payments_until(self.stop.time) };
-        let waiting = payments.min(self.limits.payments.into());
+        // A file of times is not read yet.
+        let transactions = match load.times {
+            Some(_) => f64::INFINITY,
+            None => load.payments_until(self.stop.time) * f64::from(load.bundle_size()),
+        };
         let affordable = balance.0.0 / FEES_PER_COIN / fee_min.0.0.max(100);
-        let needed = (waiting / f64::from(PEOPLE)).ceil() as u32;
+        let needed = (transactions.round() / f64::from(PEOPLE)).ceil() as u32;
         needed.min(affordable.try_into().unwrap_or(u32::MAX)).min(COINS_MAX).max(coins)
     }
 
@@ -70,8 +74,9 @@ impl Scenario {
     }
 }
 
-/// The most coins that the plan provides for a wallet. A genesis can have twice as many.
-const COINS_MAX: u32 = 1 << 18;
+/// The most coins that the plan provides for a wallet. With automatic bundles, the eight wallets
+/// then spend no change that is younger than 32 s.
+const COINS_MAX: u32 = 4_000;
 
 /// The number of transactions that fit into a block, and the field that limits it.
 struct Room {
