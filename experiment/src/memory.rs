@@ -363,7 +363,7 @@ mod tests {
     #[test]
     fn fifty_validators_need_about_what_was_measured_and_a_bundle_counts_once() {
         let megabytes = |load: &str| {
-            let pbft = "chain.engine = { kind = 'pbft', validators = 50 }";
+            let pbft = "chain = { coins = 200, engine = { kind = 'pbft', validators = 50 } }";
             need(&format!("peers = 50\nstop.time = '10 s'\n{pbft}\nload = {load}")).bytes() / 1e6
         };
         // With links of 50 ms, these runs take 109 and 82 MB more than an empty one.
