@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use serde::Deserialize;
 use synod_consensus::Chain;
+use synod_consensus::engine::params_of;
 use synod_machine::{PeerId, Time};
 use synod_sim::{BusyShare, BusyTimes, Resource, World};
 
@@ -45,8 +47,8 @@ impl Saturation {
         blocks.retain(|block| (first.at..=last.at).contains(&block.at));
         let count = blocks.len();
         blocks.retain(|block| block.payments > 0);
-        let share_of = |is_full: fn(&Found, &Chain) -> bool| {
-            let full = blocks.iter().filter(|block| is_full(block, chain)).count();
+        let share_of = |is_full: &dyn Fn(&Found) -> bool| {
+            let full = blocks.iter().filter(|block| is_full(block)).count();
             ratio(full as f64, count as f64).unwrap_or(0.0)
         };
         Self {
@@ -54,9 +56,11 @@ impl Saturation {
             full_blocks: if last.limits.has_derived_blocks {
                 0.0
             } else {
-                share_of(has_most_bytes)
+                share_of(&|block| has_most_bytes(block, chain))
             },
-            full_batches: share_of(has_most_transactions),
+            full_batches: batch_max(chain).map_or(0.0, |max| {
+                share_of(&|block| block.payments + chain.bundling().transactions(1) > max)
+            }),
             bounds: bounds(&first.limits, &last.limits),
             cores: None,
         }
@@ -69,10 +73,9 @@ fn has_most_bytes(block: &Found, chain: &Chain) -> bool {
     block.bytes + block.bytes / payments > chain.rules().payload_bytes_max()
 }
 
-/// Whether one more payment would exceed pBFT's `batch-max`.
-fn has_most_transactions(block: &Found, chain: &Chain) -> bool {
-    let with_one_more = block.payments + chain.bundling().transactions(1);
-    chain.pbft().is_some_and(|rule| with_one_more > rule.params().batch_max as usize)
+/// The most transactions of a proposal, if the engine has this parameter.
+fn batch_max(chain: &Chain) -> Option<usize> {
+    usize::deserialize(params_of(chain.genesis()).get("batch_max")?).ok()
 }
 
 /// The peer that has led for most of the time.
