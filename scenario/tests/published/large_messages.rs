@@ -1,9 +1,9 @@
 //! Reproduces the latencies of large messages in gossipsub from Vac 2025, "Scaling libp2p GossipSub
 //! for Large Messages", scenario 2: nim-libp2p on 1,500 nodes, simulated with Shadow.
 //!
-//! The set-up is the shipped scenario `large-messages`, and nothing is fitted. The study's messages
-//! are 10 s apart, so that each has spread before the next. Ours are blocks, which come at random
-//! and far more seldom. Our mesh has no `IDONTWANT`, and our connections lose no packets.
+//! The set-up is the shipped scenario `large-messages`. The study's messages are 10 s apart, so
+//! that each has spread before the next. Ours are blocks, which come at random and far more seldom.
+//! Our mesh has no `IDONTWANT`, and our connections lose no packets.
 
 use synod_scenario::{Scenario, Watch, bundled, run};
 

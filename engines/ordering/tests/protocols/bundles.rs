@@ -1,9 +1,9 @@
-//! Bundles give the figures of single transactions, under every engine.
+//! Bundles give the figures of single transactions, under every engine with validators.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use synod_consensus::engine::{self, About, Makers, Time};
+use synod_consensus::engine::{self, About, Time};
 use synod_scenario::measure::{Bound, Saturation};
 use synod_scenario::{Scenario, Trial};
 
@@ -11,11 +11,6 @@ use crate::{figures, plan};
 
 /// Four peers in four regions, with the load from the third second on.
 fn run(about: &About, seconds: u64, load: &str, fields: &str) -> BTreeMap<&'static str, f64> {
-    let makers = match about.makers() {
-        Makers::Miners => "",
-        Makers::Stakers => "minters = 4",
-        _ => "validators = 4",
-    };
     let text = format!(
         "name = 'bundles'
         peers = 4
@@ -23,14 +18,13 @@ fn run(about: &About, seconds: u64, load: &str, fields: &str) -> BTreeMap<&'stat
         topology.kind = 'complete'
         links.regions = 'aws'
         links.locations = ['us-east-1', 'eu-north-1', 'ap-southeast-2', 'us-west-1']
-        chain.block-time = '1 s'
         chain.block-bytes-max = 4000000
         stop.time = '{} s'
         load = {{ transaction-bytes = 512, until = '{seconds} s', {load} }}
         {fields}
         [chain.engine]
         kind = '{}'
-        {makers}",
+        validators = 4",
         seconds + 10,
         about.name
     );
@@ -66,7 +60,8 @@ const FIGURES: [&str; 3] = ["latency_mean", "payments_per_second", "bytes_per_pa
 #[test]
 fn bundles_of_20_give_the_latency_throughput_and_bytes_of_single_transactions() {
     synod_engines::register_all();
-    for about in engine::all() {
+    // The others make their blocks at random, and `experiment/bundles.toml` compares their intervals.
+    for about in engine::all().filter(|about| about.is_final()) {
         assert_alike(about, 24, 2_000, 20, "", &FIGURES);
     }
 }
