@@ -18,9 +18,8 @@ fn mesh_with(params: Params, neighbours: impl IntoIterator<Item = u32>) -> Mesh<
     for peer in neighbours {
         if mesh.degree() < 5 {
             step(&mut mesh, at(500), Input::PeerUp(PeerId(peer)));
-        } else {
+        } else if mesh.neighbours.insert(PeerId(peer)) {
             // As if it had connected, and had not been chosen.
-            mesh.neighbours.insert(PeerId(peer));
             mesh.neighbours.count_max = mesh.neighbours.count();
             mesh.neighbours.get_mut(PeerId(peer)).expect("it was inserted").has_draw = true;
         }
