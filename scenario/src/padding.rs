@@ -15,7 +15,7 @@ pub fn sizes(inputs: usize, outputs: usize) -> RangeInclusive<u32> {
     let coin = OutPoint { index: outputs as u32, ..OutPoint::default() };
     let longest = Payment {
         inputs: vec![TxInput { coin, ..TxInput::default() }; inputs],
-        outputs: vec![Output::plain(Amount::MAX, NOBODY); outputs],
+        outputs: vec![Output::plain(Amount::MAX, UNSPENDABLE); outputs],
         ..Payment::default()
     };
     wire::encoded_len(&longest) as u32..=BYTES_MAX
@@ -37,7 +37,7 @@ pub fn pad(payment: &mut Payment, bytes: u32) -> Option<Amount> {
     let bytes = bytes.min(BYTES_MAX) as usize;
     let room = bytes.saturating_sub(wire::encoded_len(payment));
     let (count, mut steps) = layout(own, room);
-    payment.outputs.resize(own + count, Output::plain(Amount(1), NOBODY));
+    payment.outputs.resize(own + count, Output::plain(Amount(1), UNSPENDABLE));
     for amount in LONGER_AMOUNTS {
         for output in payment.outputs[own..].iter_mut().take(steps) {
             output.amount = amount;
@@ -76,8 +76,8 @@ const OUTPUT_BYTES_MIN: usize = 23;
 /// The smallest amounts whose encodings are one and two steps longer than that of 1.
 const LONGER_AMOUNTS: [Amount; 2] = [Amount(251), Amount(65_536)];
 const STEP_BYTES: usize = 2;
-/// An address is a hash, so nobody can find a key for this one.
-const NOBODY: Address = Address(Bytes([0; 20]));
+/// An address is a hash, so no key can be found for this one.
+const UNSPENDABLE: Address = Address(Bytes([0; 20]));
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
-//! Keeps the members of a mesh a random sample of the neighbours, in whatever order they connect
-//! and graft. The nearest neighbours do both first, and a mesh of those is several times as fast as
-//! the random one that the specification describes.
+//! Chooses the members of a mesh at random, regardless of the order in which neighbours connect and
+//! graft. The nearest neighbours do both first, and a mesh of those is several times as fast as the
+//! random one that the specification describes.
 //!
 //! A link is in the mesh while at least one of its ends has chosen it. `Graft` announces a choice,
 //! and `Withdraw` takes it back. Unlike `Prune`, that leaves the other end's choice alone and

@@ -88,7 +88,7 @@ impl<D> Dag<D> {
         let available = open.iter().rev().find(|reference| self.vertices.contains(reference));
         let top = available.map_or(0, |reference| reference.round);
         // The vertices of a round have mostly the same parents. For each round from the top down,
-        // these are the authors of whom nothing is left to find.
+        // this has the authors whose vertices are already found or ordered.
         let mut exhausted: Vec<Authors> = Vec::new();
         // Parents are of earlier rounds, so no vertex comes twice.
         while let Some(reference) = open.pop_last() {
