@@ -36,8 +36,8 @@ pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 pub use crate::other::{
     Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Executed, Oracle,
-    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, Stamp, SwarmSetting, Verified,
-    added, register, seal_of,
+    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, SignatureList, Stamp,
+    SwarmSetting, Verified, added, register, seal_of,
 };
 pub use crate::pbft::ValidatorId;
 pub use crate::{HeaderError, Params, PaymentRoute};

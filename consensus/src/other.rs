@@ -13,6 +13,7 @@ mod message;
 mod oracle;
 mod registry;
 mod selections;
+mod signatures;
 #[cfg(test)]
 mod tests;
 mod validator;
@@ -40,6 +41,7 @@ pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{EngineError, EngineType, added, register};
 pub(crate) use self::selections::Selections;
+pub use self::signatures::SignatureList;
 pub(crate) use self::validator::Validator;
 pub use self::verified::Verified;
 use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
