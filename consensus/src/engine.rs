@@ -36,8 +36,8 @@ pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 pub use crate::other::{
     Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Executed, Oracle,
-    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, SignatureList, Stamp,
-    SwarmSetting, Verified, added, register, seal_of,
+    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, SharedParams, SignatureList,
+    Stakes, Stamp, SwarmSetting, Verified, added, register, seal_of,
 };
 pub use crate::pbft::ValidatorId;
 pub use crate::{HeaderError, Params, PaymentRoute};
@@ -50,6 +50,13 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// Whether each validator learns from the votes which block is final, and adds it itself. Such
     /// blocks are not gossiped: only the peers that do not vote get a copy.
     const VOTERS_DECIDE: bool = false;
+    /// Whether it weighs validators by [`Config::stakes`]. Other engines refuse unequal stakes.
+    const WEIGHS_STAKES: bool = false;
+    /// Whether each validator brings its own clients' transactions to the others itself. On the
+    /// route to the leader, a validator that is its own leader then keeps overdue transactions.
+    const SPREADS_PAYMENTS: bool = false;
+    /// The parameters that it has in common with other engines ([`Config::shared`]).
+    const SHARED_PARAMS: SharedParams = SharedParams::NONE;
 
     /// The rule for headers, with the parameters of a chain. For an added engine, [`Config`] of its
     /// [`Parameters`].
@@ -131,6 +138,12 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// How many of these validators may be faulty, if that is fewer than [`About::faults`] says.
     fn faulty_max(validators: usize) -> usize {
         Self::ABOUT.faults.faulty_max(validators)
+    }
+
+    /// Whether enough live leaders follow each other for commits. The swarm demands liveness only
+    /// then.
+    fn has_enough_leaders(_: &Self::Rule, _is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
+        true
     }
 
     /// How many records a validator keeps at most. The swarm takes more for a leak.

@@ -8,12 +8,14 @@
 mod adversary;
 mod builder;
 mod config;
+mod given;
 mod host;
 mod message;
 mod oracle;
 mod registry;
 mod selections;
 mod signatures;
+mod stakes;
 #[cfg(test)]
 mod tests;
 mod validator;
@@ -36,12 +38,14 @@ pub use self::adversary::Adversary;
 pub use self::builder::{Executed, Selection, Stamp};
 pub use self::config::{Config, Parameters, SwarmSetting};
 pub(crate) use self::config::{fields_of, parse_own};
+pub use self::given::SharedParams;
 use self::host::Host;
 pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{EngineError, EngineType, added, register};
 pub(crate) use self::selections::Selections;
 pub use self::signatures::SignatureList;
+pub use self::stakes::Stakes;
 pub(crate) use self::validator::Validator;
 pub use self::verified::Verified;
 use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
@@ -112,6 +116,16 @@ impl OtherRule {
         self.engine
     }
 
+    /// The validators' stakes.
+    pub fn stakes(&self) -> &Stakes {
+        self.erased.stakes()
+    }
+
+    /// See [`Engine::has_enough_leaders`].
+    pub fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
+        self.erased.has_enough_leaders(is_live)
+    }
+
     pub(crate) const fn block_time(&self) -> Duration {
         self.block_time
     }
@@ -159,6 +173,7 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
     ) -> Result<(), HeaderError>;
     fn earliest_time(&self, tree: &BlockTree, parent: &BlockId) -> Time;
     fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId>;
+    fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool;
     fn leader_timeout(&self) -> Option<Duration>;
     fn request_interval(&self) -> Option<Duration>;
     fn restore(
@@ -169,6 +184,8 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
     ) -> Box<dyn ErasedEngine>;
     fn shows_weight(&self, header: &SharedHeader) -> bool;
     fn signatures_in(&self, header: &SharedHeader) -> usize;
+    fn spreads_payments(&self) -> bool;
+    fn stakes(&self) -> &Stakes;
     fn time_to_finality(&self) -> Option<Duration>;
     fn voters_decide(&self) -> bool;
     fn votes_per_block(&self) -> Option<f64>;
@@ -212,6 +229,10 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
         E::finalized(&self.0, tree, header)
     }
 
+    fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
+        E::has_enough_leaders(&self.0, is_live)
+    }
+
     fn leader_timeout(&self) -> Option<Duration> {
         E::leader_timeout(&self.0)
     }
@@ -235,6 +256,14 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
 
     fn signatures_in(&self, header: &SharedHeader) -> usize {
         E::signatures_in(&self.0, header)
+    }
+
+    fn spreads_payments(&self) -> bool {
+        E::SPREADS_PAYMENTS
+    }
+
+    fn stakes(&self) -> &Stakes {
+        &self.0.stakes
     }
 
     fn time_to_finality(&self) -> Option<Duration> {

@@ -62,6 +62,16 @@ pub(crate) struct Step<'a> {
     pub(crate) leader: Option<ValidatorId>,
 }
 
+impl Step<'_> {
+    /// Whether this validator's engine brings its payments to the others, so that no leader can
+    /// ignore them.
+    fn spreads_itself(&self) -> bool {
+        self.chain.payment_route() == PaymentRoute::Leader
+            && self.leader.is_some_and(|leader| self.links.me == Some(leader))
+            && self.chain.other().is_some_and(|rule| rule.erased.spreads_payments())
+    }
+}
+
 impl Forwarding {
     pub(super) const fn new(interval: Duration, chain: &Chain) -> Self {
         Self {
@@ -163,7 +173,8 @@ impl Forwarding {
         let window: Vec<&Tx> = backlog.filter_map(|id| waiting(&id)).take(self.window).collect();
         self.window_end = window.get(self.window - 1).map(|tx| tx.id());
         let to = self.towards_leader(step);
-        if reason == Resend::Overdue && step.chain.about().faults != Faults::Crashes {
+        let may_be_ignored = step.chain.about().faults != Faults::Crashes && !step.spreads_itself();
+        if reason == Resend::Overdue && may_be_ignored {
             let validators = step.links.neighbours().map(|(peer, _)| peer);
             let others = validators.filter(|peer| !to.contains(peer)).collect();
             let oldest = self.oldest.and_then(|(id, _)| waiting(&id));

@@ -12,6 +12,8 @@ use serde::de::DeserializeOwned;
 use synod_ledger::{EngineFields, FieldValue, OtherParams, PublicKey, SharedHeader};
 use synod_machine::Rng;
 
+use super::given::Given;
+use super::{Addable, Stakes};
 use crate::pbft::ValidatorId;
 
 /// The parameters of an engine: a struct whose fields a genesis, a scenario or
@@ -64,14 +66,32 @@ pub struct Config<P> {
     pub validators: Arc<[PublicKey]>,
     /// The intended time between blocks, for an engine that makes them at a pace.
     pub block_time: Duration,
+    /// The validators' stakes. They are equal unless the engine
+    /// [weighs them](crate::engine::Engine::WEIGHS_STAKES).
+    pub stakes: Stakes,
+    shared: Arc<EngineFields>,
 }
 
 impl<P: Parameters> Config<P> {
-    pub(super) fn new(genesis: &OtherParams) -> Result<Self, String> {
-        let params: P = parse(&genesis.params)?;
-        params.check(genesis.validators.len())?;
-        let validators = genesis.validators.iter().map(|validator| validator.key).collect();
-        Ok(Self { params, validators, block_time: Duration::from_millis(genesis.block_time_ms) })
+    pub(super) fn new<E: Addable<Params = P>>(genesis: &OtherParams) -> Result<Self, String> {
+        let given = Given::<E>::parse(&genesis.params)?;
+        Ok(Self {
+            stakes: given.check(genesis.validators.len())?,
+            params: given.own,
+            validators: genesis.validators.iter().map(|validator| validator.key).collect(),
+            block_time: Duration::from_millis(genesis.block_time_ms),
+            shared: Arc::new(given.shared),
+        })
+    }
+
+    /// The engine's [shared parameters](crate::engine::Engine::SHARED_PARAMS). Each call parses
+    /// them, so keep the result.
+    ///
+    /// # Panics
+    ///
+    /// If `S` is not their type.
+    pub fn shared<S: Parameters>(&self) -> S {
+        parse_own(&self.shared).expect("the type is that of the engine's `SHARED_PARAMS`")
     }
 
     /// The ids of all validators.
@@ -95,15 +115,15 @@ pub(super) const EARLY_MAX: &str = "early_max_ms";
 
 /// The value of [`EARLY_MAX`] among the `given` parameters, in milliseconds.
 pub(super) fn early_max_ms(given: &EngineFields) -> Result<Option<u64>, String> {
-    let Some((name, value)) = given.iter().find(|(name, _)| is_early_max(name)) else {
+    let Some((name, value)) = given.iter().find(|(name, _)| is_same_name(name, EARLY_MAX)) else {
         return Ok(None);
     };
     let millis = value.as_u64().filter(|millis| *millis <= 86_400_000);
     millis.map(Some).ok_or_else(|| format!("`{name}` is {value}, but must be 0 to 86400000"))
 }
 
-fn is_early_max(name: &str) -> bool {
-    name.replace('-', "_") == EARLY_MAX
+pub(super) fn is_same_name(one: &str, other: &str) -> bool {
+    one.replace('-', "_") == other.replace('-', "_")
 }
 
 /// The fields of parameters. TOML has no null, so those without a value are left out.
@@ -121,14 +141,15 @@ fn all_fields_of<P: Parameters>(params: &P) -> EngineFields {
     }
 }
 
-/// Like [`parse_own`], but checks and skips [`EARLY_MAX`], unless the engine has it itself.
-pub(super) fn parse<P: Parameters>(given: &EngineFields) -> Result<P, String> {
-    let mut own = given.clone();
-    if !all_fields_of(&P::default()).keys().any(|name| is_early_max(name)) {
-        early_max_ms(given)?;
-        own.retain(|name, _| !is_early_max(name));
-    }
-    parse_own(&own)
+/// The names of all fields, also of those without a default.
+pub(super) fn names_of<P: Parameters>() -> Vec<String> {
+    all_fields_of(&P::default()).into_keys().collect()
+}
+
+/// The error for a parameter that is none of the `known` ones.
+pub(super) fn unknown(name: &str, known: &[String]) -> String {
+    let known = if known.is_empty() { "none".to_string() } else { known.join(", ") };
+    format!("unknown parameter `{name}`; it has {known}")
 }
 
 /// The defaults with the `given` values. Names may have `-` or `_`, because scenarios use one and a
@@ -137,15 +158,8 @@ pub(crate) fn parse_own<P: Parameters>(given: &EngineFields) -> Result<P, String
     let mut params = P::default();
     let mut fields = all_fields_of(&P::default());
     for (name, value) in given {
-        let is_meant = |known: &&String| known.replace('-', "_") == name.replace('-', "_");
-        let Some(known) = fields.keys().find(is_meant).cloned() else {
-            let names: Vec<&str> = fields.keys().map(String::as_str).collect();
-            let expected = if names.is_empty() {
-                "it has none".to_string()
-            } else {
-                format!("it has {}", names.join(", "))
-            };
-            return Err(format!("unknown parameter `{name}`; {expected}"));
+        let Some(known) = fields.keys().find(|known| is_same_name(known, name)).cloned() else {
+            return Err(unknown(name, &names_of::<P>()));
         };
         fields.insert(known, value.clone());
         // One at a time, because serde's errors do not name the field.

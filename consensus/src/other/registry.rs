@@ -10,10 +10,11 @@ use synod_ledger::{EngineFields, OtherParams, Payload, Validator};
 use synod_machine::registry::{Registry, tag_of};
 use synod_machine::{Rng, wire};
 
-use super::config::{EARLY_MAX, early_max_ms, fields_of, parse};
+use super::config::EARLY_MAX;
+use super::given::Given;
 use super::message::SIGNAL_TAG;
 use super::{
-    Addable, Config, ErasedRule, Oracle, OtherMessage, Parameters, RuleOf, SwarmSetting, adversary,
+    Addable, Config, ErasedRule, Oracle, OtherMessage, RuleOf, Stakes, SwarmSetting, adversary,
 };
 use crate::engine::{About, Faults, all};
 
@@ -72,8 +73,9 @@ pub struct EngineType {
     adversaries: Vec<&'static str>,
     rule: fn(&OtherParams) -> Result<Arc<dyn ErasedRule>, String>,
     complete: fn(&EngineFields) -> Result<EngineFields, String>,
-    check: fn(&EngineFields, usize) -> Result<(), String>,
+    check: fn(&EngineFields, usize) -> Result<Stakes, String>,
     for_swarm: fn(&SwarmSetting, &mut Rng) -> EngineFields,
+    weighs_stakes: bool,
     oracle: fn() -> Option<Box<dyn Oracle>>,
 }
 
@@ -88,14 +90,11 @@ impl EngineType {
             faulty_max: E::faulty_max,
             records_max: E::records_max,
             adversaries: adversary::all::<E>().into_iter().map(|(name, _)| name).collect(),
-            rule: |genesis| Ok(Arc::new(RuleOf::<E>(Config::new(genesis)?))),
-            complete: |given| {
-                let mut fields = fields_of(&parse::<E::Params>(given)?);
-                fields.extend(early_max_ms(given)?.map(|millis| (EARLY_MAX.into(), millis.into())));
-                Ok(fields)
-            },
-            check: |given, validators| parse::<E::Params>(given)?.check(validators),
-            for_swarm: |setting, rng| fields_of(&E::Params::for_swarm(setting, rng)),
+            rule: |genesis| Ok(Arc::new(RuleOf::<E>(Config::new::<E>(genesis)?))),
+            complete: |given| Ok(Given::<E>::parse(given)?.into_fields()),
+            check: |given, validators| Given::<E>::parse(given)?.check(validators),
+            for_swarm: Given::<E>::for_swarm,
+            weighs_stakes: E::WEIGHS_STAKES,
             oracle: E::oracle,
         }
     }
@@ -151,11 +150,21 @@ impl EngineType {
 
     /// Checks parameters for a chain with this many validators.
     pub fn check(&self, given: &EngineFields, validators: usize) -> Result<(), EngineError> {
+        self.stakes(given, validators).map(drop)
+    }
+
+    /// [Checks](Self::check) parameters, and returns the stakes that they give the validators.
+    pub fn stakes(&self, given: &EngineFields, validators: usize) -> Result<Stakes, EngineError> {
         (self.check)(given, validators)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
-    /// See [`Parameters::for_swarm`].
+    /// See [`Engine::WEIGHS_STAKES`](crate::engine::Engine::WEIGHS_STAKES).
+    pub const fn weighs_stakes(&self) -> bool {
+        self.weighs_stakes
+    }
+
+    /// See [`Parameters::for_swarm`](super::Parameters::for_swarm).
     pub fn params_for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
         (self.for_swarm)(setting, rng)
     }

@@ -1,0 +1,154 @@
+//! Reads the parameters that a genesis or a user gives an added engine.
+//!
+//! A name belongs to the first that has it: the engine's own [`Parameters`], its [`SharedParams`],
+//! or the two that every added engine has, [`EARLY_MAX`] and [`STAKES`].
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use serde::Deserialize;
+use synod_ledger::{EngineFields, FieldValue};
+use synod_machine::Rng;
+
+use super::config::{
+    EARLY_MAX, early_max_ms, fields_of, is_same_name, names_of, parse_own, unknown,
+};
+use super::{Addable, Parameters, Stakes, SwarmSetting};
+
+/// Parameters that a family of engines has besides each one's own.
+#[derive(Clone, Copy, Debug)]
+pub struct SharedParams {
+    names: fn() -> Vec<String>,
+    complete: fn(&EngineFields) -> Result<EngineFields, String>,
+    check: fn(&EngineFields, usize) -> Result<(), String>,
+    for_swarm: fn(&SwarmSetting, &mut Rng) -> EngineFields,
+}
+
+impl SharedParams {
+    /// No such parameters.
+    pub const NONE: Self = Self::of::<()>();
+
+    /// The fields of `S`, which must all be `Option`s: a genesis has only those that are set. A
+    /// field with the name of one of the engine's own parameters stays unset.
+    pub const fn of<S: Parameters>() -> Self {
+        Self {
+            names: names_of::<S>,
+            complete: |given| Ok(fields_of(&parse_own::<S>(given)?)),
+            check: |given, validators| parse_own::<S>(given)?.check(validators),
+            for_swarm: |setting, rng| fields_of(&S::for_swarm(setting, rng)),
+        }
+    }
+}
+
+/// The name of the list of the validators' stakes.
+pub(super) const STAKES: &str = "stakes";
+
+/// The maximum number of signatures that fit into a seal, beside some data of the engine.
+const SEAL_VOTES_MAX: usize = 96;
+
+/// The parameters of the engine `E`, by whose they are.
+pub(super) struct Given<E: Addable> {
+    pub(super) own: E::Params,
+    pub(super) shared: EngineFields,
+    early_max_ms: Option<u64>,
+    stakes: Option<Vec<u64>>,
+}
+
+impl<E: Addable> Given<E> {
+    pub(super) fn parse(given: &EngineFields) -> Result<Self, String> {
+        let own_names = names_of::<E::Params>();
+        let shared_names = (E::SHARED_PARAMS.names)();
+        let mut own = EngineFields::new();
+        let mut shared = EngineFields::new();
+        for (name, value) in given {
+            if has(&own_names, name) {
+                own.insert(name.clone(), value.clone());
+            } else if has(&shared_names, name) {
+                shared.insert(name.clone(), value.clone());
+            } else if !is_same_name(name, EARLY_MAX) && name != STAKES {
+                return Err(unknown(name, &Self::names()));
+            }
+        }
+        // An engine that does not weigh stakes may mean something else by a field of that name.
+        let is_list_ours = E::WEIGHS_STAKES || !has(&own_names, STAKES);
+        let list = given.get(STAKES).filter(|value| is_list_ours && !value.is_null());
+        let stakes = list.map(Self::list).transpose()?;
+        Ok(Self {
+            own: parse_own(&own)?,
+            shared: (E::SHARED_PARAMS.complete)(&shared)?,
+            early_max_ms: early_max_ms(given)?,
+            stakes: stakes.filter(|list| !list.is_empty()),
+        })
+    }
+
+    /// The names that a user is told of.
+    fn names() -> Vec<String> {
+        let mut names = names_of::<E::Params>();
+        let stakes = E::WEIGHS_STAKES.then(|| STAKES.to_string());
+        for name in (E::SHARED_PARAMS.names)().into_iter().chain(stakes) {
+            if !has(&names, &name) {
+                names.push(name);
+            }
+        }
+        names
+    }
+
+    fn list(value: &FieldValue) -> Result<Vec<u64>, String> {
+        let list = Vec::<u64>::deserialize(value).map_err(|_| {
+            format!("`stakes` is {value}, but must be a list of whole numbers, such as [4, 1, 1]")
+        })?;
+        if !Stakes::new(&list)?.are_equal() && !E::WEIGHS_STAKES {
+            return Err(UNWEIGHED.into());
+        }
+        Ok(list)
+    }
+
+    /// Checks the parameters for a chain with this many validators, and returns their stakes.
+    pub(super) fn check(&self, validators: usize) -> Result<Stakes, String> {
+        self.own.check(validators)?;
+        (E::SHARED_PARAMS.check)(&self.shared, validators)?;
+        let Some(list) = &self.stakes else { return Ok(Stakes::equal(validators)) };
+        if list.len() != validators {
+            return Err(format!(
+                "`stakes` has {} entries, but needs one for each of {validators} validators",
+                list.len()
+            ));
+        }
+        let stakes = Stakes::new(list)?;
+        let votes = stakes.quorum_votes_max();
+        if E::ABOUT.is_final() && votes > SEAL_VOTES_MAX {
+            return Err(format!(
+                "with these `stakes`, a quorum can take {votes} signatures, but a block holds \
+                 {SEAL_VOTES_MAX}; leave out the lightest validators"
+            ));
+        }
+        Ok(stakes)
+    }
+
+    /// All own parameters, and those others that are set.
+    pub(super) fn into_fields(self) -> EngineFields {
+        let mut fields = fields_of(&self.own);
+        fields.extend(self.shared);
+        fields.extend(self.early_max_ms.map(|millis| (EARLY_MAX.into(), millis.into())));
+        fields.extend(self.stakes.map(|list| (STAKES.into(), list.into())));
+        fields
+    }
+
+    /// See [`Parameters::for_swarm`].
+    pub(super) fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
+        let mut fields = fields_of(&E::Params::for_swarm(setting, rng));
+        let own_names = names_of::<E::Params>();
+        let shared = (E::SHARED_PARAMS.for_swarm)(setting, rng);
+        fields.extend(shared.into_iter().filter(|(name, _)| !has(&own_names, name)));
+        fields
+    }
+}
+
+/// Why an engine refuses unequal stakes.
+pub(crate) const UNWEIGHED: &str =
+    "`stakes` are unequal, but this engine gives each validator one vote; remove `stakes`";
+
+fn has(names: &[String], name: &str) -> bool {
+    names.iter().any(|known| is_same_name(known, name))
+}

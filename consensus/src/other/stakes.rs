@@ -1,0 +1,224 @@
+//! How much each validator's vote weighs, and how often it leads.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::iter;
+
+use crate::pbft::ValidatorId;
+
+/// The stakes of a chain's validators, which say whether some of them are a quorum.
+///
+/// Stakes are divided by their greatest common divisor. So equal stakes are all 1, and sums of them
+/// count validators. The methods that take several ids expect each at most once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stakes {
+    each: Arc<[u64]>,
+    total: u64,
+    quorum: u64,
+}
+
+/// The total stays below this, so that three times a sum fits into a `u64`.
+const TOTAL_LIMIT: u128 = 1 << 62;
+/// The mean number of a validator's turns in one pass through all validators.
+const PASS_TURNS: u64 = 2;
+/// The maximum of the mean number of a validator's turns in a cycle.
+const CYCLE_TURNS_MAX: u64 = 64;
+
+impl Stakes {
+    /// The same stake for each of this many validators.
+    pub fn equal(validators: usize) -> Self {
+        Self::of_reduced(iter::repeat_n(1, validators).collect())
+    }
+
+    /// The stakes of validators 0, 1 and so on. Fails if one is 0, or if they add up to 2⁶².
+    pub fn new(stakes: &[u64]) -> Result<Self, String> {
+        if let Some(index) = stakes.iter().position(|stake| *stake == 0) {
+            return Err(format!("`stakes` gives validator {index} nothing; each needs at least 1"));
+        }
+        let divisor = stakes.iter().copied().fold(0, gcd);
+        let each: Arc<[u64]> = stakes.iter().map(|stake| stake / divisor).collect();
+        if each.iter().copied().map(u128::from).sum::<u128>() >= TOTAL_LIMIT {
+            return Err("`stakes` must add up to less than 2^62; use a larger unit".into());
+        }
+        Ok(Self::of_reduced(each))
+    }
+
+    fn of_reduced(each: Arc<[u64]>) -> Self {
+        let total: u64 = each.iter().sum();
+        // The formula of `synod_ledger::quorum`, whose `usize` may be too small.
+        let quorum = (total + total.saturating_sub(1) / 3) / 2 + 1;
+        Self { each, total, quorum }
+    }
+
+    /// Whether all validators have the same stake.
+    #[inline]
+    pub fn are_equal(&self) -> bool {
+        self.total == self.each.len() as u64
+    }
+
+    /// A validator's stake, or 0 for an unknown id.
+    #[inline]
+    pub fn of(&self, validator: ValidatorId) -> u64 {
+        self.each.get(usize::from(validator.0)).copied().unwrap_or(0)
+    }
+
+    /// The stake of these validators together.
+    #[inline]
+    pub fn sum(&self, validators: impl IntoIterator<Item = ValidatorId>) -> u64 {
+        validators.into_iter().fold(0, |sum, validator| sum.saturating_add(self.of(validator)))
+    }
+
+    /// The stake of all validators.
+    #[inline]
+    pub const fn total(&self) -> u64 {
+        self.total
+    }
+
+    /// The stake that may be Byzantine: less than a third. Any more includes an honest validator.
+    #[inline]
+    pub const fn faulty_max(&self) -> u64 {
+        self.total.saturating_sub(1) / 3
+    }
+
+    /// The stake that decides. Two quorums share more than [`faulty_max`](Self::faulty_max). With
+    /// equal stakes, this is [`quorum`](crate::engine::quorum) of the number of validators.
+    #[inline]
+    pub const fn quorum(&self) -> u64 {
+        self.quorum
+    }
+
+    /// The least stake without which the others are no quorum.
+    #[inline]
+    pub const fn blocking(&self) -> u64 {
+        self.total + 1 - self.quorum
+    }
+
+    /// Whether these validators are a [quorum](Self::quorum).
+    #[inline]
+    pub fn is_quorum(&self, validators: impl IntoIterator<Item = ValidatorId>) -> bool {
+        self.sum(validators) >= self.quorum
+    }
+
+    /// Whether every quorum has one of these validators.
+    #[inline]
+    pub fn is_blocking(&self, validators: impl IntoIterator<Item = ValidatorId>) -> bool {
+        self.sum(validators) >= self.blocking()
+    }
+
+    /// The maximum number of votes that it takes to reach a quorum: those of the lightest
+    /// validators.
+    pub fn quorum_votes_max(&self) -> usize {
+        let mut lightest_first = self.each.to_vec();
+        lightest_first.sort_unstable();
+        let mut sum = 0;
+        let needed = lightest_first.into_iter().take_while(|stake| {
+            let is_lacking = sum < self.quorum;
+            sum += stake;
+            is_lacking
+        });
+        needed.count()
+    }
+
+    /// One cycle of leaders, who take turns in this order and in proportion to their stakes. Equal
+    /// stakes give `order` itself.
+    ///
+    /// A validator's turns are consecutive: stakes 4, 1, 1 give a a a a b c. Some protocols commit
+    /// only after several live leaders in a row, which light validators could otherwise prevent.
+    ///
+    /// Larger stakes are spread over several passes through `order`, of about two turns for each
+    /// validator, so that a crashed one does not lead for long. A cycle of n validators has at most
+    /// 64 n turns, and at least one for each.
+    pub fn turns(&self, order: &[ValidatorId]) -> Vec<ValidatorId> {
+        let validators = order.len() as u64;
+        let total = self.sum(order.iter().copied());
+        let turns_of = |validator: &ValidatorId| {
+            let stake = self.of(*validator);
+            if total <= CYCLE_TURNS_MAX * validators {
+                return stake.max(1);
+            }
+            // Rounding adds at most one turn for each validator.
+            let scaled = u128::from(stake) * u128::from((CYCLE_TURNS_MAX - 1) * validators);
+            (((scaled + u128::from(total / 2)) / u128::from(total)) as u64).max(1)
+        };
+        let counts: Vec<u64> = order.iter().map(turns_of).collect();
+        let passes = (counts.iter().sum::<u64>() / (PASS_TURNS * validators).max(1)).max(1);
+        let mut turns = Vec::new();
+        for pass in 0..passes {
+            // The turns of the whole cycle are dealt to the passes like cards.
+            let mut dealt = 0;
+            for (validator, count) in order.iter().zip(&counts) {
+                let in_pass = |cards: u64| (cards + passes - 1 - pass) / passes;
+                let own = in_pass(dealt + count) - in_pass(dealt);
+                turns.extend(iter::repeat_n(*validator, own as usize));
+                dealt += count;
+            }
+        }
+        turns
+    }
+}
+
+const fn gcd(a: u64, b: u64) -> u64 {
+    if b == 0 { a } else { gcd(b, a % b) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ids(ids: impl IntoIterator<Item = u8>) -> Vec<ValidatorId> {
+        ids.into_iter().map(ValidatorId).collect()
+    }
+
+    fn turns(stakes: &[u64]) -> Vec<ValidatorId> {
+        Stakes::new(stakes).expect("the stakes are valid").turns(&ids(0..stakes.len() as u8))
+    }
+
+    #[test]
+    fn equal_stakes_of_any_size_count_validators() {
+        for validators in 1..=128 {
+            let stakes =
+                Stakes::new(&alloc::vec![u64::MAX; validators]).expect("the stakes are valid");
+            assert_eq!(stakes, Stakes::equal(validators));
+            assert!(stakes.are_equal());
+            assert_eq!(stakes.quorum() as usize, synod_ledger::quorum(validators));
+            assert_eq!(stakes.quorum_votes_max(), synod_ledger::quorum(validators));
+            assert_eq!(stakes.faulty_max() as usize, synod_ledger::faulty_max(validators));
+            let order = ids((0..validators as u8).rev());
+            assert_eq!(stakes.turns(&order), order);
+        }
+    }
+
+    #[test]
+    fn a_heavy_validator_blocks_a_quorum_and_three_light_ones_do_not() {
+        let stakes = Stakes::new(&[40, 10, 10, 10, 10, 10, 10]).expect("the stakes are valid");
+        assert_eq!((stakes.total(), stakes.quorum(), stakes.blocking()), (10, 7, 4));
+        assert!(stakes.is_quorum(ids(0..4)));
+        assert!(!stakes.is_quorum(ids(1..=200)));
+        assert!(stakes.is_blocking(ids([0])));
+        assert!(!stakes.is_blocking(ids(1..4)));
+        assert_eq!(stakes.quorum_votes_max(), 7);
+    }
+
+    #[test]
+    fn a_stake_of_zero_and_too_large_a_total_are_refused() {
+        assert!(Stakes::new(&[1, 0]).is_err_and(|error| error.contains("validator 1")));
+        assert!(Stakes::new(&[(1 << 62) - 2, 1]).is_ok());
+        assert!(Stakes::new(&[(1 << 62) - 1, 1]).is_err_and(|error| error.contains("2^62")));
+    }
+
+    #[test]
+    fn a_validators_turns_are_consecutive_within_a_pass() {
+        assert_eq!(turns(&[4, 1, 1]), ids([0, 0, 0, 0, 1, 2]));
+        assert_eq!(turns(&[8, 3, 1]), ids([0, 0, 0, 0, 1, 1, 0, 0, 0, 0, 1, 2]));
+    }
+
+    #[test]
+    fn large_stakes_get_a_bounded_cycle_with_a_turn_for_everybody() {
+        let turns = turns(&[600_000_001, 300_000_000, 100_000_000, 1]);
+        let count = |id| turns.iter().filter(|it| it.0 == id).count();
+        assert_eq!([0, 1, 2, 3].map(count), [151, 76, 25, 1]);
+        assert_eq!(turns.chunk_by(|a, b| a == b).map(<[_]>::len).max(), Some(5));
+    }
+}
