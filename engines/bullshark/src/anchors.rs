@@ -22,23 +22,28 @@ impl Bullshark {
     /// or show whether it gets a quorum's votes.
     pub(crate) fn may_leave(&self, round: u64, cx: &Cx<'_, '_>) -> bool {
         // Most calls end here, which spares them the counting.
-        if self.certificates.of_round(round).len() + 1 < cx.quorum() {
+        if self.certificates.of_round(round).len() + 1 < cx.smallest_quorum() {
             return false;
         }
-        let count = self.certified(round, cx).count();
-        if committed_in(round, cx).is_some() {
-            return count + 1 >= cx.quorum();
+        let stakes = cx.stakes();
+        let stake = stakes.sum(self.certified(round, cx).map(|vertex| vertex.author));
+        if let Some(anchor) = committed_in(round, cx) {
+            return stake + stakes.of(anchor.author) >= stakes.quorum();
         }
         let has_waited = || {
-            if round.is_multiple_of(2) {
-                return self.certified(round, cx).any(|it| it.author == leader(round, cx));
+            let leader = leader(round, cx);
+            if !cx.waits_for(leader) {
+                return true;
             }
-            let votes = self.votes_for_anchor(round - 1, cx).count();
-            votes >= cx.quorum() || count - votes >= cx.blocking()
+            if round.is_multiple_of(2) {
+                return self.certified(round, cx).any(|it| it.author == leader);
+            }
+            let votes = stakes.sum(self.votes_for_anchor(round - 1, cx).map(|(by, _)| by));
+            votes >= stakes.quorum() || stake - votes >= stakes.blocking()
         };
         // The first timeout says nothing about a round to which the validator leaps.
         let is_late = cx.timeouts() > u32::from(round > self.last.round);
-        count >= cx.quorum() && (is_late || has_waited())
+        stake >= stakes.quorum() && (is_late || has_waited())
     }
 
     /// Commits each anchor that has f + 1 votes. Every later anchor has a path to it.
@@ -48,17 +53,25 @@ impl Bullshark {
                 continue;
             }
             let votes = Vec::from_iter(self.votes_for_anchor(round, cx));
-            let count = |anchor: &Ref| votes.iter().filter(|vote| *vote == anchor).count();
-            if let Some(anchor) = votes.iter().find(|anchor| count(anchor) >= cx.blocking()) {
-                commit_after_earlier_anchors(*anchor, cx);
+            let has_enough = |anchor: &Ref| {
+                let voters = votes.iter().filter(|(_, voted)| voted == anchor);
+                cx.stakes().is_blocking(voters.map(|(by, _)| *by))
+            };
+            if let Some(anchor) = votes.iter().map(|(_, anchor)| *anchor).find(has_enough) {
+                commit_after_earlier_anchors(anchor, cx);
             }
         }
     }
 
-    /// The anchor of a round, once for each vote.
-    fn votes_for_anchor(&self, round: u64, cx: &Cx<'_, '_>) -> impl Iterator<Item = Ref> {
+    /// Each voter for the anchor of a round, with that anchor.
+    fn votes_for_anchor(
+        &self,
+        round: u64,
+        cx: &Cx<'_, '_>,
+    ) -> impl Iterator<Item = (ValidatorId, Ref)> {
         let leader = leader(round, cx);
-        self.certified(round + 1, cx).filter_map(move |vote| vote.parent_at(round, leader))
+        let votes = self.certified(round + 1, cx);
+        votes.filter_map(move |vote| Some((vote.author, vote.parent_at(round, leader)?)))
     }
 }
 

@@ -20,10 +20,15 @@ pub(crate) fn validator(it: &Bullshark, portrait: &mut Portrait<'_, Bullshark>) 
     for (index, anchor) in committed.iter().enumerate() {
         let children = portrait.children(*anchor).map(Vertex::reference);
         let votes: Vec<_> = children.filter(|vote| it.certificates.contains(vote)).collect();
-        let needed = portrait.blocking();
-        if votes.len() >= needed {
+        let stakes = portrait.stakes();
+        if stakes.is_blocking(votes.iter().map(|vote| vote.author)) {
+            let enough = if stakes.are_equal() {
+                format!("f + 1 = {} are enough", portrait.blocking())
+            } else {
+                format!("their stake reaches {}", stakes.blocking())
+            };
             let reason = format!(
-                "{} certified vertices of round {} point to it, and f + 1 = {needed} are enough",
+                "{} certified vertices of round {} point to it, and {enough}",
                 votes.len(),
                 anchor.round + 1
             );

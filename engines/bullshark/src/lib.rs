@@ -74,6 +74,8 @@ impl Ordering for Bullshark {
         ..about("bullshark")
     };
     const SHAPE: Shape = Shape::Dag;
+    const WEIGHS_STAKES: bool = true;
+    const IS_PACED: bool = true;
 
     type Params = TimeoutParams;
     type Message = Message;
@@ -102,7 +104,8 @@ impl Ordering for Bullshark {
     }
 
     fn check_vertex(header: &Vertex, cx: &mut Cx<'_, '_>) -> Result<(), Reject> {
-        let has_quorum = header.round == 1 || header.strong_parents().count() >= cx.quorum();
+        let authors = header.strong_parents().map(|parent| parent.author);
+        let has_quorum = header.round == 1 || cx.stakes().is_quorum(authors);
         if has_quorum { Ok(()) } else { Err(Reject::VoteProposal) }
     }
 
@@ -116,7 +119,7 @@ impl Ordering for Bullshark {
             Message::Certificate(certificate) => {
                 let header = certificate.statement;
                 if !self.is_certified(header, cx) {
-                    certificate.check(cx.quorum(), cx)?;
+                    certificate.check_quorum(cx)?;
                     cx.report_common("certificate", header.round, header.author, Some(header));
                     self.certificates.insert(header, certificate);
                     self.missing.push(header);
@@ -135,7 +138,7 @@ impl Ordering for Bullshark {
                 self.on_header(&header, cx);
             }
             Message::Vote(vote) => {
-                if let Some(certificate) = self.votes.add(from, vote, cx.quorum(), cx)? {
+                if let Some(certificate) = self.votes.add_to_quorum(from, vote, cx)? {
                     cx.broadcast(Message::Certificate(certificate));
                 }
             }
@@ -148,7 +151,9 @@ impl Ordering for Bullshark {
         self.certificates
             .remove_if(|header| cx.is_ordered(*header) && *header != cx.last_committed());
         self.missing.retain(|header| self.certificates.contains(header) && !cx.obtain(*header));
-        self.propose(cx);
+        if cx.may_propose() {
+            self.propose(cx);
+        }
         self.sign_headers(cx);
         cx.set_round(self.last.round, anchors::leader(self.last.round, cx));
     }

@@ -2,7 +2,7 @@
 //! sections 5 and 6). Rounds are compared in place of the paper's dummy blocks.
 //!
 //! A commit takes four rounds in a row with live leaders. If these changed with each round, one
-//! crash of four would stop all commits, so each leads two rounds.
+//! crash of four would stop all commits, so by default each leads two rounds.
 //!
 //! The paper leaves open how validators come to the same round. Here they send their timeouts to
 //! all, and amplify them as in Bracha's broadcast. Safety does not depend on that.
@@ -74,6 +74,8 @@ impl Ordering for HotStuff {
         ..about("hotstuff")
     };
     const SHAPE: Shape = Shape::Chain;
+    const WEIGHS_STAKES: bool = true;
+    const LEADERS_IN_A_ROW: u64 = 4;
 
     type Params = HotStuffParams;
     type Message = Message;
@@ -82,6 +84,10 @@ impl Ordering for HotStuff {
 
     fn timeout(params: &HotStuffParams) -> Duration {
         params.round.timeout()
+    }
+
+    fn leader_rounds(params: &HotStuffParams) -> u64 {
+        if params.leaders == Leaders::InTurn { 2 } else { 1 }
     }
 
     fn restore(_: &HotStuffParams, mut records: Vec<State>) -> Self {
@@ -117,7 +123,7 @@ impl Ordering for HotStuff {
                 self.raise(&block.data);
             }
             Message::Vote(vote) => {
-                if let Some(qc) = self.votes.add(from, vote, cx.quorum(), cx)? {
+                if let Some(qc) = self.votes.add_to_quorum(from, vote, cx)? {
                     self.raise(&qc);
                 }
             }
@@ -223,13 +229,26 @@ impl HotStuff {
     fn on_given_up(&mut self, from: ValidatorId, round: u64, cx: &mut Cx<'_, '_>) {
         let last = self.given_up.entry(from).or_default();
         *last = round.max(*last);
-        let mut rounds = Vec::from_iter(self.given_up.values().copied());
-        rounds.sort_unstable();
-        let given_up_by = |count: usize| rounds.iter().rev().nth(count - 1).copied().unwrap_or(0);
-        self.state.failed_round = self.state.failed_round.max(given_up_by(cx.quorum()));
-        if given_up_by(cx.blocking()) > self.state.given_up_round {
-            self.give_up(given_up_by(cx.blocking()), cx);
+        let failed = self.given_up_by(cx.stakes().quorum(), cx);
+        self.state.failed_round = self.state.failed_round.max(failed);
+        let doubted = self.given_up_by(cx.stakes().blocking(), cx);
+        if doubted > self.state.given_up_round {
+            self.give_up(doubted, cx);
         }
+    }
+
+    /// The last round that validators with this much stake have given up.
+    fn given_up_by(&self, needed: u64, cx: &Cx<'_, '_>) -> u64 {
+        let mut rounds = Vec::from_iter(self.given_up.iter().map(|(by, round)| (*round, *by)));
+        rounds.sort_unstable();
+        let mut stake = 0;
+        for (round, by) in rounds.into_iter().rev() {
+            stake += cx.stakes().of(by);
+            if stake >= needed {
+                return round;
+            }
+        }
+        0
     }
 
     /// The forking attack (Gai et al. 2021): the locks allow a leader to drop the last two blocks.

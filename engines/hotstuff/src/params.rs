@@ -14,7 +14,7 @@ pub struct HotStuffParams {
     /// The timeout.
     #[serde(flatten)]
     pub round: TimeoutParams,
-    /// Who leads: `in-turn`, for two rounds each, or `random`, for one.
+    /// Who leads: `in-turn`, by default for two rounds each, or `random`, for one.
     pub leaders: Leaders,
 }
 
@@ -43,7 +43,7 @@ impl Parameters for HotStuffParams {
 
 pub(crate) fn leader(round: u64, cx: &Cx<'_, '_>) -> ValidatorId {
     cx.in_turn(match cx.params().leaders {
-        Leaders::InTurn => round / 2,
-        Leaders::Random => Rng::new(round, 0, "leader").next_u64(),
+        Leaders::InTurn => round,
+        Leaders::Random => Rng::new(round / cx.leader_rounds(), 0, "leader").next_u64(),
     })
 }

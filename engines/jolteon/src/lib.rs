@@ -82,6 +82,8 @@ impl Ordering for Jolteon {
         ..about("jolteon")
     };
     const SHAPE: Shape = Shape::Chain;
+    const WEIGHS_STAKES: bool = true;
+    const LEADERS_IN_A_ROW: u64 = 3;
 
     type Params = TimeoutParams;
     type Message = Message;
@@ -121,7 +123,7 @@ impl Ordering for Jolteon {
                 self.on_timeout_of(from, timeout, &certificates, cx)?
             }
             Message::Vote(vote) => {
-                if let Some(qc) = self.votes.add(from, vote, cx.quorum(), cx)? {
+                if let Some(qc) = self.votes.add_to_quorum(from, vote, cx)? {
                     self.state.highest.raise(&Certificates { qc, tc: Vec::new() });
                 }
             }
@@ -134,7 +136,7 @@ impl Ordering for Jolteon {
         cx.set_round(round, cx.in_turn(round));
         self.commit(cx);
         if self.must_propose(round, cx) {
-            self.propose(self.state.highest.clone(), cx);
+            self.propose(round, self.state.highest.clone(), cx);
         }
         self.vote(round, cx);
     }
@@ -177,12 +179,12 @@ impl Jolteon {
         cx.in_turn(round) == cx.me() && self.state.proposed_round < round && cx.has_work()
     }
 
-    fn propose(&mut self, certificates: Certificates, cx: &mut Cx<'_, '_>) {
+    fn propose(&mut self, round: u64, certificates: Certificates, cx: &mut Cx<'_, '_>) {
         let parent = certificates.qc.statement;
         if cx.obtain(parent) {
-            self.state.proposed_round = certificates.next_round();
+            self.state.proposed_round = round;
             cx.save(0, self.state.clone());
-            let block = cx.propose(certificates.next_round(), Vec::from([parent]), certificates);
+            let block = cx.propose(round, Vec::from([parent]), certificates);
             cx.broadcast(Message::Proposal(block));
         }
     }
@@ -196,6 +198,7 @@ impl Jolteon {
             cx.report_own("vote", round, block.author, Some(block.reference()));
             let vote = Vote::sign(block.reference(), cx);
             cx.send(cx.in_turn(round + 1), Message::Vote(vote));
+            cx.depend_on(cx.in_turn(round + 1));
         }
     }
 
@@ -219,22 +222,22 @@ impl Jolteon {
             timeout.check(from, cx)?;
             self.timeouts.retain(|_, earlier| earlier.statement.round == round);
             self.timeouts.insert(from, timeout);
-            if self.timeouts.len() >= cx.quorum() {
+            if cx.stakes().is_quorum(self.timeouts.keys().copied()) {
                 highest.tc = core::mem::take(&mut self.timeouts).into_iter().collect();
             }
         }
         Ok(())
     }
 
-    /// The forking attack, which works against HotStuff. Here a TC gives it away.
+    /// The forking attack, which works against HotStuff. Here the gap in the rounds gives it away,
+    /// or the TC that would explain the gap.
     fn propose_on_an_old_block(&mut self, cx: &mut Cx<'_, '_>) {
         let Certificates { qc, tc } = &self.state.highest;
         let round = self.state.highest.next_round();
         if self.must_propose(round, cx)
-            && !tc.is_empty()
             && let Some(oldest) = cx.history(qc.statement).first()
         {
-            self.propose(Certificates { qc: oldest.data.qc.clone(), tc: tc.clone() }, cx);
+            self.propose(round, Certificates { qc: oldest.data.qc.clone(), tc: tc.clone() }, cx);
         }
     }
 }
@@ -264,8 +267,9 @@ impl Certificates {
     /// The rule for votes: the QC is at least as high as every one that the TC reports.
     fn check(&self, cx: &mut Cx<'_, '_>) -> Result<(), Reject> {
         let is_safe = self.tc.iter().all(|(_, it)| it.statement.high_qc_round <= self.qc.round());
-        let has_form = (self.tc.is_empty() || self.tc.len() >= cx.quorum())
-            && self.tc.is_sorted_by(|one, other| one.0 < other.0)
+        let signers = self.tc.iter().map(|(by, _)| *by);
+        let has_form = self.tc.is_sorted_by(|one, other| one.0 < other.0)
+            && (self.tc.is_empty() || cx.stakes().is_quorum(signers))
             && self.tc.iter().all(|(_, timeout)| timeout.statement.round == self.tc_round());
         if !has_form || !is_safe {
             return Err(Reject::VoteCertificate);

@@ -54,27 +54,36 @@ pub(crate) fn commit_leaders(cx: &mut Cx<'_, '_>) {
 
 /// The leaders of a round, in the order of their slots.
 pub(crate) fn leaders(round: u64, cx: &Cx<'_, '_>) -> impl DoubleEndedIterator<Item = ValidatorId> {
-    (0..LEADERS_PER_ROUND.min(cx.count())).map(move |slot| cx.in_turn(round + slot as u64))
+    let mut turns = cx.leaders_from(round);
+    [(); LEADERS_PER_ROUND].map(|()| turns.next()).into_iter().flatten()
 }
 
 /// Whether a quorum of validators has such a block in a round.
 pub(crate) fn has_quorum(round: u64, counts: impl Fn(&Vertex) -> bool, cx: &Cx<'_, '_>) -> bool {
-    // The first test looks at no block, and most calls end there.
-    cx.vertices_of(round).count() >= cx.quorum() && count_authors(round, counts, cx) >= cx.quorum()
+    may_be_full(round, cx) && cx.stakes().is_quorum(authors(round, counts, cx))
 }
 
-/// An equivocator counts once.
-fn count_authors(round: u64, counts: impl Fn(&Vertex) -> bool, cx: &Cx<'_, '_>) -> usize {
+/// This test looks at no block, and most rounds that are not full fail it.
+fn may_be_full(round: u64, cx: &Cx<'_, '_>) -> bool {
+    cx.vertices_of(round).count() >= cx.smallest_quorum()
+}
+
+/// The authors of such blocks. An equivocator comes once.
+fn authors(
+    round: u64,
+    counts: impl Fn(&Vertex) -> bool,
+    cx: &Cx<'_, '_>,
+) -> impl Iterator<Item = ValidatorId> {
     let mut last = None;
-    let blocks = cx.vertices_of(round).filter(|block| counts(block));
-    blocks.filter(|block| last.replace(block.author) != Some(block.author)).count()
+    let blocks = cx.vertices_of(round).filter(move |block| counts(block));
+    blocks.map(|block| block.author).filter(move |author| last.replace(*author) != Some(*author))
 }
 
 /// The highest round that may have the blocks of a quorum. A slot whose wave ends later can neither
 /// be committed nor be an anchor yet.
 fn last_full_round(cx: &Cx<'_, '_>) -> u64 {
     let highest = cx.highest_round();
-    if cx.vertices_of(highest).count() >= cx.quorum() { highest } else { highest.saturating_sub(1) }
+    if may_be_full(highest, cx) { highest } else { highest.saturating_sub(1) }
 }
 
 fn decide_directly(slot: Slot, cx: &Cx<'_, '_>) -> Option<Decision> {
@@ -109,9 +118,9 @@ fn certifies(leader: Ref, cx: &Cx<'_, '_>) -> impl Fn(&Vertex) -> bool + use<> {
     let is_vote = |block: &&Vertex| block.parent_at(leader.round, leader.author) == Some(leader);
     let votes: Vec<Ref> =
         cx.vertices_of(leader.round + 1).filter(is_vote).map(Vertex::reference).collect();
-    let quorum = cx.quorum();
+    let stakes = cx.stakes().clone();
     move |block| {
         let is_parent = |vote: &&Ref| block.parent_at(vote.round, vote.author) == Some(**vote);
-        votes.iter().filter(is_parent).nth(quorum - 1).is_some()
+        stakes.is_quorum(votes.iter().filter(is_parent).map(|vote| vote.author))
     }
 }

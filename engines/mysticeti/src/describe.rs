@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use synod_ordering::{Portrait, Ref, Vertex};
@@ -16,8 +16,7 @@ pub(crate) fn validator(last: Ref, portrait: &mut Portrait<'_, Mysticeti>) {
     let authors: BTreeSet<_> = blocks.map(|block| block.author).collect();
     portrait.voters(format_args!("blocks of round {}", last.round), authors);
     for block in portrait.vertices() {
-        let mut turns = (block.round..).take(LEADERS_PER_ROUND);
-        if turns.any(|turn| portrait.in_turn(turn) == block.author) {
+        if portrait.leaders_from(block.round).take(LEADERS_PER_ROUND).any(|it| it == block.author) {
             portrait.mark(block.reference(), "leader");
         }
     }
@@ -25,15 +24,16 @@ pub(crate) fn validator(last: Ref, portrait: &mut Portrait<'_, Mysticeti>) {
 }
 
 fn explain(leader: Ref, portrait: &mut Portrait<'_, Mysticeti>) {
-    let quorum = portrait.quorum();
+    let stakes = portrait.stakes();
+    let quorum = if stakes.are_equal() { portrait.quorum().to_string() } else { "enough".into() };
     let votes: Vec<Ref> = portrait.children(leader).map(Vertex::reference).collect();
     let is_certificate = |block: &&Vertex| {
-        block.round == leader.round + 2
-            && block.parents.iter().filter(|parent| votes.contains(parent)).count() >= quorum
+        let seen = block.parents.iter().filter(|parent| votes.contains(parent));
+        block.round == leader.round + 2 && stakes.is_quorum(seen.map(|vote| vote.author))
     };
     let certificates = portrait.vertices().filter(is_certificate).map(Vertex::reference);
     let certificates: Vec<Ref> = certificates.collect();
-    let reason = if certificates.len() >= quorum {
+    let reason = if stakes.is_quorum(certificates.iter().map(|block| block.author)) {
         format!(
             "{} blocks of round {} each see {quorum} blocks of round {} that point to it",
             certificates.len(),

@@ -51,6 +51,9 @@ impl Ordering for Mysticeti {
         ..about("mysticeti")
     };
     const SHAPE: Shape = Shape::Dag;
+    const WEIGHS_STAKES: bool = true;
+    const IS_PACED: bool = true;
+    const WAITS_FOR_DISCONNECTED: bool = false;
 
     type Params = TimeoutParams;
     type Message = Message;
@@ -66,7 +69,8 @@ impl Ordering for Mysticeti {
     }
 
     fn check_vertex(block: &Vertex, cx: &mut Cx<'_, '_>) -> Result<(), Reject> {
-        let has_quorum = block.round == 1 || block.strong_parents().count() >= cx.quorum();
+        let authors = block.strong_parents().map(|parent| parent.author);
+        let has_quorum = block.round == 1 || cx.stakes().is_quorum(authors);
         if has_quorum { Ok(()) } else { Err(Reject::VoteProposal) }
     }
 
@@ -84,10 +88,13 @@ impl Ordering for Mysticeti {
         let committed = cx.last_committed().round;
         let round =
             if committed == 0 { self.last.round } else { self.last.round.max(committed + 1) };
-        let leader = leaders(round, cx).find(|leader| cx.is_connected(*leader));
+        let leader = leaders(round, cx).find(|leader| cx.waits_for(*leader));
         cx.set_round(round, leader.unwrap_or(cx.in_turn(round)));
         // Without work it only follows the others, so that all come to rest in the same round.
-        if (cx.has_work() || cx.highest_round() > round) && may_leave(round, cx) {
+        let has_reason = cx.has_work() || cx.highest_round() > round;
+        // With a delay for each block, a validator that is behind would never catch up.
+        let is_due = cx.may_propose() || cx.highest_round() > round + 1;
+        if has_reason && is_due && may_leave(round, cx) {
             if round > self.last.round {
                 cx.report_skipped(round);
             }
@@ -113,14 +120,12 @@ impl Ordering for Mysticeti {
     }
 }
 
-/// A round ends with the blocks of a quorum and of its leaders. A validator does not wait for a
-/// leader that is not connected, after a timeout, or when a quorum has gone on.
+/// A round ends with the blocks of a quorum and of its leaders. A validator waits for no leader
+/// after a timeout, or when a quorum has gone on. By default, it waits only for connected ones.
 fn may_leave(round: u64, cx: &Cx<'_, '_>) -> bool {
     let is_full = |round| has_quorum(round, |block| cx.is_timely(block), cx);
     let is_awaited = |leader| {
-        leader != cx.me()
-            && cx.vertices_at(round, leader).next().is_none()
-            && cx.is_connected(leader)
+        leader != cx.me() && cx.vertices_at(round, leader).next().is_none() && cx.waits_for(leader)
     };
     let has_waited =
         || !leaders(round, cx).any(is_awaited) || cx.timeouts() > 0 || is_full(round + 1);

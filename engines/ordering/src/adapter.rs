@@ -6,22 +6,27 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::OnceCell;
+use core::cmp::Reverse;
 use core::time::Duration;
 
 use synod_consensus::engine::{
     About, Adversary, Block, BlockTree, Certificate, ChainEvent, Config, Context, Description,
-    Engine, EngineState, EventOf, HeaderError, Height, Key, Oracle, Params, Reject, Rng,
-    SharedHeader, Time, ValidatorId, quorum, seal_of,
+    Engine, EngineState, EventOf, HeaderError, Height, Key, Oracle, Parameters, Params, Reject,
+    Rng, SharedHeader, SharedParams, Time, ValidatorId, seal_of,
 };
 
-use crate::availability::{Incomplete, Item, WANTED_MAX};
-use crate::batches::{BatchId, Batches, Maker, Origin};
+use crate::availability::{Incomplete, Item, Urgency, WANTED_MAX};
+use crate::batches::{BatchId, Batches, Maker, Origin, Pace};
 use crate::blocks::{Blocks, Position};
 use crate::dag::Dag;
+use crate::dissemination::Spreading;
+use crate::endorsements::Endorsements;
+use crate::leaders::Leaders;
 use crate::message::{self, Message, MessageOf};
 use crate::oracle::Lemmas;
 use crate::pacemaker::Pacemaker;
 use crate::records::{Numbers, Record, RecordOf};
+use crate::settings::{Dissemination, Policy, Settings};
 use crate::{Mischief, Ordering, Ref, Shape, Validator, portrait};
 
 /// A validator that hears of another's wait works for this many ticks, or until its next commit.
@@ -30,8 +35,6 @@ const AWAKE_TICKS: u32 = 6;
 const REMINDER_TICKS: u32 = 3;
 /// How many batches it then names.
 const NAMED_MAX: usize = 4;
-/// For how many of its next blocks it then gets endorsements again.
-const RESENT_MAX: usize = 8;
 
 /// The vertices and batches of the rounds between two blocks, and of a stretch without commits.
 const RECORDS_PER_VALIDATOR: usize = 256;
@@ -47,12 +50,17 @@ pub struct Ordered<P: Ordering> {
 #[derive(Debug)]
 pub(crate) struct Core<P: Ordering> {
     pub(crate) config: Config<P::Params>,
+    pub(crate) policy: Policy,
+    pub(crate) leaders: Leaders,
+    pub(crate) smallest_quorum: usize,
     pub(crate) rng: Rng,
     pub(crate) maker: Maker,
+    pub(crate) spreading: Spreading,
     pub(crate) batches: Batches,
     pub(crate) incomplete: Incomplete<P::Data>,
     pub(crate) dag: Dag<P::Data>,
     pub(crate) blocks: Blocks,
+    pub(crate) endorsements: Endorsements,
     pub(crate) pacemaker: Pacemaker,
     pub(crate) numbers: Numbers,
     /// The last committed vertices, for the live page.
@@ -90,11 +98,22 @@ pub enum Timer {
     Round,
     /// Once in a timeout, while anything waits.
     Tick,
+    /// The delay of the next batch is over.
+    Batch,
+    /// A collector has not sent its certificate in time.
+    Endorsement,
+    /// The delay of the next header is over.
+    Header,
+    /// The rest after fruitless rounds is over.
+    Rest,
 }
 
 impl<P: Ordering> Engine for Ordered<P> {
     const ABOUT: About = P::ABOUT;
     const VOTERS_DECIDE: bool = true;
+    const SHARED_PARAMS: SharedParams = SharedParams::of::<Settings<P>>();
+    const SPREADS_PAYMENTS: bool = true;
+    const WEIGHS_STAKES: bool = P::WEIGHS_STAKES;
 
     type Rule = Config<P::Params>;
     type Message = MessageOf<P>;
@@ -107,9 +126,8 @@ impl<P: Ordering> Engine for Ordered<P> {
         header: &SharedHeader,
         _: Time,
     ) -> Result<(), HeaderError> {
-        let signers = config.signers(header).map_or(0, |signers| signers.len());
-        let is_valid =
-            signers >= quorum(config.validators.len()) && seal_of::<Position>(header).is_some();
+        let is_valid = config.signers(header).is_some_and(|it| config.stakes.is_quorum(it))
+            && seal_of::<Position>(header).is_some();
         if is_valid { Ok(()) } else { Err(HeaderError::Seal) }
     }
 
@@ -149,6 +167,10 @@ impl<P: Ordering> Engine for Ordered<P> {
 
     fn faulty_max(validators: usize) -> usize {
         P::faulty_max(validators)
+    }
+
+    fn has_enough_leaders(config: &Self::Rule, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
+        Leaders::of::<P>(config).has_run(P::LEADERS_IN_A_ROW, is_live)
     }
 
     fn records_max(validators: usize) -> usize {
@@ -210,15 +232,7 @@ impl<P: Ordering> Ordered<P> {
             }
             ChainEvent::Start | ChainEvent::Tip => cx.on_tip(),
             ChainEvent::StepDone => cx.finish_step(protocol, mischief),
-            ChainEvent::Timer(Timer::Fetch) => cx.on_fetch_timer(),
-            ChainEvent::Timer(Timer::Repeat) => cx.repeat(),
-            ChainEvent::Timer(Timer::Round) => {
-                cx.host.count("timeouts");
-                cx.core.pacemaker.on_timer();
-                cx.core.has_news = true;
-                protocol.on_timeout(cx);
-            }
-            ChainEvent::Timer(Timer::Tick) => cx.on_tick(),
+            ChainEvent::Timer(timer) => cx.on_timer(protocol, timer),
             _ => {}
         }
     }
@@ -226,15 +240,24 @@ impl<P: Ordering> Ordered<P> {
 
 impl<P: Ordering> Core<P> {
     fn new(config: &Config<P::Params>, seed: u64) -> Self {
+        let policy = Policy::new::<P>(config);
+        let leaders = Leaders::of::<P>(config);
+        let rounds_until_turn = rounds_until_turn::<P>(&policy, &leaders);
+        let timeout = P::timeout(&config.params);
         Self {
             config: config.clone(),
+            policy,
+            leaders,
+            smallest_quorum: smallest_quorum(config),
             rng: Rng::new(seed, 0, "ordering"),
-            maker: Maker::default(),
-            batches: Batches::default(),
+            maker: Maker::new(policy.limits),
+            spreading: Spreading::default(),
+            batches: Batches::new(policy.limits),
             incomplete: Incomplete::new(),
             dag: Dag::new(),
             blocks: Blocks::default(),
-            pacemaker: Pacemaker::new(P::timeout(&config.params)),
+            endorsements: Endorsements::default(),
+            pacemaker: Pacemaker::new(timeout, policy.timeouts_grow, rounds_until_turn),
             numbers: Numbers::new(),
             recent_commits: VecDeque::new(),
             own_messages: VecDeque::new(),
@@ -248,13 +271,38 @@ impl<P: Ordering> Core<P> {
         }
     }
 
+    /// For how many rounds a payment may have to wait until its validator proposes.
+    pub(crate) fn rounds_until_turn(&self) -> u64 {
+        rounds_until_turn::<P>(&self.policy, &self.leaders)
+    }
+
+    /// Whether payments that are in no batch would leave with a proposal of their validator.
+    pub(crate) fn has_payments_for_a_proposal(&self) -> bool {
+        self.policy.batches_on_proposal > 0 && self.maker.is_ready()
+            || self.spreading.is_turn_awaited()
+    }
+
     fn is_commit_awaited(&self) -> bool {
         self.has_unordered_payments() || self.awake_ticks > 0
     }
 
     fn has_unordered_payments(&self) -> bool {
-        !self.batches.open().is_empty() || self.dag.has_unordered_batches() || self.maker.is_ready()
+        !self.batches.open().is_empty()
+            || self.dag.has_unordered_batches()
+            || self.has_payments_for_a_proposal()
     }
+}
+
+fn rounds_until_turn<P: Ordering>(policy: &Policy, leaders: &Leaders) -> u64 {
+    let must_lead = P::SHAPE == Shape::Chain && policy.dissemination == Dissemination::InProposal;
+    if must_lead { leaders.period() } else { 0 }
+}
+
+fn smallest_quorum<P: Parameters>(config: &Config<P>) -> usize {
+    let mut heaviest = Vec::from_iter(config.validator_ids());
+    heaviest.sort_by_key(|validator| Reverse(config.stakes.of(*validator)));
+    let is_quorum = |count: &usize| config.stakes.is_quorum(heaviest[..*count].iter().copied());
+    (1..heaviest.len()).find(is_quorum).unwrap_or(heaviest.len())
 }
 
 impl<P: Ordering> Validator<'_, '_, P> {
@@ -270,16 +318,11 @@ impl<P: Ordering> Validator<'_, '_, P> {
                 self.core.no_headers_until = self.host.now + self.core.pacemaker.base / 4;
                 self.host.request_headers();
             }
-            Message::Batch(batch) => {
-                self.core.has_news |= P::SHAPE == Shape::Chain;
-                self.on_batch(from, batch)?;
-            }
-            Message::Endorsement(all) if all.len() > RESENT_MAX => return Err(Reject::TooMany),
-            Message::Endorsement(all) => {
-                for endorsement in all.iter() {
-                    self.core.blocks.on_endorsement(from, endorsement, self.host)?;
-                }
-            }
+            Message::Acknowledgement(id) => self.on_acknowledgement(from, id),
+            Message::Available(ids) => self.on_available(from, &ids)?,
+            Message::Batch(batch) => self.on_batch(from, batch)?,
+            Message::Certified(certificate) => self.on_certified(certificate)?,
+            Message::Endorsement(endorsements) => self.on_endorsements(from, &endorsements)?,
             Message::Fetch(_, items) if items.len() > WANTED_MAX => return Err(Reject::TooMany),
             Message::Fetch(height, items) => self.on_fetch(from, height, &items),
             Message::Fetched(vertex) => self.on_fetched(vertex)?,
@@ -287,28 +330,51 @@ impl<P: Ordering> Validator<'_, '_, P> {
                 self.core.has_news = true;
                 protocol.on_message(from, message, self)?;
             }
+            Message::Ready(round) => self.on_ready(from, round),
+            Message::Uncertified(endorsements) => self.on_uncertified(from, &endorsements)?,
             Message::Waiting(_, ids) if ids.len() > NAMED_MAX => return Err(Reject::TooMany),
             Message::Waiting(height, ids) => self.on_waiting(from, height, ids),
         }
         Ok(())
     }
 
+    fn on_timer(&mut self, protocol: &mut P, timer: Timer) {
+        match timer {
+            Timer::Batch => self.core.spreading.on_batch_timer(),
+            Timer::Endorsement => self.on_endorsement_timer(),
+            Timer::Fetch => self.on_fetch_timer(),
+            Timer::Header => {
+                self.core.spreading.on_header_timer();
+                self.core.has_news = true;
+            }
+            Timer::Repeat => self.repeat(),
+            Timer::Rest => self.core.pacemaker.on_rested(),
+            Timer::Round => {
+                self.host.count("timeouts");
+                self.core.pacemaker.on_timer();
+                self.core.has_news = true;
+                protocol.on_timeout(self);
+            }
+            Timer::Tick => self.on_tick(),
+        }
+    }
+
     /// Another validator cannot go on alone. The next commit tells it of those that it has missed.
     fn on_waiting(&mut self, from: ValidatorId, height: Height, batches: Vec<BatchId>) {
-        let mut endorsements = self.core.blocks.own_endorsements_above(height);
-        endorsements.drain(..endorsements.len().saturating_sub(RESENT_MAX));
-        if !endorsements.is_empty() {
-            self.host.send(from, MessageOf::<P>::Endorsement(endorsements.into()));
-        }
+        self.resend_endorsements(from, height);
         if height < self.host.tip().height() {
             return self.host.send(from, MessageOf::<P>::Ahead);
         }
         self.core.awake_ticks = AWAKE_TICKS;
-        batches.into_iter().for_each(|id| self.want(Item::Batch(id), from, self.host.now));
+        for id in batches {
+            self.core.has_news |= self.core.batches.open_up(id);
+            self.want(Item::Batch(id), from, Urgency::Now);
+        }
     }
 
     fn on_tip(&mut self) {
         let position: Position = seal_of(self.host.tip().header()).unwrap_or_default();
+        self.core.endorsements.on_tip(self.host.tip().height());
         let is_overruled = self.core.blocks.on_tip(&position, self.host);
         if is_overruled {
             self.host.count("overruled commits");
@@ -333,7 +399,6 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let before = self.core.at_tick.take().unwrap_or(now);
         let core = &mut *self.core;
         core.awake_ticks = core.awake_ticks.saturating_sub(1);
-        core.pacemaker.fruitless_rounds = 0;
         core.batches.on_tick(self.host);
         for batch in core.batches.close_needless(self.host) {
             core.maker.on_done(&batch, self.host);
@@ -341,19 +406,24 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let is_ordering_stuck = core.has_unordered_payments() && now.commits == before.commits;
         let is_chain_stuck =
             core.blocks.uncertified().next().is_some() && now.height == before.height;
-        core.maker.on_tick(is_ordering_stuck || is_chain_stuck, &core.batches, self.host);
-        let is_waiting =
-            is_ordering_stuck || is_chain_stuck || core.batches.overdue().next().is_some();
+        let pace = Pace {
+            is_stuck: is_ordering_stuck || is_chain_stuck,
+            round: core.dag.decided().leader.round,
+            rounds_until_turn: core.rounds_until_turn(),
+        };
+        core.maker.on_tick(pace, &core.batches, self.host);
+        let is_waiting = pace.is_stuck || core.batches.overdue().next().is_some();
         core.waited_ticks = if is_waiting { core.waited_ticks.wrapping_add(1) } else { 0 };
         if core.waited_ticks % REMINDER_TICKS == 1 {
             self.remind();
         }
+        self.spread_overdue(now.commits > before.commits);
         self.want_all_missing();
     }
 
     /// Wakes the others, and names batches that they may have missed.
     fn remind(&mut self) {
-        // In a DAG, only their author proposes them.
+        // In a DAG, the others get them with the vertex that refers to them.
         let overdue = self.core.batches.overdue().filter(|_| P::SHAPE == Shape::Chain);
         let height = self.host.tip().height();
         self.host.broadcast(MessageOf::<P>::Waiting(height, overdue.take(NAMED_MAX).collect()));
@@ -374,10 +444,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
         // By this name, reports tell that a bound of ours was the limit.
         (held_back..self.core.maker.held_back_count()).for_each(|_| self.host.count("held back"));
         self.advance(protocol, mischief);
-        for endorsements in self.core.blocks.execute(self.me, self.host).chunks(RESENT_MAX) {
-            self.host.broadcast(MessageOf::<P>::Endorsement(endorsements.into()));
-        }
-        if let Some(block) = self.core.blocks.next_certified(self.quorum()) {
+        let executed =
+            Vec::from_iter(core::iter::from_fn(|| self.core.blocks.execute_next(self.host)));
+        self.endorse(&executed);
+        if let Some(block) = self.next_certified() {
             debug_assert!(self.is_certified(&block), "a validator must verify each endorsement");
             self.host.add_block(block);
         }
@@ -405,13 +475,19 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.config.signers(decoded.shared_header()).is_some()
     }
 
+    /// Whether a round of a chain depends on a validator that is not waited for.
+    fn is_round_hopeless(&self) -> bool {
+        let Pacemaker { leader, needed, timeouts, .. } = self.core.pacemaker;
+        P::SHAPE == Shape::Chain
+            && self.core.has_work
+            && timeouts == 0
+            && leader.into_iter().chain(needed).any(|validator| !self.waits_for(validator))
+    }
+
     /// Lets the protocol apply its rules and read its own messages, until nothing changes.
     fn advance(&mut self, protocol: &mut P, mischief: Mischief<P>) {
         loop {
-            // With nothing else under way, no message would come for a batch to leave with.
-            if self.core.batches.open().is_empty() && !self.core.dag.has_unordered_batches() {
-                self.send_batches();
-            }
+            self.send_due_batches();
             let has_work = self.core.is_commit_awaited() && !self.core.pacemaker.is_resting();
             let has_changed = core::mem::replace(&mut self.core.has_work, has_work) != has_work;
             if core::mem::take(&mut self.core.has_news) || has_changed {
@@ -420,6 +496,11 @@ impl<P: Ordering> Validator<'_, '_, P> {
             } else if let Some(message) = self.core.own_messages.pop_front() {
                 let result = self.on_message(protocol, self.me, Message::Protocol(message));
                 assert_eq!(result, Ok(()), "a validator must accept its own messages");
+            } else if self.is_round_hopeless() {
+                self.host.count("skipped leaders");
+                self.core.pacemaker.on_skip();
+                self.core.has_news = true;
+                protocol.on_timeout(self);
             } else {
                 return;
             }

@@ -23,6 +23,11 @@ impl Authors {
         self.0 & bit(author) != 0
     }
 
+    /// The members, in their order.
+    pub(crate) fn iter(self) -> impl Iterator<Item = ValidatorId> {
+        self.without(Self::default())
+    }
+
     /// The members that `other` lacks, in their order.
     #[inline]
     pub(crate) fn without(self, other: Self) -> impl Iterator<Item = ValidatorId> {

@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{Height, Reject, Time, ValidatorId};
@@ -10,7 +11,7 @@ use crate::adapter::Timer;
 use crate::batches::{Batch, BatchId, Origin};
 use crate::message::{Message, MessageOf};
 use crate::records::encode_vertex;
-use crate::{Ordering, Ref, Shape, Validator, Vertex};
+use crate::{Ordering, Ref, Validator, Vertex};
 
 /// A vertex of a round that is further ahead is ignored. Its receiver catches up by blocks, which
 /// are fewer rounds apart.
@@ -23,8 +24,10 @@ const TWINS_MAX: usize = 256;
 pub(crate) const WANTED_MAX: usize = 256;
 /// After this many requests, an item is given up until the next tick.
 const ATTEMPTS_MAX: u32 = 7;
-/// What is missing is usually on its way, and so is first requested after this part of a timeout.
+/// A missing vertex is usually on its way, and so is first requested after this part of a timeout.
 const PATIENCE_PARTS: u32 = 16;
+/// The same for a batch, which may wait in a busy uplink. A second copy would make that worse.
+const BATCH_PATIENCE_PARTS: u32 = 2;
 
 /// Something that can be fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -33,6 +36,14 @@ pub enum Item {
     Batch(BatchId),
     /// A vertex.
     Vertex(Ref),
+}
+
+/// When a missing item is first requested.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Urgency {
+    Now,
+    /// It may be on its way.
+    Patient,
 }
 
 #[derive(Debug)]
@@ -76,7 +87,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.check(vertex)?;
         // Further vertices of an equivocator are fetched if others refer to them.
         if !self.is_twin(vertex) {
-            self.admit(vertex.clone(), from, self.patient_until());
+            self.admit(vertex.clone(), from, Urgency::Patient);
         }
         Ok(())
     }
@@ -90,7 +101,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     pub fn obtain_from(&mut self, holder: ValidatorId, vertex: Ref) -> bool {
         let is_lacking = self.core.dag.lacks(&vertex);
         if is_lacking && self.has_work() {
-            self.want(Item::Vertex(vertex), holder, self.patient_until());
+            self.want(Item::Vertex(vertex), holder, Urgency::Patient);
         }
         !is_lacking
     }
@@ -107,7 +118,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             }
             twins.insert(vertex.reference(), holder);
         }
-        self.admit(vertex, holder, self.host.now);
+        self.admit(vertex, holder, Urgency::Now);
         Ok(())
     }
 
@@ -117,15 +128,18 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let origin = if is_wanted { Origin::Fetched(from) } else { Origin::Peer(from) };
         self.core.batches.check_room(&batch, origin)?;
         if let Some(request) = self.core.incomplete.wanted.remove(&item) {
-            // While a line delivers batches, the others are more likely in its queue than lost.
-            let patient_until = self.host.now + self.core.pacemaker.base / 2;
-            let others = self.core.incomplete.wanted.values_mut();
-            for other in others.filter(|it| it.holder == request.holder && it.attempts > 0) {
-                other.due = other.due.max(patient_until);
+            // While an uplink delivers batches, the others are more likely in its queue than lost.
+            let patient_until = self.host.now + self.patience(item, Urgency::Patient);
+            for (other, it) in &mut self.core.incomplete.wanted {
+                if it.holder == request.holder && matches!(other, Item::Batch(_)) {
+                    it.due = it.due.max(patient_until);
+                }
             }
         }
-        self.core.pacemaker.fruitless_rounds = 0;
-        self.core.batches.insert(batch, origin, P::SHAPE == Shape::Chain);
+        let is_open = self.accept_batch(batch.id, origin);
+        self.core.has_news |= is_open;
+        self.core.pacemaker.on_fruit();
+        self.core.batches.insert(batch, origin, is_open);
         self.store_complete_vertices();
         Ok(())
     }
@@ -179,17 +193,18 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// Wants again what was given up.
     pub(crate) fn want_all_missing(&mut self) {
         for (vertex, holder) in Vec::from_iter(self.core.incomplete.waiting.values().cloned()) {
-            needs(&vertex).for_each(|item| self.want(item, holder, self.host.now));
+            needs(&vertex).for_each(|item| self.want(item, holder, Urgency::Now));
         }
     }
 
-    pub(crate) fn want(&mut self, item: Item, holder: ValidatorId, due: Time) {
+    pub(crate) fn want(&mut self, item: Item, holder: ValidatorId, urgency: Urgency) {
         let wanted = &self.core.incomplete.wanted;
         if self.is_missing(&item)
             && !wanted.contains_key(&item)
             && usize::from(holder.0) < self.count()
             && wanted.values().filter(|request| request.holder == holder).count() < WANTED_MAX
         {
+            let due = self.host.now + self.patience(item, urgency);
             self.core.incomplete.wanted.insert(item, Request { holder, due, attempts: 0 });
             self.set_fetch_timer(due);
         }
@@ -215,16 +230,18 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.batches.refer(&vertex.batches);
         let number = self.core.numbers.next();
         self.host.save_encoded(number, encode_vertex(number, &vertex));
+        self.core.spreading.on_stored(vertex.reference());
         self.core.dag.insert(vertex, number);
         self.core.has_news = true;
     }
 
     fn check(&mut self, vertex: &Vertex<P::Data>) -> Result<(), Reject> {
-        vertex.check(P::SHAPE, self.count(), self.host)?;
+        let batches_max = self.core.policy.limits.vertex_batches_max;
+        vertex.check(P::SHAPE, self.count(), batches_max, self.host)?;
         P::check_vertex(vertex, self)
     }
 
-    fn admit(&mut self, vertex: Vertex<P::Data>, holder: ValidatorId, due: Time) {
+    fn admit(&mut self, vertex: Vertex<P::Data>, holder: ValidatorId, urgency: Urgency) {
         let reference = vertex.reference();
         let round = self.core.pacemaker.round().max(self.last_committed().round);
         if !self.core.dag.lacks(&reference) || reference.round > round + ROUNDS_AHEAD_MAX {
@@ -235,7 +252,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             self.store(vertex);
             return self.store_complete_vertices();
         }
-        needs(&vertex).for_each(|item| self.want(item, holder, due));
+        needs(&vertex).for_each(|item| self.want(item, holder, urgency));
         let waiting = &mut self.core.incomplete.waiting;
         waiting.insert(reference, (vertex, holder));
         let mut of_author = waiting.keys().filter(|other| other.author == reference.author);
@@ -268,8 +285,12 @@ impl<P: Ordering> Validator<'_, '_, P> {
         !self.has(item) && !matches!(item, Item::Vertex(vertex) if waiting.contains_key(vertex))
     }
 
-    fn patient_until(&self) -> Time {
-        self.host.now + self.core.pacemaker.base / PATIENCE_PARTS
+    fn patience(&self, item: Item, urgency: Urgency) -> Duration {
+        match (urgency, item) {
+            (Urgency::Now, _) => Duration::ZERO,
+            (Urgency::Patient, Item::Batch(_)) => self.core.pacemaker.base / BATCH_PATIENCE_PARTS,
+            (Urgency::Patient, Item::Vertex(_)) => self.core.pacemaker.base / PATIENCE_PARTS,
+        }
     }
 
     fn set_fetch_timer(&mut self, at: Time) {

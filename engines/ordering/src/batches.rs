@@ -2,6 +2,7 @@
 //!
 //! A batch is in memory from its arrival, and on disk while a stored vertex refers to it.
 
+mod limits;
 mod maker;
 
 use alloc::boxed::Box;
@@ -16,21 +17,17 @@ use synod_consensus::engine::{
     Bytes, Context, IdMap, IdSet, Reject, Tx, ValidatorId, digest, wire,
 };
 
-pub(crate) use self::maker::Maker;
+pub(crate) use self::limits::BatchLimits;
+use self::limits::OVERHEAD_BYTES;
+pub(crate) use self::maker::{Maker, Pace};
+use crate::authors::Authors;
 use crate::records::{Numbers, encode_batch};
 
 pub(crate) type BatchId = Bytes<32>;
 
-/// The most bytes of a batch. It holds the longest payment, or some 600 usual ones.
-const BATCH_BYTES_MAX: usize = 128 << 10;
-/// What a batch takes in memory besides its payments.
-const OVERHEAD_BYTES: usize = 256;
-/// A validator's batches are taken unasked until this many of its bytes are held.
-const UNASKED_BYTES_MAX: usize = 4 * maker::OPEN_BYTES_MAX;
-/// The same for batches that were fetched from it, which may be anybody's.
+/// Batches are fetched from a validator until this many of these bytes are held. They may be
+/// anybody's.
 const FETCHED_BYTES_MAX: usize = 64 << 20;
-/// The most batches of one origin that a vertex gets.
-const PROPOSED_MAX: usize = 16;
 /// Another's batch is dropped if no vertex refers to it after this many timeouts.
 const AGE_MAX: u32 = 120;
 
@@ -64,11 +61,14 @@ impl Batch {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Batches {
+    limits: BatchLimits,
     held: IdMap<BatchId, Held>,
     /// The batches that this validator may propose, in the order of their arrival.
     open: Vec<BatchId>,
+    /// Its own batches that wait for a quorum, each with the validators that have it.
+    unacknowledged: BTreeMap<BatchId, Authors>,
     bytes_from: BTreeMap<Origin, usize>,
 }
 
@@ -78,6 +78,7 @@ struct Held {
     origin: Origin,
     /// The number of timeouts since it has arrived.
     age: u32,
+    is_open: bool,
     is_ordered: bool,
     /// The number of references in stored vertices.
     references: usize,
@@ -93,6 +94,16 @@ pub(crate) enum Origin {
 }
 
 impl Batches {
+    pub(crate) fn new(limits: BatchLimits) -> Self {
+        Self {
+            limits,
+            held: IdMap::default(),
+            open: Vec::new(),
+            unacknowledged: BTreeMap::new(),
+            bytes_from: BTreeMap::new(),
+        }
+    }
+
     pub(crate) fn get(&self, id: &BatchId) -> Option<&Batch> {
         self.held.get(id).map(|held| &held.batch)
     }
@@ -106,6 +117,19 @@ impl Batches {
         self.open.iter().copied().filter(|id| self.held[id].age > 1)
     }
 
+    pub(crate) fn own_overdue(&self) -> impl Iterator<Item = BatchId> {
+        self.overdue().filter(|id| self.held[id].origin == Origin::Own)
+    }
+
+    pub(crate) fn overdue_unacknowledged(&self) -> Vec<BatchId> {
+        self.unacknowledged.keys().copied().filter(|id| self.held[id].age > 1).collect()
+    }
+
+    /// Whether no batch waits for a proposal or for acknowledgements.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.open.is_empty() && self.unacknowledged.is_empty()
+    }
+
     /// In no particular order.
     pub(crate) fn payments(&self) -> impl Iterator<Item = &Tx> {
         self.held.values().flat_map(|held| held.batch.payments.iter())
@@ -117,14 +141,15 @@ impl Batches {
         self.open.iter().copied().filter(|id| !included.contains(id)).filter(move |id| {
             let count = counts.entry(self.held[id].origin).or_default();
             *count += 1;
-            *count <= PROPOSED_MAX
+            *count <= self.limits.proposed_max
         })
     }
 
     pub(crate) fn check_room(&self, batch: &Batch, origin: Origin) -> Result<(), Reject> {
         let is_fetched = matches!(origin, Origin::Fetched(_));
-        let bytes_max = if is_fetched { FETCHED_BYTES_MAX } else { UNASKED_BYTES_MAX };
-        if batch.bytes > BATCH_BYTES_MAX {
+        let bytes_max =
+            if is_fetched { FETCHED_BYTES_MAX } else { self.limits.unasked_bytes_max() };
+        if batch.bytes > self.limits.batch_bytes_max {
             Err(Reject::Oversized)
         } else if self.bytes_from.get(&origin).is_some_and(|bytes| *bytes >= bytes_max) {
             Err(Reject::TooMany)
@@ -133,19 +158,42 @@ impl Batches {
         }
     }
 
-    pub(crate) fn insert(&mut self, batch: Batch, origin: Origin, may_propose: bool) {
+    /// An own batch that is not open waits for acknowledgements.
+    pub(crate) fn insert(&mut self, batch: Batch, origin: Origin, is_open: bool) {
         if self.held.contains_key(&batch.id) {
             return;
         }
         if let Origin::Fetched(_) | Origin::Peer(_) = origin {
             *self.bytes_from.entry(origin).or_default() += batch.bytes;
         }
-        self.open.extend(may_propose.then_some(batch.id));
+        if is_open {
+            self.open.push(batch.id);
+        } else if origin == Origin::Own {
+            self.unacknowledged.insert(batch.id, Authors::default());
+        }
         let record = if let Origin::Disk(number) = origin { Some(number) } else { None };
         self.held.insert(
             batch.id,
-            Held { batch, origin, age: 0, is_ordered: false, references: 0, record },
+            Held { batch, origin, age: 0, is_open, is_ordered: false, references: 0, record },
         );
+    }
+
+    /// Notes that a validator has a batch. Returns all that have it, if it waits for them.
+    pub(crate) fn acknowledge(&mut self, id: BatchId, by: ValidatorId) -> Option<Authors> {
+        let holders = self.unacknowledged.get_mut(&id)?;
+        holders.insert(by);
+        Some(*holders)
+    }
+
+    /// Lets this validator propose a batch, unless it is ordered. Returns whether that is new.
+    pub(crate) fn open_up(&mut self, id: BatchId) -> bool {
+        self.unacknowledged.remove(&id);
+        let Some(held) = self.held.get_mut(&id).filter(|it| !it.is_open && !it.is_ordered) else {
+            return false;
+        };
+        held.is_open = true;
+        self.open.push(id);
+        true
     }
 
     /// Counts the references of a vertex that is stored.
@@ -169,7 +217,8 @@ impl Batches {
         for id in ids {
             let Some(held) = self.held.get_mut(id) else { continue };
             held.references -= 1;
-            if held.references == 0 && (held.is_ordered || !self.open.contains(id)) {
+            let is_awaited = held.is_open || self.unacknowledged.contains_key(id);
+            if held.references == 0 && !is_awaited {
                 self.remove(id, cx);
             }
         }
@@ -181,7 +230,9 @@ impl Batches {
         let mut ordered = Vec::new();
         for id in ids.filter(|id| seen.insert(**id)) {
             let held = self.held.get_mut(id).expect("a vertex is stored after its batches");
+            held.is_open = false;
             held.is_ordered = true;
+            self.unacknowledged.remove(id);
             ordered.push(held.batch.clone());
         }
         self.open.retain(|id| !seen.contains(id));
@@ -190,7 +241,11 @@ impl Batches {
 
     /// Leaves the batches of others to them, because commits that were missed may have had them.
     pub(crate) fn propose_only_own(&mut self) {
-        self.open.retain(|id| self.held[id].origin == Origin::Own);
+        self.open.retain(|id| {
+            let held = self.held.get_mut(id).expect("an open batch is held");
+            held.is_open = held.origin == Origin::Own;
+            held.is_open
+        });
     }
 
     /// Stops proposing own batches that are overdue, but whose payments are confirmed or invalid.
@@ -250,10 +305,11 @@ mod tests {
 
     #[test]
     fn a_sender_that_has_used_up_its_room_must_wait_until_it_is_asked() {
-        let full = |nonce| Batch { bytes: BATCH_BYTES_MAX, ..Batch::new(nonce, Vec::new()) };
+        let limits = BatchLimits::new(None, 10, 4);
+        let full = |nonce| Batch { bytes: limits.batch_bytes_max, ..Batch::new(nonce, Vec::new()) };
         let sender = ValidatorId(1);
-        let mut batches = Batches::default();
-        for nonce in 0..(UNASKED_BYTES_MAX / BATCH_BYTES_MAX) as u64 {
+        let mut batches = Batches::new(limits);
+        for nonce in 0..limits.unasked_bytes_max().div_ceil(limits.batch_bytes_max) as u64 {
             assert_eq!(batches.check_room(&full(nonce), Origin::Peer(sender)), Ok(()));
             batches.insert(full(nonce), Origin::Peer(sender), true);
         }
@@ -261,7 +317,7 @@ mod tests {
         assert_eq!(batches.check_room(&next, Origin::Peer(sender)), Err(Reject::TooMany));
         assert_eq!(batches.check_room(&next, Origin::Fetched(sender)), Ok(()));
         assert_eq!(batches.check_room(&next, Origin::Peer(ValidatorId(2))), Ok(()));
-        let long = Batch { bytes: BATCH_BYTES_MAX + 1, ..next };
+        let long = Batch { bytes: limits.batch_bytes_max + 1, ..next };
         assert_eq!(batches.check_room(&long, Origin::Fetched(sender)), Err(Reject::Oversized));
     }
 }

@@ -4,8 +4,8 @@
 //! what its paper calls a block or a header: it has a round, parents, and references to batches of
 //! payments. [`Ordered`] does everything else:
 //!
-//! - It makes the batches, and shows a vertex to the protocol only when its batches and ancestors
-//!   are on disk. It fetches what is missing.
+//! - It makes and spreads the batches, and shows a vertex to the protocol only when its batches and
+//!   ancestors are on disk. It fetches what is missing.
 //! - It runs the round's timer while payments wait, and wakes the other validators.
 //! - It derives the same ledger blocks from each commit at every validator, and has them certified.
 //! - It lets a validator that was away resume from the last certified block.
@@ -22,13 +22,17 @@ mod availability;
 mod batches;
 mod blocks;
 mod dag;
+mod dissemination;
+mod endorsements;
 mod frontier;
+mod leaders;
 mod message;
 mod oracle;
 mod pacemaker;
 mod portrait;
 mod records;
 mod ref_map;
+mod settings;
 mod validator;
 mod vertex;
 mod votes;
@@ -40,7 +44,9 @@ use core::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-pub use synod_consensus::engine::{About, Parameters, Reject, Rng, SwarmSetting, ValidatorId};
+pub use synod_consensus::engine::{
+    About, Parameters, Reject, Rng, Stakes, SwarmSetting, ValidatorId,
+};
 use synod_consensus::engine::{Faults, HeaderProof};
 
 pub use self::adapter::Ordered;
@@ -58,8 +64,19 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
     /// What its vertices form.
     const SHAPE: Shape;
     /// Whether honest validators may commit different vertices with a small probability. That is
-    /// then counted as `overruled commits`, and is no failure of a run.
+    /// then counted as `conflicting commits`, and fails a run only if the chain cannot go on.
     const IS_PROBABILISTIC: bool = false;
+    /// Whether it weighs votes by their [stakes](Validator::stakes), and never counts them.
+    /// Otherwise unequal stakes are refused.
+    const WEIGHS_STAKES: bool = false;
+    /// Whether a protocol of a DAG asks [`Validator::may_propose`] and [`Validator::waits_for`].
+    /// Otherwise the parameters behind these are refused.
+    const IS_PACED: bool = false;
+    /// The default of the parameter `wait_for_disconnected`.
+    const WAITS_FOR_DISCONNECTED: bool = true;
+    /// How many turns in a row must have live leaders for a commit. The swarm demands liveness only
+    /// where they do.
+    const LEADERS_IN_A_ROW: u64 = 1;
 
     /// Its parameters, such as [`TimeoutParams`].
     type Params: Parameters;
@@ -70,8 +87,14 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
     /// What must survive a crash, besides vertices.
     type Record: Value;
 
-    /// How long a round may take. The time grows while rounds fail.
+    /// How long a round may take. By default, the time grows while rounds fail.
     fn timeout(params: &Self::Params) -> Duration;
+
+    /// The default of the parameter `leader_rounds`: for how many [turns](Validator::in_turn) in a
+    /// row a validator leads.
+    fn leader_rounds(_: &Self::Params) -> u64 {
+        1
+    }
 
     /// Creates a validator from the records that it has [saved](Validator::save).
     fn restore(params: &Self::Params, records: Vec<Self::Record>) -> Self;

@@ -9,7 +9,7 @@ use synod_consensus::engine::{Height, wire};
 
 use crate::availability::Item;
 use crate::batches::{Batch, BatchId};
-use crate::blocks::Endorsement;
+use crate::endorsements::{Certified, Endorsement};
 use crate::{Ordering, Vertex};
 
 /// A message between validators.
@@ -30,6 +30,16 @@ pub enum Message<M, D: Serialize> {
     Fetched(Vertex<D>),
     /// The sender, whose tip has this height, has waited for a commit for long, with these batches.
     Waiting(Height, Vec<BatchId>),
+    /// The sender has this batch of the receiver.
+    Acknowledgement(BatchId),
+    /// Any validator may propose these batches of the sender.
+    Available(Vec<BatchId>),
+    /// The certificate of a block, from its collector.
+    Certified(Certified),
+    /// The sender has payments for its next proposal. Its last one was in this round.
+    Ready(u64),
+    /// The sender has executed these blocks, and no certificate has come.
+    Uncertified(Arc<[Endorsement]>),
 }
 
 pub(crate) type MessageOf<P> = Message<<P as Ordering>::Message, <P as Ordering>::Data>;

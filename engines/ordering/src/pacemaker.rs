@@ -5,7 +5,7 @@ use alloc::string::String;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine::{Context, Parameters, Rng, SwarmSetting, ValidatorId};
+use synod_consensus::engine::{Context, Parameters, Rng, SwarmSetting, Time, ValidatorId};
 
 use crate::adapter::Timer;
 
@@ -14,10 +14,12 @@ use crate::adapter::Timer;
 const FAILURES_EXCUSED: u32 = 3;
 /// The most doublings of the time between two timeouts of one round.
 const DOUBLINGS_MAX: u32 = 2;
-/// After this many rounds without a new or a committed batch, a validator rests until the next
-/// tick. Payments that cannot be ordered would otherwise keep the rounds going at the network's
-/// speed.
-const FRUITLESS_ROUNDS_MAX: u32 = 12;
+/// After this many rounds without a new or a committed batch, a validator rests. Payments that
+/// cannot be ordered would otherwise keep the rounds going at the network's speed.
+const FRUITLESS_ROUNDS_MAX: u64 = 12;
+/// A rest lasts as long as rounds have been fruitless, from this time up to a timeout. A payment
+/// that only waits for a distant validator thus takes at most twice as long.
+const REST_MIN: Duration = Duration::from_millis(1);
 const TIMEOUT_MS_MAX: u64 = 86_400_000;
 
 /// The parameters of a protocol that has only a timeout.
@@ -59,22 +61,29 @@ impl Parameters for TimeoutParams {
 #[derive(Debug, Default)]
 pub(crate) struct Pacemaker {
     pub(crate) base: Duration,
+    grows: bool,
     round: u64,
     pub(crate) leader: Option<ValidatorId>,
+    /// Another validator without which this round cannot end.
+    pub(crate) needed: Option<ValidatorId>,
     /// The timeouts of this round.
     pub(crate) timeouts: u32,
     /// The number of rounds that have timed out. A commit halves it.
     failures: u32,
     /// See [`FRUITLESS_ROUNDS_MAX`].
-    pub(crate) fruitless_rounds: u32,
+    fruitless_rounds: u64,
+    fruitless_rounds_max: u64,
+    fruitless_since: Option<Time>,
     /// How long after the timer's start the last messages are repeated next.
     repeat_after: Duration,
     is_running: bool,
 }
 
 impl Pacemaker {
-    pub(crate) fn new(base: Duration) -> Self {
-        Self { base, ..Self::default() }
+    /// A payment may have to wait for `rounds_until_turn` before it is proposed.
+    pub(crate) fn new(base: Duration, grows: bool, rounds_until_turn: u64) -> Self {
+        let fruitless_rounds_max = FRUITLESS_ROUNDS_MAX + rounds_until_turn;
+        Self { base, grows, fruitless_rounds_max, ..Self::default() }
     }
 
     pub(crate) const fn round(&self) -> u64 {
@@ -82,15 +91,36 @@ impl Pacemaker {
     }
 
     pub(crate) const fn is_resting(&self) -> bool {
-        self.fruitless_rounds > FRUITLESS_ROUNDS_MAX
+        self.fruitless_rounds > self.fruitless_rounds_max
     }
 
     pub(crate) fn enter(&mut self, round: u64, cx: &mut Context<'_>) {
         self.round = round;
-        self.fruitless_rounds = self.fruitless_rounds.saturating_add(1);
+        self.needed = None;
         self.timeouts = 0;
+        let since = *self.fruitless_since.get_or_insert(cx.now);
+        if self.fruitless_rounds == self.fruitless_rounds_max {
+            cx.set_timer(Timer::Rest, cx.now + cx.now.since(since).max(REST_MIN).min(self.base));
+        }
+        self.fruitless_rounds = self.fruitless_rounds.saturating_add(1);
         self.set_running(false, cx);
         cx.count("rounds");
+    }
+
+    /// A batch is new or committed.
+    pub(crate) const fn on_fruit(&mut self) {
+        self.fruitless_rounds = 0;
+        self.fruitless_since = None;
+    }
+
+    pub(crate) const fn on_rested(&mut self) {
+        self.fruitless_rounds = 0;
+    }
+
+    /// The round is given up at once, which says nothing about the network's speed.
+    pub(crate) const fn on_skip(&mut self) {
+        self.timeouts = 1;
+        self.is_running = false;
     }
 
     pub(crate) const fn on_commit(&mut self) {
@@ -134,6 +164,7 @@ impl Pacemaker {
 
     fn wait(&self) -> Duration {
         match self.timeouts {
+            _ if !self.grows => self.base,
             0 => self.base + self.base / 2 * self.failures.saturating_sub(FAILURES_EXCUSED),
             timeouts => self.base * (1 << (timeouts / 4).min(DOUBLINGS_MAX)),
         }
@@ -146,7 +177,7 @@ mod tests {
 
     #[test]
     fn rounds_grow_after_three_failures_but_a_long_outage_counts_as_one() {
-        let mut pacemaker = Pacemaker::new(Duration::from_secs(2));
+        let mut pacemaker = Pacemaker::new(Duration::from_secs(2), true, 0);
         let waits = [(); 5].map(|()| {
             (0..100).for_each(|_| pacemaker.on_timer());
             assert_eq!(pacemaker.wait().as_secs(), 8);
@@ -156,5 +187,16 @@ mod tests {
         assert_eq!(waits, [2, 2, 2, 3, 4]);
         pacemaker.on_commit();
         assert_eq!(pacemaker.wait().as_secs(), 2);
+    }
+
+    #[test]
+    fn timeouts_that_do_not_grow_stay_the_same_after_any_failures() {
+        let mut pacemaker = Pacemaker::new(Duration::from_secs(2), false, 0);
+        for _ in 0..10 {
+            (0..100).for_each(|_| pacemaker.on_timer());
+            assert_eq!(pacemaker.wait().as_secs(), 2);
+            pacemaker.timeouts = 0;
+            assert_eq!(pacemaker.wait().as_secs(), 2);
+        }
     }
 }

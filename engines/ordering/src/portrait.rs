@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::fmt::Display;
 
-use synod_consensus::engine::{Description, Mark, ValidatorId, quorum};
+use synod_consensus::engine::{Description, Mark, Stakes, ValidatorId, quorum};
 
 use crate::adapter::Core;
 use crate::{Ordering, Ref, Shape, Statement, Tally, Vertex};
@@ -38,9 +38,19 @@ impl<'a, P: Ordering> Portrait<'a, P> {
         self.count() - self.quorum() + 1
     }
 
+    /// See [`Validator::stakes`](crate::Validator::stakes).
+    pub const fn stakes(&self) -> &'a Stakes {
+        &self.core.config.stakes
+    }
+
     /// See [`Validator::in_turn`](crate::Validator::in_turn).
     pub fn in_turn(&self, turn: u64) -> ValidatorId {
-        ValidatorId((turn % self.count() as u64) as u8)
+        self.core.leaders.in_turn(turn)
+    }
+
+    /// See [`Validator::leaders_from`](crate::Validator::leaders_from).
+    pub fn leaders_from(&self, turn: u64) -> impl Iterator<Item = ValidatorId> {
+        self.core.leaders.starting_at(turn)
     }
 
     /// The available vertices, the oldest first.

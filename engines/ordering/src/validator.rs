@@ -4,17 +4,16 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 
-use synod_consensus::engine::{Context, IdSet, Rng, Stamp, Time, ValidatorId, quorum};
+use synod_consensus::engine::{Context, IdSet, Rng, Stakes, Stamp, Time, ValidatorId, quorum};
 
 use crate::adapter::Core;
 use crate::authors::Authors;
-use crate::batches::{BatchId, Origin};
+use crate::batches::BatchId;
 use crate::blocks::Commit;
 use crate::frontier::Frontier;
 use crate::message::MessageOf;
 use crate::oracle::Fact;
 use crate::records::RecordOf;
-use crate::vertex::BATCHES_MAX;
 use crate::{Content, Ordering, Ref, Shape, Vertex};
 
 /// A proposal and a vote.
@@ -54,9 +53,38 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.count() - self.quorum() + 1
     }
 
-    /// The validator whose turn has this number, if all take turns.
+    /// The validators' stakes. They are equal unless the protocol
+    /// [weighs them](Ordering::WEIGHS_STAKES), and then take the place of
+    /// [`quorum`](Self::quorum) and [`blocking`](Self::blocking).
+    pub const fn stakes(&self) -> &Stakes {
+        &self.core.config.stakes
+    }
+
+    /// The fewest validators whose stakes make a quorum. Counting is quicker than weighing.
+    pub const fn smallest_quorum(&self) -> usize {
+        self.core.smallest_quorum
+    }
+
+    /// The validator whose turn has this number. The order follows the stakes, and the parameters
+    /// `leader_rounds` and `leader_seed`.
     pub fn in_turn(&self, turn: u64) -> ValidatorId {
-        ValidatorId((turn % self.count() as u64) as u8)
+        self.core.leaders.in_turn(turn)
+    }
+
+    /// Each validator once, in the order of their next [turns](Self::in_turn) from this one on.
+    pub fn leaders_from(&self, turn: u64) -> impl Iterator<Item = ValidatorId> {
+        self.core.leaders.starting_at(turn)
+    }
+
+    /// For how many [turns](Self::in_turn) in a row a validator leads.
+    pub const fn leader_rounds(&self) -> u64 {
+        self.core.leaders.rounds
+    }
+
+    /// Whether a leader is worth waiting for: it is connected, or `wait_for_disconnected` is set.
+    /// In a chain, a round whose leader is not times out at once.
+    pub fn waits_for(&self, leader: ValidatorId) -> bool {
+        self.core.policy.waits_for_disconnected || self.is_connected(leader)
     }
 
     /// The validators that messages go to, with this one.
@@ -83,7 +111,6 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// Sends a message to a validator, which may be this one. A message to another may be lost.
     pub fn send(&mut self, to: ValidatorId, message: P::Message) {
-        self.send_batches_along();
         if to == self.me {
             self.core.own_messages.push_back(message);
         } else {
@@ -115,6 +142,12 @@ impl<P: Ordering> Validator<'_, '_, P> {
             self.core.pacemaker.enter(round, self.host);
             self.core.has_news = true;
         }
+    }
+
+    /// Says that this round of a chain cannot end without another validator than its leader, such
+    /// as the one that collects the votes. See [`waits_for`](Self::waits_for).
+    pub const fn depend_on(&mut self, validator: ValidatorId) {
+        self.core.pacemaker.needed = Some(validator);
     }
 
     /// How often the round has timed out.
@@ -211,9 +244,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.dag.decided().covers(&vertex)
     }
 
-    /// Whether a vertex on these parents would have any payments.
+    /// Whether a vertex on these parents would have any payments, or pass the turn on to a
+    /// validator that has some.
     pub fn has_payments_after(&self, parents: &[Ref]) -> bool {
-        self.core.maker.is_ready() || !self.batches_after(parents).is_empty()
+        self.core.has_payments_for_a_proposal() || !self.batches_after(parents).is_empty()
     }
 
     /// Makes, signs and stores a vertex with the batches that its history lacks. Send it in a
@@ -228,7 +262,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             "the parents of a proposal must be available, and of earlier rounds"
         );
         parents.sort_by_key(|parent| parent.author);
-        self.send_batches();
+        self.before_proposal(round);
         let batches = self.batches_after(&parents);
         let time = self.host.proposal_time();
         let content = Content { round, author: self.me, parents, data, batches, time };
@@ -262,28 +296,15 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
     }
 
-    pub(crate) fn send_batches(&mut self) {
-        while let Some(batch) = self.core.maker.next_batch(self.host) {
-            self.core.batches.insert(batch.clone(), Origin::Own, true);
-            self.host.broadcast(MessageOf::<P>::Batch(batch));
-            self.core.pacemaker.fruitless_rounds = 0;
-            self.core.has_news = true;
-        }
-    }
-
-    /// In a chain, a batch leaves with a vote, and so reaches the next leader just in time. After a
-    /// timeout, the lines may be full or cut.
-    fn send_batches_along(&mut self) {
-        if P::SHAPE == Shape::Chain && self.timeouts() == 0 {
-            self.send_batches();
-        }
-    }
-
     fn batches_after(&self, parents: &[Ref]) -> Vec<BatchId> {
         let open = self.core.batches.open();
         let history = if open.is_empty() { Vec::new() } else { self.core.dag.history(parents) };
         let included: IdSet<&BatchId> = history.iter().flat_map(|it| &it.batches).collect();
-        self.core.batches.proposable(&included).take(BATCHES_MAX).collect()
+        self.core
+            .batches
+            .proposable(&included)
+            .take(self.core.policy.limits.vertex_batches_max)
+            .collect()
     }
 
     /// Makes one commit of these vertices, of which the leader is the last.
@@ -291,7 +312,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let leader = vertices.last().expect("a history ends with its leader");
         let batches = self.core.batches.order(vertices.iter().flat_map(|it| &it.batches));
         if !batches.is_empty() {
-            self.core.pacemaker.fruitless_rounds = 0;
+            self.core.pacemaker.on_fruit();
         }
         self.core.blocks.commits.push_back(Commit {
             before: self.core.dag.decided().clone(),

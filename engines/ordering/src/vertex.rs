@@ -16,8 +16,6 @@ use crate::Shape;
 use crate::authors::{AUTHORS_MAX, Authors};
 use crate::batches::BatchId;
 
-/// The most batches of a vertex.
-pub(crate) const BATCHES_MAX: usize = 1_024;
 /// No round is so high that sums of rounds overflow.
 const ROUND_MAX: u64 = 1 << 60;
 
@@ -167,20 +165,26 @@ impl<D: Serialize> Vertex<D> {
         &self,
         shape: Shape,
         validators: usize,
+        batches_max: usize,
         cx: &mut Context<'_>,
     ) -> Result<(), Reject> {
         cx.verify_once(&self.0.verified, (), |cx| {
-            self.check_form(shape, validators)?;
+            self.check_form(shape, validators, batches_max)?;
             let digest = signed_digest(self.0.id, cx);
             let is_signed = cx.verify(self.author, &digest, &self.0.signature);
             if is_signed { Ok(()) } else { Err(Reject::VoteSignature) }
         })
     }
 
-    fn check_form(&self, shape: Shape, validators: usize) -> Result<(), Reject> {
+    fn check_form(
+        &self,
+        shape: Shape,
+        validators: usize,
+        batches_max: usize,
+    ) -> Result<(), Reject> {
         let is_possible = |it: &Ref| it.round < self.round && usize::from(it.author.0) < validators;
         let has_form = (1..=ROUND_MAX).contains(&self.round)
-            && self.batches.len() <= BATCHES_MAX
+            && self.batches.len() <= batches_max
             && (shape == Shape::Dag || self.parents.len() == 1)
             && self.parents.is_sorted_by(|one, other| one.author < other.author)
             && self.parents.iter().all(is_possible);

@@ -2,11 +2,12 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine::{Bytes, Context, Reject, Signature, ValidatorId, Verified, digest};
+use synod_consensus::engine::{
+    Bytes, Context, Reject, Signature, SignatureList, ValidatorId, Verified, digest,
+};
 
 use crate::{Ordering, Ref, Validator, Value};
 
@@ -43,7 +44,7 @@ pub struct Quorum<S = Ref> {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(transparent, bound = "")]
 struct Signatures<S> {
-    votes: Vec<(ValidatorId, Signature)>,
+    votes: SignatureList,
     #[serde(skip)]
     verified: Verified<S>,
 }
@@ -51,8 +52,15 @@ struct Signatures<S> {
 /// Collects votes. It forgets old ones by itself.
 #[derive(Debug)]
 pub struct Tally<S = Ref> {
-    votes: BTreeMap<S, BTreeMap<ValidatorId, Signature>>,
+    votes: BTreeMap<S, Votes>,
     latest: BTreeMap<ValidatorId, VecDeque<S>>,
+}
+
+#[derive(Debug, Default)]
+struct Votes {
+    signatures: BTreeMap<ValidatorId, Signature>,
+    /// The sum of their weights.
+    weight: u64,
 }
 
 impl<S: Statement> Vote<S> {
@@ -84,8 +92,22 @@ impl<S: Statement> Quorum<S> {
         needed: usize,
         cx: &mut Validator<'_, '_, P>,
     ) -> Result<(), Reject> {
+        self.check_if(self.signatures.votes.len() >= needed, cx)
+    }
+
+    /// Checks that validators with more than two thirds of the stake have signed it.
+    pub fn check_quorum<P: Ordering>(&self, cx: &mut Validator<'_, '_, P>) -> Result<(), Reject> {
+        let signers = self.signatures.votes.iter().map(|(by, _)| *by);
+        self.check_if(signers.len() <= cx.count() && cx.stakes().is_quorum(signers), cx)
+    }
+
+    fn check_if<P: Ordering>(
+        &self,
+        is_enough: bool,
+        cx: &mut Validator<'_, '_, P>,
+    ) -> Result<(), Reject> {
         let Signatures { votes, verified } = &*self.signatures;
-        if votes.len() < needed {
+        if !is_enough {
             return Err(Reject::VoteCertificate);
         }
         cx.host.verify_once(verified, self.statement, |host| {
@@ -107,7 +129,7 @@ impl Quorum {
         if self.statement == Ref::GENESIS && self.signatures.votes.is_empty() {
             return Ok(());
         }
-        self.check(cx.quorum(), cx)
+        self.check_quorum(cx)
     }
 }
 
@@ -121,26 +143,48 @@ impl<S: Statement> Tally<S> {
         needed: usize,
         cx: &mut Validator<'_, '_, P>,
     ) -> Result<Option<Quorum<S>>, Reject> {
+        self.add_weighed(from, vote, 1, needed as u64, cx)
+    }
+
+    /// Like [`add`](Self::add), until the votes have more than two thirds of the stake.
+    pub fn add_to_quorum<P: Ordering>(
+        &mut self,
+        from: ValidatorId,
+        vote: Vote<S>,
+        cx: &mut Validator<'_, '_, P>,
+    ) -> Result<Option<Quorum<S>>, Reject> {
+        self.add_weighed(from, vote, cx.stakes().of(from), cx.stakes().quorum(), cx)
+    }
+
+    fn add_weighed<P: Ordering>(
+        &mut self,
+        from: ValidatorId,
+        vote: Vote<S>,
+        weight: u64,
+        needed: u64,
+        cx: &mut Validator<'_, '_, P>,
+    ) -> Result<Option<Quorum<S>>, Reject> {
         let statement = vote.statement;
         let known = self.votes.get(&statement);
-        if known.is_some_and(|votes| votes.len() >= needed || votes.contains_key(&from)) {
+        if known.is_some_and(|it| it.weight >= needed || it.signatures.contains_key(&from)) {
             return Ok(None);
         }
         if from != cx.me() {
             vote.check(from, cx)?;
         }
-        self.make_room(from, statement);
+        self.make_room(from, statement, weight);
         let votes = self.votes.entry(statement).or_default();
-        votes.insert(from, vote.signature);
-        Ok((votes.len() == needed).then(|| {
-            let votes = votes.iter().map(|(by, signature)| (*by, *signature)).collect();
+        votes.signatures.insert(from, vote.signature);
+        votes.weight += weight;
+        Ok((votes.weight >= needed).then(|| {
+            let votes = votes.signatures.iter().map(|(by, signature)| (*by, *signature)).collect();
             let signatures = Arc::new(Signatures { votes, verified: Verified::default() });
             Quorum { statement, signatures }
         }))
     }
 
     pub(crate) fn voters(&self, statement: S) -> impl Iterator<Item = ValidatorId> {
-        self.votes.get(&statement).into_iter().flat_map(|votes| votes.keys().copied())
+        self.votes.get(&statement).into_iter().flat_map(|votes| votes.signatures.keys().copied())
     }
 
     /// The greatest statement that has votes.
@@ -148,15 +192,16 @@ impl<S: Statement> Tally<S> {
         self.votes.last_key_value().map(|(statement, _)| *statement)
     }
 
-    fn make_room(&mut self, from: ValidatorId, statement: S) {
+    fn make_room(&mut self, from: ValidatorId, statement: S, weight: u64) {
         let latest = self.latest.entry(from).or_default();
         latest.push_back(statement);
         if latest.len() > VOTES_KEPT
             && let Some(oldest) = latest.pop_front()
             && let Some(votes) = self.votes.get_mut(&oldest)
         {
-            votes.remove(&from);
-            if votes.is_empty() {
+            votes.signatures.remove(&from);
+            votes.weight = votes.weight.saturating_sub(weight);
+            if votes.signatures.is_empty() {
                 self.votes.remove(&oldest);
             }
         }

@@ -73,6 +73,7 @@ impl Ordering for Simplex {
         ..about("simplex")
     };
     const SHAPE: Shape = Shape::Chain;
+    const WEIGHS_STAKES: bool = true;
 
     type Params = TimeoutParams;
     type Message = Message;
@@ -100,7 +101,7 @@ impl Ordering for Simplex {
         match message {
             Message::Certificate(certificate) => {
                 if self.state.known.lacks(certificate.statement) {
-                    certificate.check(cx.quorum(), cx)?;
+                    certificate.check_quorum(cx)?;
                     self.on_certificate(certificate, cx);
                 }
             }
@@ -201,7 +202,7 @@ impl Simplex {
         cx: &mut Cx<'_, '_>,
     ) -> Result<(), Reject> {
         if self.state.known.lacks(vote.statement)
-            && let Some(certificate) = self.votes.add(from, vote, cx.quorum(), cx)?
+            && let Some(certificate) = self.votes.add_to_quorum(from, vote, cx)?
         {
             self.on_certificate(certificate, cx);
         }

@@ -77,6 +77,7 @@ impl Ordering for Snowman {
     };
     const SHAPE: Shape = Shape::Chain;
     const IS_PROBABILISTIC: bool = true;
+    const WAITS_FOR_DISCONNECTED: bool = false;
 
     type Params = SnowmanParams;
     type Message = Message;
@@ -226,8 +227,7 @@ fn children(parent: Ref, cx: &Cx<'_, '_>) -> Vec<Ref> {
     cx.vertices_of(parent.round + 1).filter(is_child).map(Vertex::reference).collect()
 }
 
-/// The validator with this turn, or the next that is connected.
+/// The validator with this turn, or the next that is waited for.
 fn proposer(turn: u64, cx: &Cx<'_, '_>) -> ValidatorId {
-    let mut turns = (turn..turn + cx.count() as u64).map(|turn| cx.in_turn(turn));
-    turns.find(|validator| cx.is_connected(*validator)).unwrap_or(cx.me())
+    cx.leaders_from(turn).find(|validator| cx.waits_for(*validator)).unwrap_or(cx.me())
 }

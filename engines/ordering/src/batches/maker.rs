@@ -9,36 +9,70 @@ use alloc::vec::Vec;
 
 use synod_consensus::engine::{Context, IdSet, PaymentRoute, Tx, TxId, ValidatorId};
 
-use super::{BATCH_BYTES_MAX, Batch, BatchId, Batches, OVERHEAD_BYTES};
+use super::{Batch, BatchId, BatchLimits, Batches};
 
-/// No batch is made while this many bytes of own batches wait for their blocks.
-pub(super) const OPEN_BYTES_MAX: usize = 1 << 20;
 /// How many of the oldest payments are taken if they are neglected.
 const NEGLECTED_MAX: usize = 512;
 
 /// For how many ticks a payment is left to another validator that has put it into a batch.
 const TRUST_TICKS: u32 = 8;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Maker {
+    limits: BatchLimits,
     /// See [`Context::new_payments`].
     cursor: u64,
     queue: VecDeque<Tx>,
+    /// The weighed length of the queue.
+    queued_bytes: usize,
     /// The payments in the queue and in open batches.
     taken: IdSet<TxId>,
     open: BTreeSet<BatchId>,
     open_bytes: usize,
     /// The mempool's oldest payment at the last tick.
     oldest: Option<TxId>,
+    /// The last committed round at the first tick at which it was the oldest.
+    oldest_round: u64,
     /// For how many ticks it has been the oldest, without those in which nothing could be ordered.
     oldest_ticks: u32,
     made: u64,
 }
 
+/// How far the order has come at a tick.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pace {
+    pub(crate) is_stuck: bool,
+    /// The last committed round.
+    pub(crate) round: u64,
+    /// For how many rounds a payment may have to wait until its validator proposes.
+    pub(crate) rounds_until_turn: u64,
+}
+
 impl Maker {
+    pub(crate) fn new(limits: BatchLimits) -> Self {
+        Self {
+            limits,
+            cursor: 0,
+            queue: VecDeque::new(),
+            queued_bytes: 0,
+            taken: IdSet::default(),
+            open: BTreeSet::new(),
+            open_bytes: 0,
+            oldest: None,
+            oldest_round: 0,
+            oldest_ticks: 0,
+            made: 0,
+        }
+    }
+
     /// Whether there are payments for a batch, and room for it.
     pub(crate) fn is_ready(&self) -> bool {
-        !self.queue.is_empty() && self.open_bytes < OPEN_BYTES_MAX
+        !self.queue.is_empty() && self.open_bytes < self.limits.open_bytes_max
+    }
+
+    /// Whether the waiting payments fill a batch.
+    pub(crate) const fn is_full(&self) -> bool {
+        self.queued_bytes >= self.limits.full_bytes
     }
 
     /// The number of payments that wait because too many bytes of own batches are open.
@@ -66,11 +100,12 @@ impl Maker {
         new.filter(|tx| owner(tx) == Some(me)).for_each(|tx| self.take(tx, cx));
     }
 
-    pub(crate) fn on_tick(&mut self, is_ordering_stuck: bool, batches: &Batches, cx: &Context<'_>) {
+    pub(crate) fn on_tick(&mut self, pace: Pace, batches: &Batches, cx: &Context<'_>) {
         let oldest = cx.oldest_payments().next().map(Tx::id);
         if core::mem::replace(&mut self.oldest, oldest) != oldest {
+            self.oldest_round = pace.round;
             self.oldest_ticks = 0;
-        } else if !is_ordering_stuck {
+        } else if !pace.is_stuck && pace.round >= self.oldest_round + pace.rounds_until_turn {
             self.oldest_ticks = self.oldest_ticks.saturating_add(1);
             let trusted = batches.payments().filter(|_| self.oldest_ticks < TRUST_TICKS);
             let trusted: IdSet<TxId> = trusted.map(Tx::id).collect();
@@ -79,6 +114,7 @@ impl Maker {
         }
         // While there is no room, the queue must not outgrow the mempool.
         self.queue.retain(|tx| cx.mempool().contains(&tx.id()) || !self.taken.remove(&tx.id()));
+        self.queued_bytes = self.queue.iter().map(|tx| room_for(tx, cx)).sum();
     }
 
     pub(crate) fn next_batch(&mut self, cx: &Context<'_>) -> Option<Batch> {
@@ -86,14 +122,15 @@ impl Maker {
             return None;
         }
         let mut payments = Vec::new();
-        let mut room = BATCH_BYTES_MAX - OVERHEAD_BYTES;
+        let mut room = self.limits.full_bytes;
         while let Some(tx) = self.queue.front() {
-            let bytes = cx.chain().bundling().room_for(tx);
+            let bytes = room_for(tx, cx);
             // A bundle may be longer than a batch.
             if bytes > room && !payments.is_empty() {
                 break;
             }
             room = room.saturating_sub(bytes);
+            self.queued_bytes -= bytes;
             payments.extend(self.queue.pop_front());
         }
         self.made += 1;
@@ -121,10 +158,20 @@ impl Maker {
     fn take(&mut self, tx: &Tx, cx: &Context<'_>) {
         let is_free = |id: &TxId| cx.mempool().contains(id) && !self.taken.contains(id);
         if tx.inputs.iter().any(|input| is_free(&input.coin.tx)) {
-            let family = cx.with_parents([tx].into_iter()).into_iter();
-            self.queue.extend(family.filter(|tx| self.taken.insert(tx.id())));
-        } else if self.taken.insert(tx.id()) {
+            cx.with_parents([tx].into_iter()).iter().for_each(|tx| self.enqueue(tx, cx));
+        } else {
+            self.enqueue(tx, cx);
+        }
+    }
+
+    fn enqueue(&mut self, tx: &Tx, cx: &Context<'_>) {
+        if self.taken.insert(tx.id()) {
+            self.queued_bytes += room_for(tx, cx);
             self.queue.push_back(tx.clone());
         }
     }
+}
+
+fn room_for(tx: &Tx, cx: &Context<'_>) -> usize {
+    cx.chain().bundling().room_for(tx)
 }

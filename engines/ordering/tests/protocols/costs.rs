@@ -11,7 +11,7 @@ use synod_scenario::measure::{measure, measure_so_far, waits};
 use synod_scenario::{Trial, Watch};
 use synod_sim::NetEvent;
 
-use crate::{engine, plan, window};
+use crate::{ALL, engine, plan, window};
 
 const BUSY: &str = "links.delay = '50 ms'\nload.rate = 40.0\nload.arrivals = 'constant'";
 
@@ -86,7 +86,7 @@ fn a_poll_of_snowman_takes_fewer_than_2k_messages_however_many_validate() {
 
 #[test]
 fn a_network_without_payments_comes_to_rest() {
-    for name in ["simplex", "jolteon", "hotstuff", "bullshark", "mysticeti", "snowman"] {
+    for name in ALL {
         for peers in [1, 2, 4] {
             let mut world =
                 Trial::world(plan(name, peers, 60, &format!("{BUSY}\nload.until = '3 s'")));
@@ -114,7 +114,7 @@ fn a_commit_is_explained_by_the_messages_of_its_protocol() {
     assert_eq!(kinds, ["batch", "proposal", "notarize", "finalize"]);
     let total: f64 = median.waits.iter().map(|wait| wait.seconds).sum();
     assert!((total - measured.figures["client_latency_p50"]).abs() < 1e-3, "{median:?}");
-    assert!((measured.figures["certificate_delay"] - 0.05).abs() < 1e-3);
+    assert!((measured.figures["certificate_delay"] - 0.1).abs() < 1e-3);
 }
 
 #[test]

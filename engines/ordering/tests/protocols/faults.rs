@@ -2,6 +2,8 @@
 
 use synod_scenario::Watch;
 use synod_scenario::check::twins;
+use synod_scenario::checked_run::{RunOptions, examine};
+use synod_scenario::config::Check;
 use synod_scenario::measure::{MeasureParams, measure};
 use synod_scenario::swarm::{Swarm, SwarmTest};
 
@@ -81,6 +83,24 @@ fn snowman_goes_on_after_a_restart_of_all() {
 fn snowman_leaves_a_tie_between_equal_camps() {
     let run = swarm_of("snowman").run_seed(62_000_220);
     assert!(run.report.verdict.is_pass(), "{}", run.failure("this"));
+}
+
+#[test]
+fn conflicting_blocks_of_snowman_are_counted_and_fail_the_run_if_they_end_the_chain() {
+    let fields = "links.delay = '20 ms'
+        load.rate = 5.0
+        chain.engine.k = 1
+        chain.engine.alpha = 1
+        chain.engine.beta = 1
+        chain.engine.polls = 1
+        actions = [{ at = '5 s', do = 'cut', peers = [0, 1] }, { at = '20 s', do = 'reconnect' }]";
+    let run = |checks| {
+        let options = RunOptions { checks, ..RunOptions::default() };
+        examine(plan("snowman", 4, 60, fields), &options, |_| Watch::GoOn)
+    };
+    assert!(run([].into()).outcome.engine_events["conflicting commits"] > 0);
+    let broken = run([Check::Oracles].into()).broken.expect("the oracle objects");
+    assert!(format!("{broken:?}").contains("conflicting blocks"), "{broken:?}");
 }
 
 #[test]

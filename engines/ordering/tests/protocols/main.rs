@@ -3,7 +3,9 @@
 
 mod bundles;
 mod costs;
+mod dissemination;
 mod faults;
+mod leaders;
 mod published;
 
 use std::collections::BTreeMap;
@@ -11,7 +13,9 @@ use std::path::Path;
 
 use synod_consensus::engine::{EngineType, PeerId, Time};
 use synod_scenario::measure::{MeasureParams, measure};
-use synod_scenario::{Scenario, ScenarioPlan, Trial, Watch};
+use synod_scenario::{Outcome, Scenario, ScenarioPlan, Trial, Watch};
+
+const ALL: [&str; 6] = ["simplex", "jolteon", "hotstuff", "bullshark", "mysticeti", "snowman"];
 
 fn engine(name: &str) -> &'static EngineType {
     synod_engines::register_all();
@@ -44,6 +48,10 @@ fn window(from: u64, until: u64) -> MeasureParams {
 fn figures(plan: ScenarioPlan, from: u64, until: u64) -> BTreeMap<&'static str, f64> {
     let measured = measure(plan, &window(from, until), |_| Watch::GoOn).expect("no broken peer");
     measured.expect("nothing stops the run").0.figures
+}
+
+fn outcome(plan: ScenarioPlan) -> Outcome {
+    synod_scenario::run(plan, None, |_| Watch::GoOn).expect("no broken peer").outcome
 }
 
 #[test]

@@ -1,8 +1,6 @@
 //! Results of the protocols' authors, with nothing fitted. docs/ordering.md has the sources.
 
-use synod_scenario::Watch;
-
-use crate::{figures, plan};
+use crate::{figures, outcome, plan};
 
 const FIVE_REGIONS: &str = "links.regions = 'aws'
     links.locations = ['us-east-1', 'eu-north-1', 'ap-southeast-2', 'us-west-1', 'ap-northeast-1']";
@@ -57,15 +55,16 @@ fn the_forking_attack_slows_the_growth_of_hotstuffs_chain_as_published() {
 }
 
 #[test]
-fn the_forking_attack_costs_hotstuff_blocks_and_jolteon_none() {
+fn a_forker_costs_hotstuff_honest_blocks() {
     assert!(growth_under_forks("hotstuff", 4, 1, 6, "") < 0.8);
-    assert!(growth_under_forks("jolteon", 4, 1, 6, "") > 0.95);
 }
 
 #[test]
-fn a_forker_costs_simplex_its_own_view_and_no_notarized_block() {
-    let growth = growth_under_forks("simplex", 4, 1, 30, "");
-    assert!((growth - 0.75).abs() < 0.03, "{growth}");
+fn a_forker_costs_jolteon_and_simplex_its_own_round_and_no_other_block() {
+    for name in ["jolteon", "simplex"] {
+        let growth = growth_under_forks(name, 4, 1, 30, "");
+        assert!((growth - 0.75).abs() < 0.03, "{name}: {growth}");
+    }
 }
 
 /// The committed blocks for each round.
@@ -77,8 +76,7 @@ fn growth_under_forks(name: &str, peers: u32, faulty: u32, seconds: u64, fields:
         adversaries = [{{ peers = {forkers:?}, behaviour = 'forker' }}]
         {fields}"
     );
-    let run = synod_scenario::run(plan(name, peers, seconds, &fields), None, |_| Watch::GoOn);
-    let counts = run.expect("no broken peer").outcome.engine_events;
+    let counts = outcome(plan(name, peers, seconds, &fields)).engine_events;
     let growth = counts["commits"] as f64 / counts["rounds"] as f64;
     println!("{name}, {faulty} of {peers} fork: {growth:.3}");
     growth

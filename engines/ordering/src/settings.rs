@@ -1,0 +1,203 @@
+//! The parameters that all ordering protocols share, and the limits that follow from them.
+
+use alloc::format;
+use alloc::string::String;
+use core::fmt;
+use core::marker::PhantomData;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use synod_consensus::engine::{Config, Parameters, Rng, SwarmSetting};
+
+use crate::batches::BatchLimits;
+use crate::{Ordering, Shape};
+
+/// The delays of the published runs of Jolteon and of Bullshark.
+const CHAIN_BATCH_DELAY: Duration = Duration::from_millis(100);
+const DAG_BATCH_DELAY: Duration = Duration::from_millis(200);
+/// Twice the size in those runs.
+const BATCH_BYTES_MAX: u64 = 1_000_000;
+const DELAY_MS_MAX: u64 = 86_400_000;
+const HEADER_BATCHES_MAX: u64 = 1_000;
+const LEADER_ROUNDS_MAX: u64 = 1_000;
+
+/// How transactions reach the validators.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Dissemination {
+    /// Like `Batches`, but a batch is proposed only after a quorum has it.
+    Acknowledged,
+    /// A batch leaves when it is full or its delay is over.
+    #[default]
+    Batches,
+    /// Transactions leave only with a proposal of the validator that has them.
+    InProposal,
+}
+
+/// What a user has set. docs/ordering.md explains each field.
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(crate) struct Settings<P> {
+    batch_bytes: Option<u64>,
+    batch_delay_ms: Option<u64>,
+    dissemination: Option<Dissemination>,
+    header_batches: Option<u64>,
+    header_delay_ms: Option<u64>,
+    pub(crate) leader_rounds: Option<u64>,
+    pub(crate) leader_seed: Option<u64>,
+    timeouts_grow: Option<bool>,
+    wait_for_disconnected: Option<bool>,
+    #[serde(skip)]
+    protocol: PhantomData<fn() -> P>,
+}
+
+/// The settings of a chain, with the defaults of its protocol.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Policy {
+    pub(crate) dissemination: Dissemination,
+    pub(crate) batch_delay: Duration,
+    /// How many new batches a validator makes of its waiting transactions when it proposes.
+    pub(crate) batches_on_proposal: usize,
+    pub(crate) header_batches: usize,
+    pub(crate) header_delay: Duration,
+    pub(crate) timeouts_grow: bool,
+    pub(crate) waits_for_disconnected: bool,
+    pub(crate) limits: BatchLimits,
+}
+
+impl Policy {
+    pub(crate) fn new<P: Ordering>(config: &Config<P::Params>) -> Self {
+        let set: Settings<P> = config.shared();
+        let timeout = P::timeout(&config.params);
+        let dissemination = set.dissemination.unwrap_or_default();
+        let usual_delay = if P::SHAPE == Shape::Dag { DAG_BATCH_DELAY } else { CHAIN_BATCH_DELAY };
+        let batch_delay = set.batch_delay_ms.map_or(usual_delay, Duration::from_millis);
+        let batches_on_proposal = match dissemination {
+            Dissemination::InProposal if set.batch_bytes.is_some() => 1,
+            Dissemination::InProposal => usize::MAX,
+            Dissemination::Batches if set.batch_delay_ms.is_none() => usize::MAX,
+            Dissemination::Acknowledged | Dissemination::Batches => 0,
+        };
+        let usual_delay = if set.header_batches.is_some() { timeout } else { Duration::ZERO };
+        Self {
+            dissemination,
+            batch_delay,
+            batches_on_proposal,
+            header_batches: set.header_batches.map_or(usize::MAX, |count| count as usize),
+            header_delay: set.header_delay_ms.map_or(usual_delay, Duration::from_millis),
+            timeouts_grow: set.timeouts_grow.unwrap_or(true),
+            waits_for_disconnected: set.wait_for_disconnected.unwrap_or(P::WAITS_FOR_DISCONNECTED),
+            limits: BatchLimits::new(
+                set.batch_bytes.map(|bytes| bytes as usize),
+                (timeout.as_millis() / batch_delay.as_millis().max(1)) as usize,
+                config.validators.len(),
+            ),
+        }
+    }
+}
+
+impl<P: Ordering> Parameters for Settings<P> {
+    fn check(&self, _: usize) -> Result<(), String> {
+        for (name, value, least, most) in [
+            ("batch_bytes", self.batch_bytes, 1, BATCH_BYTES_MAX),
+            ("batch_delay_ms", self.batch_delay_ms, 0, DELAY_MS_MAX),
+            ("header_batches", self.header_batches, 1, HEADER_BATCHES_MAX),
+            ("header_delay_ms", self.header_delay_ms, 0, DELAY_MS_MAX),
+            ("leader_rounds", self.leader_rounds, 1, LEADER_ROUNDS_MAX),
+            ("leader_seed", self.leader_seed, 0, i64::MAX as u64),
+        ] {
+            if let Some(value) = value.filter(|value| !(least..=most).contains(value)) {
+                return Err(format!("`{name}` is {value}, but must be {least} to {most}"));
+            }
+        }
+        match self.without_effect() {
+            Some((name, reason)) => Err(format!("`{name}` has no effect {reason}; leave it out")),
+            None => Ok(()),
+        }
+    }
+
+    /// Half of the runs have the defaults.
+    fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
+        let timeout = P::timeout(&P::Params::for_swarm(setting, rng));
+        if rng.below(2) == 0 {
+            return Self::default();
+        }
+        let timeout_ms = timeout.as_millis() as u64;
+        let all = [Dissemination::Acknowledged, Dissemination::Batches, Dissemination::InProposal];
+        let dissemination = rng.pick(&all).copied();
+        let has_timer = dissemination != Some(Dissemination::InProposal);
+        let mut perhaps = |values: &[u64]| rng.pick(values).copied().filter(|_| rng.below(2) == 0);
+        let header_batches = perhaps(&[1, 2]).filter(|_| P::IS_PACED && has_timer);
+        // A quiet DAG takes this long for each round.
+        let header_delay_ms = perhaps(&[timeout_ms / 16, timeout_ms / 4]).filter(|_| P::IS_PACED);
+        Self {
+            batch_bytes: perhaps(&[1_000, 20_000, 500_000]),
+            batch_delay_ms: perhaps(&[0, timeout_ms / 10, timeout_ms / 2]).filter(|_| has_timer),
+            dissemination,
+            header_batches: header_batches.filter(|_| header_delay_ms.is_some()),
+            header_delay_ms,
+            leader_rounds: perhaps(&[1, 2, 3]),
+            leader_seed: perhaps(&[1, 2, 3]),
+            // Timeouts that do not grow must be long enough from the start.
+            timeouts_grow: perhaps(&[0]).map(|_| timeout < setting.block_time),
+            wait_for_disconnected: perhaps(&[0, 1])
+                .filter(|_| P::IS_PACED || P::SHAPE == Shape::Chain)
+                .map(|choice| choice == 1),
+            protocol: PhantomData,
+        }
+    }
+}
+
+impl<P: Ordering> Settings<P> {
+    /// A parameter that is set in vain, and why.
+    fn without_effect(&self) -> Option<(&'static str, &'static str)> {
+        let batch_delay = self.batch_delay_ms.map(|_| "batch_delay_ms");
+        let header_batches = self.header_batches.map(|_| "header_batches");
+        let header = header_batches.or(self.header_delay_ms.map(|_| "header_delay_ms"));
+        let wait = self.wait_for_disconnected.map(|_| "wait_for_disconnected");
+        if let Some(name) = header.filter(|_| P::SHAPE == Shape::Chain) {
+            Some((name, "in a chain, because only a DAG has headers"))
+        } else if let Some(name) =
+            header.or(wait).filter(|_| P::SHAPE == Shape::Dag && !P::IS_PACED)
+        {
+            Some((name, "in a protocol without `Ordering::IS_PACED`"))
+        } else if self.dissemination == Some(Dissemination::InProposal) {
+            let reason = "with `in-proposal`, where transactions leave only with a proposal";
+            batch_delay.or(header_batches).map(|name| (name, reason))
+        } else {
+            header_batches
+                .filter(|_| self.header_delay_ms == Some(0))
+                .map(|name| (name, "if `header_delay_ms` is 0"))
+        }
+    }
+}
+
+// Derived implementations would demand the same of the protocol.
+impl<P> Clone for Settings<P> {
+    fn clone(&self) -> Self {
+        Self { ..*self }
+    }
+}
+
+impl<P> Default for Settings<P> {
+    fn default() -> Self {
+        Self {
+            batch_bytes: None,
+            batch_delay_ms: None,
+            dissemination: None,
+            header_batches: None,
+            header_delay_ms: None,
+            leader_rounds: None,
+            leader_seed: None,
+            timeouts_grow: None,
+            wait_for_disconnected: None,
+            protocol: PhantomData,
+        }
+    }
+}
+
+impl<P> fmt::Debug for Settings<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settings").finish_non_exhaustive()
+    }
+}
