@@ -5,6 +5,7 @@ mod arrivals;
 mod edges;
 mod history;
 mod latencies;
+mod stakes;
 
 use synod_machine::Rng;
 use synod_machine::text::decode;
@@ -25,7 +26,7 @@ struct Kind {
 type Reading = (String, Vec<String>);
 
 /// Each sample has the number 1290 once.
-const KINDS: [Kind; 5] = [
+const KINDS: [Kind; 6] = [
     Kind {
         module: "arrivals",
         sample: "time\n80.5\n1290\n2",
@@ -56,6 +57,12 @@ const KINDS: [Kind; 5] = [
         sample: ",Köln,New York,Lima\nKöln,0,80.5,1290\nNew York,90,0,\nLima,30,50,0",
         read: latencies::reading,
         has_named_columns: false,
+    },
+    Kind {
+        module: "stakes",
+        sample: "stake\n80.5\n1290\n2",
+        read: stakes::reading,
+        has_named_columns: true,
     },
 ];
 
