@@ -12,7 +12,7 @@ use synod_ledger::{
 use synod_machine::Time;
 
 use crate::adversary::Behaviour;
-use crate::engine::{About, EngineError, OtherRule};
+use crate::engine::{About, EngineError, OtherRule, Stakes};
 use crate::other::Selections;
 use crate::pbft::{self, ValidatorId, Validators};
 use crate::{PbftRule, PosRule, PowRule, Rule};
@@ -345,6 +345,24 @@ impl Chain {
     /// The proof-of-stake rule, if the chain uses it.
     pub const fn pos(&self) -> Option<&PosRule> {
         if let Rule::Pos(pos) = &self.rule { Some(pos) } else { None }
+    }
+
+    /// The stakes of the validators that the genesis names.
+    pub fn stakes(&self) -> Stakes {
+        match self.other() {
+            Some(rule) => rule.stakes().clone(),
+            None => Stakes::equal(self.genesis().engine.validators().len()),
+        }
+    }
+
+    /// The [stake](Self::stakes) that has to agree on a block.
+    pub fn quorum_stake(&self) -> u64 {
+        self.about().faults.quorum(self.stakes().total() as usize) as u64
+    }
+
+    /// The [stake](Self::stakes) that may be faulty.
+    pub fn faulty_stake_max(&self) -> u64 {
+        self.about().faulty_max(self.stakes().total() as usize) as u64
     }
 
     /// Whether the genesis names validators.

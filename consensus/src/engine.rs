@@ -136,6 +136,7 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     }
 
     /// How many of these validators may be faulty, if that is fewer than [`About::faults`] says.
+    /// With unequal stakes, each unit of stake counts as a validator.
     fn faulty_max(validators: usize) -> usize {
         Self::ABOUT.faults.faulty_max(validators)
     }

@@ -39,6 +39,7 @@ pub use self::builder::{Executed, Selection, Stamp};
 pub use self::config::{Config, Parameters, SwarmSetting};
 pub(crate) use self::config::{fields_of, parse_own};
 pub use self::given::SharedParams;
+pub(crate) use self::given::{STAKES, UNWEIGHED};
 use self::host::Host;
 pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};

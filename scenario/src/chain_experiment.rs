@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_consensus::engine::EngineEvent;
+use synod_consensus::engine::{EngineEvent, ValidatorId};
 use synod_consensus::{
     Chain, Command as ReplicaCommand, Event as ReplicaEvent, PaymentRoute, SafetyViolation,
     Solution, WaitingFor,
@@ -276,6 +276,7 @@ impl Trial {
     pub fn stall(&self, net: &NetOf<Self>) -> Option<String> {
         let count = self.chain().genesis().engine.validators().len();
         let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
+        let stakes = self.chain().stakes();
         let mut content = 0;
         for peer in net.peers().take(count) {
             let Some(replica) = net.full_peer(peer).map(Peer::replica) else { continue };
@@ -284,11 +285,11 @@ impl Trial {
                     let reason = waiting.message.split(';').next().unwrap_or_default();
                     *reasons.entry(reason.to_owned()).or_default() += 1;
                 }
-                None => content += 1,
+                None => content += stakes.of(ValidatorId(peer.0 as u8)),
             }
         }
         let most = reasons.into_iter().max_by_key(|(_, count)| *count).map(|(reason, _)| reason);
-        most.filter(|_| content < self.chain().about().faults.quorum(count))
+        most.filter(|_| content < self.chain().quorum_stake())
     }
 
     /// Stops or restarts mining. If a payment falls due while mining is stopped, the payments end.

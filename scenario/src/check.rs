@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use synod_consensus::engine::{self, EngineType, Faults};
+use synod_consensus::engine::{self, EngineType, Faults, Stakes, ValidatorId};
 use synod_dht::added::OverlayType;
 use synod_machine::Time;
 
+use crate::config::STAKES;
 use crate::measure::{MeasureParams, measure};
 use crate::observe::FORK;
 use crate::oracle::Verdict;
@@ -38,11 +39,30 @@ pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, 
 /// If the program has no engine of this name with validators, or a run fails otherwise although the
 /// engine tolerates that many twins.
 pub fn twins(engine: &str, validators: u32, twins: u32, seeds: Range<u64>) -> Option<u64> {
+    twins_with_stakes(engine, &vec![1; validators as usize], twins, seeds)
+}
+
+/// Like [`twins`], with a validator for each of the `stakes`.
+///
+/// # Panics
+///
+/// Also if the engine refuses the stakes.
+pub fn twins_with_stakes(
+    engine: &str,
+    stakes: &[u64],
+    twins: u32,
+    seeds: Range<u64>,
+) -> Option<u64> {
     let about = engine::find(engine).expect("the program has the engine");
-    let is_tolerated =
-        about.faults != Faults::Crashes && twins as usize <= about.faulty_max(validators as usize);
+    let weights = Stakes::new(stakes).unwrap_or_else(|error| panic!("{error}"));
+    let faulty = weights.sum((0..twins as u8).map(ValidatorId));
+    let is_tolerated = about.faults != Faults::Crashes
+        && faulty as usize <= about.faulty_max(weights.total() as usize);
     seeds.into_iter().find(|seed| {
-        let scenario = with_twins(engine, validators, twins, *seed);
+        let mut scenario = with_twins(engine, stakes.len() as u32, twins, *seed);
+        if !weights.are_equal() {
+            scenario.chain.params.insert(STAKES.into(), stakes.into());
+        }
         let verdict = run_scenario(&scenario, *seed).verdict;
         let is_fork = matches!(&verdict, Verdict::Unsafe(_, reason) if reason.starts_with(FORK));
         assert!(verdict.is_pass() || is_fork || !is_tolerated, "{verdict}\n{}", scenario.to_toml());

@@ -22,6 +22,7 @@ mod places;
 mod reference;
 mod sections;
 mod size;
+mod stakes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -60,6 +61,8 @@ pub use places::PlaceConfig;
 pub use reference::{reference, schema};
 pub use sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, StopConfig};
 pub(crate) use size::PEERS_MAX;
+pub(crate) use stakes::STAKES;
+pub use stakes::read_stakes;
 
 /// A scenario: the description of a network. In the simulator, the scenario, the seed and the
 /// program version determine a run.
@@ -241,7 +244,9 @@ impl Scenario {
         if let Some((overlays, searches)) = drawn.overlays.as_mut().zip(self.searches.as_ref()) {
             overlays.searches = Some(searches.plan(graph.peer_count(), &self.stop, seed));
         }
-        let chain = self.draw_chain(seed)?;
+        let mut with_stakes = self.clone();
+        warnings.extend(with_stakes.read_stakes(&read)?);
+        let chain = with_stakes.draw_chain(seed)?;
         warnings.extend(self.bundle_warning(&chain));
         let workload = match &self.load {
             Some(load) => load.workload(&mut drawn.load, &read, &mut warnings)?,
@@ -278,7 +283,7 @@ impl Scenario {
     }
 
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
-    /// peers.
+    /// peers. Stakes in a file count as equal until they are [read](Self::read_stakes).
     pub fn chain(&self) -> Result<std::sync::Arc<Chain>, ScenarioError> {
         self.draw_chain(self.seed)
     }
@@ -289,13 +294,15 @@ impl Scenario {
         self.draw(seed, |name| input::read_data(&folder.join(name)))
     }
 
-    /// The paths of the files that the scenario names: its regions, edges and times of arrivals.
+    /// The paths of the files that the scenario names: its regions, edges, times of arrivals and
+    /// stakes.
     pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let is_file = |name: &&mut String| Regions::builtin_names().all(|known| known != *name);
         let edges =
             if let Topology::File { path } = &mut self.topology { Some(path) } else { None };
         let times = self.load.as_mut().and_then(|load| load.times.as_mut());
-        self.links.regions.as_mut().filter(is_file).into_iter().chain(edges).chain(times)
+        let regions = self.links.regions.as_mut().filter(is_file);
+        regions.into_iter().chain(edges).chain(times).chain(self.chain.files_mut())
     }
 
     /// Draws everything but the topology and the links.

@@ -11,7 +11,7 @@ use serde::Serialize;
 use synod_ledger::{Engine, EngineFields, VersionedGenesis};
 
 use super::{About, EngineError, EngineType, Makers, Parameters};
-use crate::other::{fields_of, parse_own};
+use crate::other::{STAKES, UNWEIGHED, fields_of, parse_own};
 use crate::pbft::PbftParameters;
 use crate::pos::PosParameters;
 
@@ -27,6 +27,9 @@ impl About {
         let complete = match self.makers() {
             Makers::Miners => complete::<()>,
             Makers::Stakers => complete::<PosParameters>,
+            Makers::Validators if given.contains_key(STAKES) => {
+                return Err(EngineError::Params { engine: self.name, reason: UNWEIGHED.into() });
+            }
             Makers::Validators => complete::<PbftParameters>,
         };
         complete(given).map_err(|reason| EngineError::Params { engine: self.name, reason })

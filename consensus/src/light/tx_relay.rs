@@ -12,7 +12,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{PublicKey, Tx, TxId, check_without_coins, faulty_max};
+use synod_ledger::{PublicKey, Tx, TxId, check_without_coins};
 use synod_machine::{Out, PeerId, Time};
 
 use super::{Light, Limits, Timer};
@@ -142,8 +142,9 @@ impl Light {
         if full_peers.is_empty() {
             return;
         }
-        let validators = self.chain().genesis().engine.validators().len();
-        let count_min = if self.sends_requests() { faulty_max(validators) + 1 } else { 0 };
+        // That many validators include an honest one.
+        let stakes = self.sends_requests().then(|| self.chain().stakes());
+        let count_min = stakes.map_or(0, |stakes| stakes.count_max(stakes.faulty_max() + 1));
         let receivers = self.tx_relay.choose_receivers(&full_peers, count_min);
         let is_requested = self.sends_requests();
         self.tx_relay.last_sent = Some(now);

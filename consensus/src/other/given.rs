@@ -42,7 +42,7 @@ impl SharedParams {
 }
 
 /// The name of the list of the validators' stakes.
-pub(super) const STAKES: &str = "stakes";
+pub(crate) const STAKES: &str = "stakes";
 
 /// The maximum number of signatures that fit into a seal, beside some data of the engine.
 const SEAL_VOTES_MAX: usize = 96;
@@ -72,7 +72,8 @@ impl<E: Addable> Given<E> {
         }
         // An engine that does not weigh stakes may mean something else by a field of that name.
         let is_list_ours = E::WEIGHS_STAKES || !has(&own_names, STAKES);
-        let list = given.get(STAKES).filter(|value| is_list_ours && !value.is_null());
+        let is_unset = |value: &FieldValue| E::WEIGHS_STAKES && value.is_null();
+        let list = given.get(STAKES).filter(|value| is_list_ours && !is_unset(value));
         let stakes = list.map(Self::list).transpose()?;
         Ok(Self {
             own: parse_own(&own)?,
@@ -97,11 +98,12 @@ impl<E: Addable> Given<E> {
     fn list(value: &FieldValue) -> Result<Vec<u64>, String> {
         let list = Vec::<u64>::deserialize(value).map_err(|_| {
             format!("`stakes` is {value}, but must be a list of whole numbers, such as [4, 1, 1]")
-        })?;
-        if !Stakes::new(&list)?.are_equal() && !E::WEIGHS_STAKES {
+        });
+        let stakes = list.clone().and_then(|list| Stakes::new(&list));
+        if !E::WEIGHS_STAKES && !stakes.as_ref().is_ok_and(Stakes::are_equal) {
             return Err(UNWEIGHED.into());
         }
-        Ok(list)
+        stakes.and(list)
     }
 
     /// Checks the parameters for a chain with this many validators, and returns their stakes.
@@ -126,13 +128,19 @@ impl<E: Addable> Given<E> {
         Ok(stakes)
     }
 
-    /// All own parameters, and those others that are set.
-    pub(super) fn into_fields(self) -> EngineFields {
-        let mut fields = fields_of(&self.own);
-        fields.extend(self.shared);
-        fields.extend(self.early_max_ms.map(|millis| (EARLY_MAX.into(), millis.into())));
-        fields.extend(self.stakes.map(|list| (STAKES.into(), list.into())));
-        fields
+    /// All own parameters, and those others that are set. The stakes may still be the path of a
+    /// file, which a scenario replaces by its list.
+    pub(super) fn complete(given: &EngineFields) -> Result<EngineFields, String> {
+        let mut given = given.clone();
+        let is_path = E::WEIGHS_STAKES && given.get(STAKES).is_some_and(FieldValue::is_string);
+        let path = if is_path { given.remove_entry(STAKES) } else { None };
+        let Self { own, shared, early_max_ms, stakes } = Self::parse(&given)?;
+        let mut fields = fields_of(&own);
+        fields.extend(shared);
+        fields.extend(early_max_ms.map(|millis| (EARLY_MAX.into(), millis.into())));
+        fields.extend(stakes.map(|list| (STAKES.into(), list.into())));
+        fields.extend(path);
+        Ok(fields)
     }
 
     /// See [`Parameters::for_swarm`].
@@ -145,9 +153,9 @@ impl<E: Addable> Given<E> {
     }
 }
 
-/// Why an engine refuses unequal stakes.
+/// Why an engine refuses stakes.
 pub(crate) const UNWEIGHED: &str =
-    "`stakes` are unequal, but this engine gives each validator one vote; remove `stakes`";
+    "it gives each validator one vote, whatever its stake; remove `stakes`";
 
 fn has(names: &[String], name: &str) -> bool {
     names.iter().any(|known| is_same_name(known, name))

@@ -91,7 +91,7 @@ impl EngineType {
             records_max: E::records_max,
             adversaries: adversary::all::<E>().into_iter().map(|(name, _)| name).collect(),
             rule: |genesis| Ok(Arc::new(RuleOf::<E>(Config::new::<E>(genesis)?))),
-            complete: |given| Ok(Given::<E>::parse(given)?.into_fields()),
+            complete: Given::<E>::complete,
             check: |given, validators| Given::<E>::parse(given)?.check(validators),
             for_swarm: Given::<E>::for_swarm,
             weighs_stakes: E::WEIGHS_STAKES,

@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::iter;
 
 use crate::pbft::ValidatorId;
@@ -110,15 +111,29 @@ impl Stakes {
     /// The maximum number of votes that it takes to reach a quorum: those of the lightest
     /// validators.
     pub fn quorum_votes_max(&self) -> usize {
+        self.count_max(self.quorum)
+    }
+
+    /// The number of validators that have this much stake together, whichever they are.
+    pub(crate) fn count_max(&self, stake: u64) -> usize {
         let mut lightest_first = self.each.to_vec();
         lightest_first.sort_unstable();
-        let mut sum = 0;
-        let needed = lightest_first.into_iter().take_while(|stake| {
-            let is_lacking = sum < self.quorum;
-            sum += stake;
-            is_lacking
-        });
-        needed.count()
+        count_to_reach(stake, lightest_first)
+    }
+
+    /// The number of votes that a [tally](crate::engine::Description::tally) with these `voters`
+    /// needs, if the heaviest of the others vote next.
+    pub fn votes_needed(&self, voters: &[ValidatorId]) -> usize {
+        let others = self.heaviest_first().into_iter().filter(|it| !voters.contains(it));
+        count_to_reach(self.quorum, voters.iter().copied().chain(others).map(|it| self.of(it)))
+    }
+
+    /// All validators by descending stake, and those of equal stake by their ids.
+    pub fn heaviest_first(&self) -> Vec<ValidatorId> {
+        let mut all: Vec<ValidatorId> =
+            (0..=u8::MAX).take(self.each.len()).map(ValidatorId).collect();
+        all.sort_by_key(|validator| Reverse(self.of(*validator)));
+        all
     }
 
     /// One cycle of leaders, who take turns in this order and in proportion to their stakes. Equal
@@ -157,6 +172,17 @@ impl Stakes {
         }
         turns
     }
+}
+
+/// How many of the first `stakes` add up to `goal`.
+fn count_to_reach(goal: u64, stakes: impl IntoIterator<Item = u64>) -> usize {
+    let mut sum = 0;
+    let needed = stakes.into_iter().take_while(|stake| {
+        let is_lacking = sum < goal;
+        sum += stake;
+        is_lacking
+    });
+    needed.count()
 }
 
 const fn gcd(a: u64, b: u64) -> u64 {
@@ -199,6 +225,7 @@ mod tests {
         assert!(stakes.is_blocking(ids([0])));
         assert!(!stakes.is_blocking(ids(1..4)));
         assert_eq!(stakes.quorum_votes_max(), 7);
+        assert_eq!([ids([1]), ids(1..7)].map(|voters| stakes.votes_needed(&voters)), [4, 7]);
     }
 
     #[test]

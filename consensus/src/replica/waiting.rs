@@ -114,16 +114,29 @@ impl Replica {
     /// An engine that tolerates only crashes may change its members, and then needs fewer of the
     /// validators. So their number is the reason only if it `has_trouble`.
     fn waiting_for_quorum(&self, role: Role, has_trouble: bool) -> Option<Waiting> {
-        let all = self.chain().genesis().engine.validators().len();
-        let faults = self.chain().about().faults;
-        let needed =
-            if faults == Faults::Byzantine || has_trouble { faults.quorum(all) } else { 0 };
-        let connected = self.connected_validators().len() + 1;
-        (connected < needed && !role.is_passive()).then(|| {
-            let message =
-                format!("no quorum: {connected} of {all} validators connected, {needed} needed");
-            Waiting::new(WaitingFor::Quorum, message)
-        })
+        let chain = self.chain();
+        let is_fixed = chain.about().faults == Faults::Byzantine;
+        let needed = if is_fixed || has_trouble { chain.quorum_stake() } else { 0 };
+        let me = self.committee.as_ref().and_then(|committee| committee.links.me);
+        let mut connected = self.connected_validators();
+        connected.extend(me);
+        let stakes = chain.stakes();
+        let stake = stakes.sum(connected.iter().copied());
+        if stake >= needed || role.is_passive() {
+            return None;
+        }
+        let all = chain.genesis().engine.validators().len();
+        let lack = if stakes.are_equal() {
+            format!("{needed} needed")
+        } else {
+            let total = u128::from(stakes.total());
+            let has = 100 * u128::from(stake) / total;
+            let needed = (100 * u128::from(needed)).div_ceil(total);
+            format!("with {has} % of the stake, {needed} % needed")
+        };
+        let count = connected.len();
+        let message = format!("no quorum: {count} of {all} validators connected, {lack}");
+        Some(Waiting::new(WaitingFor::Quorum, message))
     }
 
     fn waiting_for_payments(&self) -> Option<Waiting> {

@@ -68,13 +68,9 @@ impl Parameters for SlotsParams {
         Ok(())
     }
 
-    fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
-        // The swarm counts faulty validators, not their stakes.
-        let unequal = (0..setting.validators).filter(|_| setting.faulty == 0);
-        Self {
-            stakes: unequal.map(|_| 1 + rng.below(10) as u32).collect(),
-            epoch_slots: 3 + rng.below(3),
-        }
+    /// The swarm draws the stakes itself.
+    fn for_swarm(_: &SwarmSetting, rng: &mut Rng) -> Self {
+        Self { epoch_slots: 3 + rng.below(3), ..Self::default() }
     }
 }
 
@@ -121,6 +117,8 @@ impl Engine for Slots {
         votes_formula: "n(n − 1) an epoch, a vote of each to all (Buterin and Griffith 2017)",
         ..About::named("slots")
     };
+    /// It reads them from its own parameter, because the draw of leaders depends on their unit.
+    const WEIGHS_STAKES: bool = true;
 
     type Rule = Rule;
     type Message = Message;

@@ -3,7 +3,7 @@
 use alloc::format;
 use alloc::string::String;
 
-use synod_consensus::engine::{BlockId, Description, Height, quorum};
+use synod_consensus::engine::{BlockId, Description, Height};
 
 use crate::votes::Kind;
 use crate::{Message, State, Step, Tendermint};
@@ -15,7 +15,7 @@ pub(crate) fn validator(it: &Tendermint, description: &mut Description) {
     }
     for (kind, name) in [(Kind::Prevote, "prevotes"), (Kind::Precommit, "precommits")] {
         for (id, voters) in it.votes.voters(height, round, kind) {
-            let needed = quorum(it.config.validators.len());
+            let needed = it.config.stakes.votes_needed(&voters);
             description.tally(format_args!("{name} for {}", value(height, id)), voters, needed);
         }
     }

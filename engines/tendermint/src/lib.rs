@@ -4,6 +4,8 @@
 //! The paper assumes that gossip brings every message to everybody in the end. Here validators send
 //! their messages directly. One that waits passes on the votes of its last two rounds, and a
 //! proposal carries the prevotes that it refers to. A height begins only when a payment waits.
+//!
+//! Votes weigh as much as their validators' stakes. Proposers take turns in proportion to stake.
 
 #![no_std]
 
@@ -29,7 +31,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     About, Adversary, Block, BlockId, BlockTree, ChainEvent, Config, Context, Description, Engine,
     EngineState, EventOf, Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters,
-    Params, Rng, SharedHeader, SwarmSetting, Time, ValidatorId, quorum,
+    Params, Rng, SharedHeader, SwarmSetting, Time, ValidatorId,
 };
 
 use self::votes::{Polka, Vote, Votes};
@@ -75,6 +77,8 @@ impl Parameters for TendermintParams {
 #[derive(Debug)]
 pub struct Tendermint {
     config: Config<TendermintParams>,
+    /// One cycle of proposers.
+    turns: Vec<ValidatorId>,
     state: State,
     /// `validValue` and `validRound`, with the prevotes that made them so.
     valid: Option<(Block, Polka)>,
@@ -192,6 +196,7 @@ impl Engine for Tendermint {
         message_delays: Some(4),
     };
     const VOTERS_DECIDE: bool = true;
+    const WEIGHS_STAKES: bool = true;
 
     type Rule = Config<TendermintParams>;
     type Message = Message;
@@ -205,16 +210,15 @@ impl Engine for Tendermint {
         header: &SharedHeader,
         _: Time,
     ) -> Result<(), HeaderError> {
-        let is_decided = config
-            .signers(header)
-            .is_some_and(|signers| signers.len() >= quorum(config.validators.len()));
+        let is_decided =
+            config.signers(header).is_some_and(|signers| config.stakes.is_quorum(signers));
         if is_decided { Ok(()) } else { Err(HeaderError::Seal) }
     }
 
     fn restore(config: &Self::Rule, _: &Params, _: &BlockTree, disk: Vec<(Key, Record)>) -> Self {
         let mut state = State::idle(Height::GENESIS);
         let mut valid = None;
-        let mut votes = Votes::new(config.validators.len());
+        let mut votes = Votes::new(config.stakes.clone());
         for (_, record) in disk {
             match record {
                 Record::State(stored, known) => {
@@ -224,11 +228,13 @@ impl Engine for Tendermint {
                 Record::Valid(block, polka) => valid = Some((block, polka)),
             }
         }
+        let turns = config.stakes.turns(&Vec::from_iter(config.validator_ids()));
         let config = config.clone();
         let proposals = BTreeMap::new();
         let done = Vec::new();
         Self {
             config,
+            turns,
             state,
             valid,
             votes,
@@ -360,7 +366,9 @@ impl Tendermint {
             && from == self.proposer(height, round)
             && !self.proposals.contains_key(&(height, round));
         // Line 28.
-        let is_proved = |polka: &Polka| polka.round < round && polka.proves(&proposal.block, cx);
+        let is_proved = |polka: &Polka| {
+            polka.round < round && polka.proves(&proposal.block, &self.config.stakes, cx)
+        };
         if is_wanted && proposal.polka.as_ref().is_none_or(is_proved) {
             self.learn_from(&proposal, cx);
             self.proposals.insert((height, round), KnownProposal { proposal, is_valid: None });
@@ -413,7 +421,7 @@ impl Tendermint {
     }
 
     fn proposer(&self, height: Height, round: u64) -> ValidatorId {
-        ValidatorId((height.0.wrapping_add(round) % self.config.validators.len() as u64) as u8)
+        self.turns[(height.0.wrapping_add(round) % self.turns.len() as u64) as usize]
     }
 
     /// `timeoutX(r) = initTimeoutX + r · timeoutDelta`.

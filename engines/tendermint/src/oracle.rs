@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use core::any::Any;
 
-use synod_consensus::engine::{BlockId, Height, Oracle, ValidatorId};
+use synod_consensus::engine::{BlockId, Height, Oracle, Stakes, ValidatorId};
 
 use crate::votes::{Kind, Vote};
 
@@ -14,8 +14,7 @@ use crate::votes::{Kind, Vote};
 #[derive(Debug)]
 pub(crate) struct Voted {
     pub(crate) vote: Vote,
-    /// How many validators can prevent a quorum: f + 1 if there are 3f + 1.
-    pub(crate) blocking: usize,
+    pub(crate) stakes: Stakes,
 }
 
 #[derive(Debug, Default)]
@@ -42,7 +41,7 @@ struct Lock {
 
 impl Oracle for Lemmas {
     fn on_fact(&mut self, by: ValidatorId, fact: &dyn Any) -> Result<(), String> {
-        let Voted { vote: Vote { kind, height, round, id, .. }, blocking } =
+        let Voted { vote: Vote { kind, height, round, id, .. }, ref stakes } =
             *fact.downcast_ref().ok_or("a fact of another engine")?;
         if *self.cast.entry(Ballot { height, round, kind, by }).or_insert(id) != id {
             return Err(format!(
@@ -54,11 +53,12 @@ impl Oracle for Lemmas {
         if kind == Kind::Precommit {
             locks.entry(Lock { round, id }).or_default().insert(by);
         }
-        // If f + 1 honest validators lock a block, they vote for no other in later rounds.
+        // If enough honest validators lock a block to prevent a quorum, they vote for no other in
+        // later rounds.
         let is_broken = |(lock, lockers): (&Lock, &BTreeSet<ValidatorId>)| {
             lock.round < round
                 && lock.id != id
-                && lockers.len() >= blocking
+                && stakes.is_blocking(lockers.iter().copied())
                 && lockers.contains(&by)
         };
         if locks.iter().any(is_broken) {

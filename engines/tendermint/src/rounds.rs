@@ -1,8 +1,6 @@
 //! Algorithm 1. Line numbers are the paper's.
 
-use synod_consensus::engine::{
-    Block, BlockId, Certificate, Context, Signature, ValidatorId, quorum,
-};
+use synod_consensus::engine::{Block, BlockId, Certificate, Context, Signature, ValidatorId};
 
 use crate::oracle::Voted;
 use crate::votes::{Kind, Polka, Vote};
@@ -188,7 +186,8 @@ impl Tendermint {
         for vote in self.votes.recent(height, round).iter().filter(|vote| vote.round == round) {
             missing.remove(&vote.by);
         }
-        if 2 * missing.len() < self.config.validators.len() {
+        let stakes = &self.config.stakes;
+        if 2 * stakes.sum(missing.iter().copied()) < stakes.total() {
             missing.into_iter().for_each(|to| cx.send(to, Message::Proposal(own.proposal.clone())));
         }
     }
@@ -205,8 +204,7 @@ impl Tendermint {
         self.state.step = step;
         self.save(cx);
         cx.broadcast(message);
-        let validators = self.config.validators.len();
-        cx.report(Voted { vote, blocking: validators - quorum(validators) + 1 });
+        cx.report(Voted { vote, stakes: self.config.stakes.clone() });
     }
 
     fn save(&self, cx: &mut Context<'_>) {

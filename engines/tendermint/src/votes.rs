@@ -5,8 +5,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    Block, BlockId, Bytes, Context, Height, Signature, ValidatorId, commit_digest, digest,
-    faulty_max, quorum,
+    Block, BlockId, Bytes, Context, Height, Signature, Stakes, ValidatorId, commit_digest, digest,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -54,8 +53,12 @@ pub struct Polka {
 /// Signatures with the indices of their validators, in ascending order.
 pub(crate) type Signatures = Vec<(u8, Signature)>;
 
+fn signers(signatures: &Signatures) -> impl Iterator<Item = ValidatorId> + '_ {
+    signatures.iter().map(|(by, _)| ValidatorId(*by))
+}
+
 impl Polka {
-    pub(crate) fn proves(&self, block: &Block, cx: &mut Context<'_>) -> bool {
+    pub(crate) fn proves(&self, block: &Block, stakes: &Stakes, cx: &mut Context<'_>) -> bool {
         let kind = Kind::Prevote;
         let height = block.height();
         let round = self.round;
@@ -68,7 +71,7 @@ impl Polka {
             by: ValidatorId(by),
             signature,
         };
-        self.signatures.len() >= quorum(cx.chain().genesis().engine.validators().len())
+        stakes.is_quorum(signers(&self.signatures))
             && self.signatures.is_sorted_by(|one, next| one.0 < next.0)
             && self.signatures.iter().all(|signature| vote(signature).is_signed(cx))
     }
@@ -77,7 +80,7 @@ impl Polka {
 /// The valid votes that a validator knows.
 #[derive(Debug)]
 pub(crate) struct Votes {
-    validators: usize,
+    stakes: Stakes,
     /// By stage, and then by validator.
     tallies: BTreeMap<Stage, BTreeMap<ValidatorId, Vec<Vote>>>,
     /// By height and validator: the latest round in which it has voted.
@@ -103,8 +106,8 @@ impl Stage {
 const EQUIVOCATIONS_MAX: usize = 2;
 
 impl Votes {
-    pub(crate) const fn new(validators: usize) -> Self {
-        Self { validators, tallies: BTreeMap::new(), rounds: BTreeMap::new() }
+    pub(crate) const fn new(stakes: Stakes) -> Self {
+        Self { stakes, tallies: BTreeMap::new(), rounds: BTreeMap::new() }
     }
 
     /// The maximum number of votes that [`recent`](Self::recent) returns.
@@ -156,11 +159,16 @@ impl Votes {
         self.rounds.contains_key(&height)
     }
 
-    /// The latest round that f + 1 validators have reached.
+    /// The latest round that more stake has reached than may be faulty: f + 1 in the paper.
     pub(crate) fn round_reached(&self, height: Height) -> Option<u64> {
-        let mut rounds: Vec<u64> = self.rounds.get(&height)?.values().copied().collect();
-        rounds.sort_unstable();
-        rounds.into_iter().nth_back(faulty_max(self.validators))
+        let voters = self.rounds.get(&height)?.iter();
+        let mut rounds: Vec<_> = voters.map(|(by, round)| (*round, self.stakes.of(*by))).collect();
+        rounds.sort_unstable_by_key(|(round, _)| *round);
+        let mut sum = 0;
+        rounds.into_iter().rev().find_map(|(round, stake)| {
+            sum += stake;
+            (sum > self.stakes.faulty_max()).then_some(round)
+        })
     }
 
     /// Who has voted, by what they have voted for.
@@ -182,7 +190,7 @@ impl Votes {
     pub(crate) fn has_quorum(&self, height: Height, round: u64, kind: Kind) -> bool {
         self.tallies
             .get(&Stage { height, round, kind })
-            .is_some_and(|tally| tally.len() >= quorum(self.validators))
+            .is_some_and(|tally| self.stakes.is_quorum(tally.keys().copied()))
     }
 
     /// What a quorum has voted for, and its signatures.
@@ -201,10 +209,14 @@ impl Votes {
             .values()
             .flatten()
             .for_each(|vote| by_id.entry(vote.id).or_default().push((vote.by.0, vote.signature)));
-        let (id, mut signatures) = by_id
-            .into_iter()
-            .find(|(_, signatures)| signatures.len() >= quorum(self.validators))?;
-        signatures.truncate(quorum(self.validators));
+        let (id, mut signatures) =
+            by_id.into_iter().find(|(_, signatures)| self.stakes.is_quorum(signers(signatures)))?;
+        let mut stake = 0;
+        signatures.retain(|(by, _)| {
+            let is_needed = stake < self.stakes.quorum();
+            stake += self.stakes.of(ValidatorId(*by));
+            is_needed
+        });
         Some((id, signatures))
     }
 }

@@ -1,6 +1,6 @@
 //! `synod up` creates and starts a network and shows its status; `synod down` stops it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use synod_consensus::PaymentRoute;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::Makers;
 use synod_experiment::escape;
-use synod_ledger::{Amount, BlockId, Height, Lottery};
+use synod_ledger::{Amount, BlockId, EngineFields, Height, Lottery};
 use synod_localnet::LocalnetError;
 use synod_localnet::create::miner_wallet;
 use synod_localnet::lifecycle::{PreparedNetwork, StartProgress};
@@ -27,6 +27,8 @@ use synod_node::api::TOKEN_FILE;
 use synod_node::config::{
     DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,
 };
+use synod_scenario::config::read_stakes;
+use synod_scenario::input;
 use synod_view::{Server, Source};
 use tokio::runtime::Handle;
 
@@ -37,7 +39,7 @@ use super::view;
 use super::{choices, layout, overlay, sim, status, violation};
 use crate::error::CommandError;
 use crate::quote::quote_path;
-use crate::shell::{Shell, path_text, short, write_remark};
+use crate::shell::{Shell, path_text, short, warn_once, write_remark};
 use crate::units::{self, counted};
 
 /// `synod up`.
@@ -188,9 +190,10 @@ struct UpReport {
     network: NetworkStatus,
 }
 
-pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandError> {
+pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), CommandError> {
+    let mut from_file = args.config.as_deref().map(Settings::load).transpose()?;
+    args.read_stakes(from_file.as_mut())?;
     let args = Arc::new(args);
-    let from_file = args.config.as_deref().map(Settings::load).transpose()?;
     let placement = args.machines.placement(context)?;
     let program = program()?;
     if let Some(original) = &args.copy_of {
@@ -353,17 +356,44 @@ pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
     Ok(())
 }
 
+/// The parameters of `--param`.
+fn fields(params: &[(String, String)]) -> EngineFields {
+    let json = |text: &str| {
+        serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
+    };
+    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect()
+}
+
 impl UpArgs {
+    /// Replaces the path of a table of stakes by its list, here and in the settings of `--config`.
+    fn read_stakes(&mut self, from_file: Option<&mut Settings>) -> Result<(), CommandError> {
+        // A stored network has an engine that is not known yet.
+        let consensus = self.consensus.or(from_file.as_ref().map(|settings| settings.consensus));
+        let weighs_stakes = |it| matches!(it, Consensus::Other(engine) if engine.weighs_stakes());
+        if !consensus.is_none_or(weighs_stakes) {
+            return Ok(());
+        }
+        let read_in = |params: &mut EngineFields, folder: &Path| {
+            let read = |name: &str| input::read_data(&folder.join(name));
+            read_stakes(params, read).map(warn_once).map_err(CommandError::usage)
+        };
+        if let Some((settings, path)) = from_file.zip(self.config.as_deref()) {
+            read_in(&mut settings.params, path.parent().unwrap_or(path))?;
+        }
+        for param in &mut self.params {
+            let mut params = fields(std::slice::from_ref(param));
+            read_in(&mut params, Path::new(""))?;
+            if let Some(list) = params.get("stakes").filter(|stakes| stakes.is_array()) {
+                param.1 = list.to_string();
+            }
+        }
+        Ok(())
+    }
+
     fn apply(&self, mut settings: Settings) -> Settings {
         settings.nodes = self.nodes.map_or(settings.nodes, usize::from);
         settings.consensus = self.consensus.unwrap_or(settings.consensus);
-        let json = |text: &str| {
-            serde_json::to_value(units::toml_value(text))
-                .expect("TOML has no value that JSON lacks")
-        };
-        settings
-            .params
-            .extend(self.params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))));
+        settings.params.extend(fields(&self.params));
         settings.light = self.light_peers.unwrap_or(settings.light);
         settings.prune = self.prune.unwrap_or(settings.prune);
         settings.slasher &= !self.no_slasher;

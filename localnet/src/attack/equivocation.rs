@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_consensus::Chain;
 use synod_consensus::engine::Faults;
 use synod_node::api::types::ViolationInfo;
 use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy};
@@ -28,7 +29,7 @@ pub struct EquivocationReport {
     pub chain_id: String,
     /// The number of validators.
     pub validators: usize,
-    /// The number of lying validators that the protocol tolerates.
+    /// The number of lying validators that the protocol tolerates, if they are the heaviest.
     pub faulty_max: usize,
     /// The names of the colluding validators.
     pub colluders: Vec<String>,
@@ -115,18 +116,13 @@ pub async fn equivocate(
     let validators = attack.target.validators();
     // One of them may have needed no copy.
     let count = colluders.unwrap_or(attack.needs.colluders.len());
-    let colluders = (0..validators).filter(|peer| *peer != attack.target.merchant).take(count);
+    let colluders = attack.target.possible_colluders().into_iter().take(count);
     Ok(EquivocationReport {
         attack: "equivocation",
         dir,
         chain_id: network.network.manifest().chain_id.clone(),
         validators,
-        faulty_max: match attack.target.chain.about().faults {
-            Faults::Crashes => 0,
-            Faults::Byzantine | Faults::Minority => {
-                attack.target.chain.about().faulty_max(validators)
-            }
-        },
+        faulty_max: byzantine_max(&attack.target.chain),
         colluders: colluders.map(|peer| network.name(peer).to_owned()).collect(),
         forked,
         stopped: violation.as_ref().map_or_else(Vec::new, |it| it.peers.clone()),
@@ -136,6 +132,18 @@ pub async fn equivocate(
         is_complete,
         timeline: timeline.entries,
     })
+}
+
+/// How many of the heaviest validators may be Byzantine.
+fn byzantine_max(chain: &Chain) -> usize {
+    if chain.about().faults == Faults::Crashes {
+        return 0;
+    }
+    let stakes = chain.stakes();
+    let heaviest = stakes.heaviest_first();
+    let is_tolerated =
+        |count: &usize| stakes.sum(heaviest[..*count].iter().copied()) <= chain.faulty_stake_max();
+    (1..=heaviest.len()).take_while(is_tolerated).count()
 }
 
 fn attack(

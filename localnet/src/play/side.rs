@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
+use synod_consensus::engine::ValidatorId;
 use synod_ledger::{BlockId, Tx, TxId};
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
@@ -22,8 +23,8 @@ pub struct Side {
     peers: Vec<ReachablePeer>,
     /// The names of those that delay, lose or limit what they send.
     slow: Vec<String>,
-    /// The number of validators among them.
-    validators: usize,
+    /// The validators among them.
+    validators: Vec<ValidatorId>,
     /// The network's other peers, each with the reason.
     left_out: Vec<UnreachablePeer>,
 }
@@ -68,9 +69,10 @@ impl Network {
                 UnreachablePeer { peer, error }
             });
             let validator_count = self.manifest().settings.validator_count();
+            let validators = members.iter().filter(|index| **index < validator_count);
             Side {
                 slow: slow.map(|index| self.peers()[*index].name.clone()).collect(),
-                validators: members.iter().filter(|index| **index < validator_count).count(),
+                validators: validators.map(|index| ValidatorId(*index as u8)).collect(),
                 left_out: left_out.collect(),
                 peers,
             }
@@ -102,13 +104,20 @@ impl Side {
     /// Checks that the side has enough validators to decide a block, if the engine has any.
     pub(super) fn check_quorum(&self, network: &Network) -> Result<(), LocalnetError> {
         let all = network.manifest().settings.validator_count();
-        let needed = network.manifest().settings.consensus.about().faults.quorum(all);
-        if all == 0 || self.validators >= needed {
+        if all == 0 {
             return Ok(());
         }
+        let chain = network.chain()?;
+        let stakes = chain.stakes();
+        let needed = chain.quorum_stake();
+        if stakes.sum(self.validators.iter().copied()) >= needed {
+            return Ok(());
+        }
+        let all = stakes.total();
+        let unit = if stakes.are_equal() { "validators" } else { "units of stake" };
         let reasons: Vec<&str> = self.left_out.iter().map(|peer| peer.error.as_str()).collect();
         let what = format!(
-            "no quorum: a block needs {needed} of the {all} validators, but {}; repair that with \
+            "no quorum: a block needs {needed} of the {all} {unit}, but {}; repair that with \
              `synod fault heal`, `resume` or `restart`",
             reasons.join(", ")
         );

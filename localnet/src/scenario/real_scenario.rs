@@ -37,14 +37,16 @@ impl RealScenario {
         seed: u64,
         read: impl Fn(&str) -> io::Result<String>,
     ) -> Result<Self, LocalnetError> {
-        let plan = scenario.draw(seed, &read).map_err(|error| LocalnetError::InvalidRequest {
+        let invalid = |error: synod_scenario::ScenarioError| LocalnetError::InvalidRequest {
             message: format!("{}: {}", scenario.name, error.unplaced()),
-        })?;
+        };
+        let plan = scenario.draw(seed, &read).map_err(invalid)?;
         let fields = real::refused_fields(scenario, &plan);
         if !fields.is_empty() {
             return Err(LocalnetError::Unreal { fields });
         }
         let mut scenario = Scenario { seed, ..scenario.clone() };
+        scenario.read_stakes(&read).map_err(invalid)?;
         let mut inputs = Vec::new();
         for (number, name) in scenario.files_mut().enumerate() {
             let path = Path::new(name);

@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_consensus::Chain;
-use synod_consensus::engine::Makers;
+use synod_consensus::engine::{Makers, ValidatorId};
 use synod_ledger::Amount;
 
 pub use self::play::{Play, Step};
@@ -65,6 +65,19 @@ impl Target {
     /// The number of validators; 0 with work or stake.
     pub fn validators(&self) -> usize {
         self.chain.genesis().engine.validators().len()
+    }
+
+    /// The stake that these peers have as validators.
+    fn stake_of(&self, peers: &[usize]) -> u64 {
+        let ids = peers.iter().filter_map(|peer| u8::try_from(*peer).ok());
+        self.chain.stakes().sum(ids.map(ValidatorId))
+    }
+
+    /// The validators that may collude, in the order in which an attacker takes them: all but the
+    /// merchant's peer, the heaviest first.
+    pub fn possible_colluders(&self) -> Vec<usize> {
+        let all = self.chain.stakes().heaviest_first().into_iter();
+        all.map(|it| usize::from(it.0)).filter(|peer| *peer != self.merchant).collect()
     }
 
     /// The names of some peers, as in `peer1, peer2 and peer3`.
@@ -200,9 +213,9 @@ impl Attack {
 
     /// The attacker's share of the hash rate, the stake or the validators.
     pub fn share(&self) -> f64 {
-        match self.target.validators() {
+        match self.target.chain.stakes().total() {
             0 => self.params.share,
-            validators => self.needs.colluders.len() as f64 / validators as f64,
+            total => self.target.stake_of(&self.needs.colluders) as f64 / total as f64,
         }
     }
 }

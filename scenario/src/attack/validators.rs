@@ -31,7 +31,7 @@ pub(super) const MODEL: Model = Model {
         ("attacker_needs", |case, _| {
             let (_, attack) = set_up(case).ok()?;
             let needed = attack.forks_final_blocks().then(|| colluders_needed(&attack.target));
-            Some(needed.unwrap_or(0) as f64 / case.validators as f64)
+            Some(needed.flatten().unwrap_or(0) as f64 / case.validators as f64)
         }),
         ("merchant_wait", |_, tally| {
             (tally.delivered > 0)

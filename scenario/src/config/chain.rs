@@ -314,7 +314,7 @@ impl ChainConfig {
         self.engine.check(peers)?;
         let has_lots = matches!(self.engine, EngineConfig::Other(_) | EngineConfig::Pos { .. });
         let founders = Founders::simulated(self, if has_lots { seed } else { 0 });
-        let genesis = self.genesis(peers, &founders)?;
+        let genesis = self.without_files().genesis(peers, &founders)?;
         let chain = Chain::simulated_with_relay(genesis, self.block_relay()?);
         let chain = chain.map_err(|error| match error {
             ChainError::Engine(error) => {

@@ -11,7 +11,8 @@
 //!
 //! Validators produce blocks only when there are payments. On their chains, the second phase
 //! therefore requires that a new payment is confirmed at all peers, within a bounded time and
-//! number of views.
+//! number of views. If too few live leaders follow each other for the engine to commit, only safety
+//! is checked.
 //!
 //! If the plan has searches, the overlays are checked last.
 
@@ -325,6 +326,9 @@ impl OracleRun<'_> {
     /// Runs the second phase.
     fn check_healed_chain(&mut self, healed_at: Time) -> CheckResult {
         let chain = Arc::clone(&self.plan.chain);
+        if !tolerance::has_enough_leaders_after_healing(&self.plan) {
+            return self.check_safety(self.plan.stop.time).map(drop);
+        }
         if chain.about().is_final() {
             self.check_payments_progress(healed_at)?;
             return self.agree();

@@ -1,11 +1,11 @@
 //! Generates the scenario of a seed for an added engine, from what the engine says about itself.
 //!
 //! It has the network and the faults of the pBFT scenario if blocks are final, and otherwise those
-//! of the proof-of-stake scenario. As many validators are faulty as the engine tolerates:
+//! of the proof-of-stake scenario. Up to as much stake is faulty as the engine tolerates:
 //! adversaries, and validators that lose their disks and so retire. All other faults may affect any
 //! number of peers.
 
-use synod_consensus::engine::{EngineType, SwarmSetting};
+use synod_consensus::engine::{EngineType, Stakes, SwarmSetting, ValidatorId};
 use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Span, Topology};
 
@@ -13,8 +13,8 @@ use super::faults::{BEHAVIOURS, COMMON_FAULTS, FaultConfig, FaultPlan, faults, s
 use super::pow::Sampler;
 use super::{pbft, pos};
 use crate::config::{
-    Action, AdversaryConfig, EngineConfig, OtherEngine, PeerSelection, Scenario, StopConfig,
-    ValidatorBehaviour,
+    Action, AdversaryConfig, EngineConfig, OtherEngine, PeerSelection, STAKES, Scenario,
+    StopConfig, ValidatorBehaviour,
 };
 use crate::forge::Forgery;
 
@@ -28,11 +28,11 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
     let time_unit = scenario.chain.block_time;
     let validators = peers - sampler.within(0..=u64::from(peers / 4)) as u32;
     let mut faulty = sampler.random_peers(validators, validators);
-    faulty.truncate(if sampler.one_in(4) {
-        0
-    } else {
-        engine.about().faulty_max(validators as usize)
-    });
+    if sampler.one_in(4) {
+        faulty.clear();
+    }
+    let stakes = engine.weighs_stakes().then(|| stakes(seed, validators)).flatten();
+    keep_tolerated(&mut faulty, engine, stakes.as_deref(), validators);
     let setting = SwarmSetting::new(validators as usize, faulty.len(), time_unit.duration());
     let all_faulty = faulty.clone();
     let mut wipeable = faulty.split_off(sampler.within(0..=faulty.len() as u64) as usize);
@@ -58,7 +58,8 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
             behaviour: behaviour.expect("the engine has it"),
         }
     };
-    let params = engine.params_for_swarm(&setting, &mut Rng::new(seed, 0, "parameters"));
+    let mut params = engine.params_for_swarm(&setting, &mut Rng::new(seed, 0, "parameters"));
+    params.extend(stakes.map(|stakes| (STAKES.into(), stakes.into())));
     scenario.chain.engine =
         EngineConfig::Other(OtherEngine { engine, validators: Some(validators), params });
     let scenario = Scenario {
@@ -72,4 +73,40 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
         ..scenario
     };
     super::validators::vary(scenario, &all_faulty)
+}
+
+/// The stakes of a seed, if it is among the third that has some: small ones, and in half of these
+/// seeds one validator with up to half of the total.
+fn stakes(seed: u64, validators: u32) -> Option<Vec<u64>> {
+    let mut sampler = Sampler::new(seed, "swarm, stakes");
+    if !sampler.one_in(3) {
+        return None;
+    }
+    let stake_max = sampler.within(2..=4);
+    let mut stakes: Vec<u64> = (0..validators).map(|_| sampler.within(1..=stake_max)).collect();
+    if sampler.one_in(2) {
+        let heavy = sampler.within(0..=u64::from(validators) - 1) as usize;
+        let others = stakes.iter().sum::<u64>() - stakes[heavy];
+        stakes[heavy] = sampler.within(1..=others.max(1));
+    }
+    Some(stakes)
+}
+
+/// Keeps each of the `faulty` validators that still fits into the stake that the engine tolerates.
+fn keep_tolerated(
+    faulty: &mut Vec<PeerId>,
+    engine: &EngineType,
+    stakes: Option<&[u64]>,
+    validators: u32,
+) {
+    let stakes = match stakes {
+        Some(stakes) => Stakes::new(stakes).expect("drawn stakes are valid"),
+        None => Stakes::equal(validators as usize),
+    };
+    let mut room = engine.about().faulty_max(stakes.total() as usize) as u64;
+    faulty.retain(|peer| {
+        let left = room.checked_sub(stakes.of(ValidatorId(peer.0 as u8)));
+        room = left.unwrap_or(room);
+        left.is_some()
+    });
 }

@@ -7,6 +7,7 @@ mod dissemination;
 mod faults;
 mod leaders;
 mod published;
+mod stakes;
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -34,6 +34,11 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
                     three validators"
             .to_owned());
     }
+    if !is_minority(target, &[target.merchant]) {
+        return Err("the merchant's peer has half of the stake or more, so its side is never the \
+                    smaller one; choose another by `--peer`"
+            .to_owned());
+    }
     let mut text = format!(
         "An attacker needs no validator, only a partition with the merchant on the smaller side. \
          Under {}, both sides go on making blocks, and the heavier branch wins.",
@@ -45,14 +50,21 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
     Ok(Needs { text, makes_blocks: false, colluders: Vec::new() })
 }
 
-/// The merchant's side: with miners half of the peers, rounded down, and else the largest minority
-/// of the validators.
+fn is_minority(target: &Target, peers: &[usize]) -> bool {
+    2 * target.stake_of(peers) < target.chain.stakes().total()
+}
+
+/// The merchant's side: with miners half of the peers, rounded down, and else the first validators
+/// that are a minority by stake.
 fn near_side(stage: &Stage) -> Vec<usize> {
-    let others = match stage.attack.target.validators() {
-        0 => (stage.honest.len() / 2).saturating_sub(1),
-        validators => (validators - 1) / 2 - usize::from(stage.merchant < validators),
+    let target = &stage.attack.target;
+    let mut near = [vec![stage.merchant], stage.others()].concat();
+    let count = match target.validators() {
+        0 => stage.honest.len() / 2,
+        _ => (1..near.len()).take_while(|count| is_minority(target, &near[..*count])).count(),
     };
-    [stage.merchant].into_iter().chain(stage.others().into_iter().take(others)).collect()
+    near.truncate(count.max(1));
+    near
 }
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {

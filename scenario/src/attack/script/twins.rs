@@ -2,6 +2,7 @@
 //!
 //! Each copy is an honest node, so the attack needs no knowledge of the engine. With a quorum of q
 //! among n validators, both sides of a partition have one if 2q − n validators are on both.
+//! With unequal stakes, q and n are amounts of stake.
 
 use std::time::Duration;
 
@@ -22,8 +23,8 @@ pub(super) const STRATEGY: Strategy = Strategy {
         needs,
         steps: |stage| Box::pin(steps(stage)),
         theory: |target, params| {
-            let is_enough = params.colluders.is_none_or(|count| count >= colluders_needed(target));
-            Some(f64::from(is_enough))
+            let can_fork = |count| is_enough(target, &colluders(target, count));
+            Some(f64::from(params.colluders.is_none_or(can_fork)))
         },
     },
 };
@@ -31,16 +32,31 @@ pub(super) const STRATEGY: Strategy = Strategy {
 /// How long the peers get to notice the fork after the partition.
 const HALT_TIME_MAX: Duration = Duration::from_secs(30);
 
-fn quorum(target: &Target) -> usize {
-    let about = target.chain.about();
-    let quorum = about.faults.quorum(target.validators());
+/// The stake that makes a block final.
+fn quorum(target: &Target) -> u64 {
+    let chain = &target.chain;
+    let quorum = chain.quorum_stake();
     // A checkpoint takes more than two thirds, which is one more than a quorum if 3 divides n.
-    if about.is_final() { quorum } else { quorum.max(2 * target.validators() / 3 + 1) }
+    if chain.about().is_final() { quorum } else { quorum.max(2 * chain.stakes().total() / 3 + 1) }
 }
 
-/// The fewest colluders with which both sides of a partition have a quorum.
-pub(in crate::attack) fn colluders_needed(target: &Target) -> usize {
-    2 * quorum(target) - target.validators()
+/// The `count` validators that the attacker takes.
+fn colluders(target: &Target, count: usize) -> Vec<usize> {
+    let mut colluders = target.possible_colluders();
+    colluders.truncate(count);
+    colluders.sort_unstable();
+    colluders
+}
+
+/// Whether both sides of the partition have a quorum with these colluders.
+fn is_enough(target: &Target, colluders: &[usize]) -> bool {
+    let far = far_side(target, colluders);
+    !far.is_empty() && target.stake_of(&far) + target.stake_of(colluders) >= quorum(target)
+}
+
+/// The fewest of the heaviest validators with which both sides of a partition have a quorum.
+pub(in crate::attack) fn colluders_needed(target: &Target) -> Option<usize> {
+    (0..target.validators()).find(|count| is_enough(target, &colluders(target, *count)))
 }
 
 fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
@@ -48,26 +64,38 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
         return Err(target.refusal(STRATEGY.name, "validators that make blocks final"));
     }
     let validators = target.validators();
-    if quorum(target) == validators {
+    let stakes = target.chain.stakes();
+    if quorum(target) == stakes.total() {
         return Err(format!(
             "a final block takes the votes of all validators here, so one honest validator \
              prevents a fork; attack a network with more than {validators}"
         ));
     }
-    let needed = colluders_needed(target);
+    let needed = colluders_needed(target).ok_or(
+        "with these stakes, no side without the merchant's peer has a quorum and an honest \
+         validator; choose a peer with less stake by `--peer`",
+    )?;
     let count = params.colluders.unwrap_or(needed);
     // The other side needs an honest validator that is not the merchant's peer.
-    let candidates = (0..validators).filter(|peer| *peer != target.merchant);
-    let count_max = candidates.clone().count().saturating_sub(1);
+    let count_max = target.possible_colluders().len().saturating_sub(1);
     if count > count_max {
         return Err(format!(
             "{count} of {validators} validators leave no honest one beside the merchant's peer; \
              use at most `--colluders {count_max}`, or a network with more peers"
         ));
     }
+    let colluders = colluders(target, count);
+    if far_side(target, &colluders).is_empty() {
+        return Err(format!(
+            "the merchant's side needs the stake of every honest validator, so none can be cut \
+             off; use `--colluders {needed}`"
+        ));
+    }
+    let (which, unit) =
+        if stakes.are_equal() { ("", "votes") } else { (", the heaviest first", "units of stake") };
     let mut text = format!(
-        "An attacker needs {needed} of the {validators} validators, and a partition between the \
-         other {}. Each side then has the {} votes that make a block final under {}.",
+        "An attacker needs {needed} of the {validators} validators{which}, and a partition between \
+         the other {}. Each side then has the {} {unit} that make a block final under {}.",
         in_words(validators - needed),
         quorum(target),
         target.chain.about().name,
@@ -75,7 +103,7 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
     if count != needed {
         text += &format!(" This attacker has {count}.");
     }
-    Ok(Needs { text, makes_blocks: false, colluders: candidates.take(count).collect() })
+    Ok(Needs { text, makes_blocks: false, colluders })
 }
 
 fn in_words(count: usize) -> String {
@@ -85,9 +113,16 @@ fn in_words(count: usize) -> String {
 
 /// The honest validators of the other side: all that the merchant's side can spare.
 fn far_side(target: &Target, colluders: &[usize]) -> Vec<usize> {
-    let is_free = |peer: &usize| *peer != target.merchant && !colluders.contains(peer);
-    let spare = target.validators() - quorum(target);
-    (0..target.validators()).filter(is_free).take(spare).collect()
+    let mut spare = target.chain.stakes().total() - quorum(target);
+    let mut far = target.possible_colluders();
+    far.retain(|peer| {
+        let left = spare.checked_sub(target.stake_of(&[*peer]));
+        let left = left.filter(|_| !colluders.contains(peer));
+        spare = left.unwrap_or(spare);
+        left.is_some()
+    });
+    far.sort_unstable();
+    far
 }
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
@@ -107,11 +142,12 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.submit(&far[..1], Spend::Rival).await;
     stage.tell("the attacker pays the merchant, and on the other side pays itself instead").await;
     let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
-    let votes = far.len() + colluders.len();
+    let votes = target.stake_of(&far) + target.stake_of(&colluders);
     if votes < quorum(&target) && !is_rival_final {
+        let unit = if target.chain.stakes().are_equal() { "votes" } else { "units of stake" };
         let text = format!(
             "{} has no final block with the conflicting payment: its side has {votes} of the {} \
-             votes that a block needs",
+             {unit} that a block needs",
             target.names[far[0]],
             quorum(&target)
         );
@@ -167,7 +203,7 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
 /// How long the other side gets after the delivery.
 fn patience(stage: &Stage) -> Duration {
     let super::Attack { target, params, needs, .. } = &stage.attack;
-    if needs.colluders.len() >= colluders_needed(target) {
+    if is_enough(target, &needs.colluders) {
         return params.limit;
     }
     let rule = target.chain.rule();
@@ -203,7 +239,7 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     }
     stage.culprits = culprits(votes);
     let blame = match &stage.culprits[..] {
-        [] if votes.iter().any(|it| it.voters.len() < quorum(&target)) => {
+        [] if votes.iter().any(|it| target.stake_of(&it.voters) < quorum(&target)) => {
             "no guilt can be proved, because the blocks do not carry all their votes".into()
         }
         [] => "no guilt can be proved: the blocks are from two rounds, and honest validators, \

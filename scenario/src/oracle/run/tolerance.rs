@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use synod_consensus::Replica;
-use synod_consensus::engine::{Faults, Role};
+use synod_consensus::engine::{Faults, Role, ValidatorId};
 use synod_ledger::TxId;
 use synod_machine::{PeerId, Time};
 use synod_sim::{RunStatus, World};
@@ -90,11 +90,29 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
     let are_linked = |one: &PeerId| {
         healthy.iter().all(|other| one == other || plan.graph.has_link(one.0, other.0))
     };
-    let is_tolerated = faulty.len() <= about.faulty_max(faulty.len() + healthy.len())
+    let stakes = plan.chain.stakes();
+    let stake_of = |peers: &[PeerId]| stakes.sum(peers.iter().map(|it| ValidatorId(it.0 as u8)));
+    let members = stake_of(&faulty) + stake_of(&healthy);
+    let is_tolerated = stake_of(&faulty) <= about.faulty_max(members as usize) as u64
+        && has_enough_leaders(plan, |peer| healthy.contains(&peer))
         && (about.faults != Faults::Crashes || plan.adversaries.is_empty())
         && trial.twins.is_empty()
         && healthy.iter().all(are_linked);
     is_tolerated.then_some(healthy)
+}
+
+/// Whether enough of the live validators lead in a row for the engine to commit.
+fn has_enough_leaders(plan: &ScenarioPlan, is_live: impl Fn(PeerId) -> bool) -> bool {
+    let is_live = |validator: ValidatorId| is_live(PeerId(validator.0.into()));
+    plan.chain.other().is_none_or(|rule| rule.has_enough_leaders(&is_live))
+}
+
+/// Whether the engine has enough leaders in the healed network. Adversaries stay, and validators
+/// that have lost their disks retire.
+pub(super) fn has_enough_leaders_after_healing(plan: &ScenarioPlan) -> bool {
+    let wipes = plan.actions.iter().filter(|action| matches!(action, Action::Wipe { .. }));
+    let wiped: BTreeSet<PeerId> = wipes.flat_map(Action::peers).collect();
+    has_enough_leaders(plan, |peer| !plan.adversaries.contains_key(&peer) && !wiped.contains(&peer))
 }
 
 /// The peers that have any fault after all actions but the last.

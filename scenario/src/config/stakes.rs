@@ -1,0 +1,73 @@
+//! The parameter `stakes` of an engine may name a table in a file. A genesis gets the list.
+
+use std::io;
+
+use synod_ledger::{EngineFields, FieldValue, VALIDATORS_MAX};
+use synod_sim::model::ModelError;
+
+use super::{ChainConfig, EngineConfig, Scenario, ScenarioError};
+
+/// The name of the parameter.
+pub(crate) const STAKES: &str = "stakes";
+
+/// Replaces the path in the parameter `stakes`, if it has one, by the list in that file. `read`
+/// returns the file's text. The result has warnings about what is not used.
+pub fn read_stakes(
+    params: &mut EngineFields,
+    read: impl Fn(&str) -> io::Result<String>,
+) -> Result<Vec<String>, ScenarioError> {
+    let Some(FieldValue::String(path)) = params.get(STAKES).cloned() else { return Ok(Vec::new()) };
+    let error = |reason| ScenarioError::Network(ModelError::File { path: path.clone(), reason });
+    let text = read(&path).map_err(|it| {
+        error(format!("{it}; `stakes` is a list such as [4, 1, 1], or the path of a table"))
+    })?;
+    let table = synod_tables::stakes::read(&text, VALIDATORS_MAX);
+    let table = table.map_err(|it| error(it.to_string()))?;
+    params.insert(STAKES.into(), table.stakes.into());
+    Ok(table.warnings.iter().map(|warning| format!("{path}: {warning}")).collect())
+}
+
+impl Scenario {
+    /// Replaces a file of stakes by its list, and returns the warnings about it. `read` is as for
+    /// [`draw`](Self::draw), which does this itself.
+    pub fn read_stakes(
+        &mut self,
+        read: impl Fn(&str) -> io::Result<String>,
+    ) -> Result<Vec<String>, ScenarioError> {
+        let mut warnings = Vec::new();
+        for params in self.chain.params_with_stakes() {
+            warnings.extend(read_stakes(params, &read)?);
+        }
+        Ok(warnings)
+    }
+}
+
+impl ChainConfig {
+    /// The paths of files of stakes.
+    pub(super) fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        self.params_with_stakes().filter_map(|params| match params.get_mut(STAKES) {
+            Some(FieldValue::String(path)) => Some(path),
+            _ => None,
+        })
+    }
+
+    /// The same chain with equal stakes in place of a file that is not read yet.
+    pub(super) fn without_files(&self) -> Self {
+        let mut chain = self.clone();
+        for params in chain.params_with_stakes() {
+            params.retain(|name, value| name != STAKES || !value.is_string());
+        }
+        chain
+    }
+
+    /// The two places for parameters, if the engine weighs stakes.
+    fn params_with_stakes(&mut self) -> impl Iterator<Item = &mut EngineFields> {
+        let places = match &mut self.engine {
+            EngineConfig::Other(other) if other.engine.weighs_stakes() => {
+                Some([&mut other.params, &mut self.params])
+            }
+            _ => None,
+        };
+        places.into_iter().flatten()
+    }
+}
