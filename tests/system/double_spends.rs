@@ -70,9 +70,20 @@ async fn one_of_three_forks_raft_and_a_partition_alone_does_not() {
     assert!(report.to_string().contains("do not carry all their votes"), "{report:#}");
 }
 
+/// Leaders are drawn, and the merchant's side has two of five. So about one attack in a hundred
+/// fails: that side gets ten blocks ahead, or catches up before the sides have met again.
 #[tokio::test(flavor = "multi_thread")]
 async fn slots_loses_confirmations_to_a_partition() {
-    let report = double_spend(&network("slots", 5).await, &[]);
+    const TRIES_MAX: usize = 4;
+    let net = network("slots", 5).await;
+    let mut report = double_spend(&net, &[]);
+    for _ in 1..TRIES_MAX {
+        if !matches!(report["runs"][0]["outcome"].as_str(), Some("gave_up" | "kept")) {
+            break;
+        }
+        assert_eq!(report["lost"], 0, "{report:#}");
+        report = double_spend(&net, &[]);
+    }
     assert_eq!((&report["strategy"], &report["turned"]), (&json!("partition"), &json!([])));
     assert_eq!(report["lost"], 100_000_000, "{report:#}");
     assert!(report["runs"][0]["reorganisation"].as_u64() >= Some(2), "{report:#}");

@@ -4,7 +4,7 @@
 use synod_consensus::engine::Makers;
 
 use super::stage::{End, Stage};
-use super::{Family, Needs, Params, Script, Spend, Strategy, Target, Timeout};
+use super::{Family, Needs, NodeState, Params, Script, Spend, Strategy, Target, Timeout};
 use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
@@ -82,14 +82,22 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage
         .tell("the attacker pays the merchant, and on the other side pays the same coins to itself")
         .await;
-    let is_completed =
-        stage.wait_for_delivery().await && stage.wait_for_heavier_branch(far[0]).await;
+    let has_validators = stage.attack.target.validators() > 0;
+    let wins = |other: &NodeState, merchant: &NodeState| {
+        let is_lead_enough = !has_validators || other.height >= merchant.height + LEAD_MIN;
+        other.weight > merchant.weight && is_lead_enough
+    };
+    let is_completed = stage.wait_for_delivery().await && stage.wait_for_branch(far[0], wins).await;
     stage.count_blocks().await;
     stage.heal().await;
     let result = if is_completed { ", and the other side has the heavier branch" } else { "" };
     stage.tell(format!("the partition ends{result}")).await;
     Ok(End::completed_if(is_completed))
 }
+
+/// The number of blocks by which the other side's validators must be ahead. The sides need time to
+/// meet again, and the merchant's may have the next slot, which would make up for one block.
+const LEAD_MIN: u64 = 2;
 
 fn peers(count: usize) -> String {
     format!("{count} peer{}", if count == 1 { "" } else { "s" })

@@ -299,10 +299,19 @@ impl Stage {
     /// Waits until `node` has the conflicting payment on a heavier chain than the merchant's.
     /// Returns false if the attacker gives up.
     pub(super) async fn wait_for_heavier_branch(&mut self, node: usize) -> bool {
+        self.wait_for_branch(node, |other, merchant| other.weight > merchant.weight).await
+    }
+
+    /// The same, until the state of `node` and that of the merchant's peer meet a condition.
+    pub(super) async fn wait_for_branch(
+        &mut self,
+        node: usize,
+        wins: impl Fn(&NodeState, &NodeState) -> bool,
+    ) -> bool {
         loop {
             let other = self.look(node).await;
             let merchant = self.poll_merchant().await;
-            if other.rival.is_confirmed() && other.weight > merchant.weight {
+            if other.rival.is_confirmed() && wins(&other, &merchant) {
                 self.reorganisation = self.depth_to(node).await;
                 return true;
             }
