@@ -71,6 +71,7 @@ pub use self::checkpoint::Checkpoint;
 pub use self::commit::Commit;
 pub(crate) use self::engine::PbftEngine;
 use self::log::Log;
+pub(crate) use self::message::PROTOCOL_KINDS;
 pub use self::message::{Hello, Message, PROOFS_BYTES_MAX};
 pub use self::new_view::{NewView, choose_orders};
 pub(crate) use self::parameters::PbftParameters;

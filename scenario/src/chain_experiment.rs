@@ -435,7 +435,7 @@ impl Trial {
                     self.engine_log.decided.entry((block, peer)).or_insert(net.now());
                 }
                 self.limits.on_engine_event(&event);
-                self.engine_log.on_event(event, is_honest);
+                self.engine_log.on_event(net.now(), peer, event, is_honest);
             }
             ReplicaEvent::Primary { view, .. } => {
                 self.observed.view = self.observed.view.max(view);

@@ -136,10 +136,12 @@ fn the_traffic_is_split_by_purpose_and_the_votes_follow_the_papers() {
              = 7 }} }}"
         ));
         let part = |purpose: &str| figures[format!("{purpose}_messages").as_str()];
-        let sum: f64 = ["consensus", "payment", "block", "upkeep"].map(part).iter().sum();
+        let sum: f64 =
+            ["consensus", "endorsement", "payment", "block", "upkeep"].map(part).iter().sum();
         assert!((sum - figures["messages_per_payment"]).abs() < 1e-9, "{engine}: {figures:?}");
         // Each payment has a block of its own, and is flooded over the 21 links.
-        assert_eq!(part("consensus"), figures["messages_to_decide_theory"], "{engine}");
+        assert_eq!(figures["votes_per_block"], figures["messages_to_decide_theory"], "{engine}");
+        assert!(part("consensus") >= figures["votes_per_block"], "{engine}: {figures:?}");
         assert_eq!((part("payment"), part("block")), (36.0, 0.0), "{engine}");
     }
 }

@@ -16,9 +16,14 @@ use synod_machine::{Reject, wire};
 
 use super::registry::ENGINES;
 use crate::committee::signal::Signal;
+use crate::engine::{About, Makers};
+use crate::pbft;
 
 /// The tag of the replicas' own messages. No engine may have it.
 pub(super) const SIGNAL_TAG: Tag = [0, 0];
+
+/// The kind of a message that is no enum, or whose engine the program does not know.
+const UNNAMED_KIND: &str = "engine";
 
 /// The encoded message of an added engine. A clone only increments a reference count.
 #[derive(Clone, Serialize, Deserialize)]
@@ -99,10 +104,10 @@ impl OtherMessage {
             let variant = || engine.kinds.get(usize::from(*self.0.bytes.first()?)).copied();
             (engine.message_kind)(&self.0.bytes).or_else(variant)
         });
-        kind.unwrap_or("engine")
+        kind.unwrap_or(UNNAMED_KIND)
     }
 
-    /// The payments in the message.
+    /// The payments and certificates in the message.
     pub(crate) fn payload(&self) -> Payload {
         *self.0.payload.call_once(|| {
             let of_engine = || (ENGINES.tagged(self.0.tag)?.payload)(self);
@@ -114,6 +119,22 @@ impl OtherMessage {
     /// See [`Engine::describe_message`](crate::engine::Engine::describe_message).
     pub(crate) fn describe(&self) -> Option<String> {
         (ENGINES.tagged(self.0.tag)?.describe_message)(self)
+    }
+}
+
+impl About {
+    /// Whether the engine has messages of this kind. Those of an added engine are the variants of
+    /// its message, and what [`message_kind`](crate::engine::Engine::message_kind) calls the
+    /// variants within these.
+    #[doc(hidden)]
+    pub fn has_message_kind(&self, kind: &str) -> bool {
+        let Some(engine) = ENGINES.named(self.name) else {
+            return self.makers() == Makers::Validators && pbft::PROTOCOL_KINDS.contains(&kind);
+        };
+        let within =
+            |outer| (0..=u8::MAX).map_while(move |inner| (engine.message_kind)(&[outer, inner]));
+        let mut nested = (0..=u8::MAX).take(engine.kinds.len()).flat_map(within);
+        kind == UNNAMED_KIND || engine.kinds.contains(&kind) || nested.any(|it| it == kind)
     }
 }
 

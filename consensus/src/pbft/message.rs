@@ -101,6 +101,20 @@ pub enum Message<P> {
 /// with a decision and 16 prepared certificates of 6 kB.
 pub const PROOFS_BYTES_MAX: usize = 9 << 20;
 
+/// The kinds of the papers' messages. The others move blocks, or are ignored.
+pub(crate) const PROTOCOL_KINDS: [&str; 10] = [
+    "checkpoint",
+    "commit",
+    "mark",
+    "new_view",
+    "pre_prepare",
+    "prepare",
+    "recall",
+    "recovery_point",
+    "status",
+    "view_change",
+];
+
 impl<P: Proposal> Wire for Message<P> {
     const BYTES_MAX: usize = P::BYTES_MAX + PROOFS_BYTES_MAX;
 

@@ -15,6 +15,8 @@ use synod_scenario::metrics::Figures;
 pub(super) struct Counters {
     /// Messages sent, by kind.
     pub(super) sent: BTreeMap<String, MessageCount>,
+    /// The most rounds that a process has begun, if the engine counts them.
+    pub(super) rounds: Option<u64>,
     /// The bytes that all sockets sent.
     pub(super) wire_bytes: u64,
     /// The signatures that all processes made and verified.
@@ -31,6 +33,7 @@ impl Counters {
         for (kind, count) in &other.sent {
             self.sent.entry(kind.clone()).or_default().add(count.messages, count.bytes);
         }
+        self.rounds = self.rounds.max(other.rounds);
         self.wire_bytes += other.wire_bytes;
         self.signatures.made += other.signatures.made;
         self.signatures.checked += other.signatures.checked;
@@ -48,6 +51,8 @@ impl Counters {
             count.bytes = count.bytes.saturating_sub(before.bytes);
         }
         self.sent.retain(|_, count| count.messages > 0);
+        let rounds_before = earlier.rounds.unwrap_or_default();
+        self.rounds = self.rounds.map(|rounds| rounds.saturating_sub(rounds_before));
         self.wire_bytes = self.wire_bytes.saturating_sub(earlier.wire_bytes);
         self.signatures.made = self.signatures.made.saturating_sub(earlier.signatures.made);
         self.signatures.checked =

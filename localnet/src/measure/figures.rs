@@ -66,6 +66,7 @@ pub(super) fn of_chain(
 pub(super) fn log_of(counters: &Counters) -> RunLog {
     let mut log = RunLog::default();
     log.sent.clone_from(&counters.sent);
+    log.rounds = counters.rounds;
     log.cpu_seconds = Some(counters.cpu_seconds);
     log
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use synod_machine::MessageCount;
+use synod_scenario::measure::RunLog;
 
 use super::costs::{Counters, GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
 
@@ -26,6 +27,9 @@ pub(super) fn add(page: &str, sample: &mut Counters) {
             // libp2p counts IDONTWANT messages at the receiver.
             "libp2p_gossip_idontwant_msgs_total" => {
                 sent_of_kind(sample, "gossipsub_idontwant").messages += value
+            }
+            "synod_engine_events_total" if label("event") == RunLog::ROUNDS => {
+                sample.rounds = sample.rounds.max(Some(value));
             }
             "synod_signatures_checked_total" => sample.signatures.checked += value,
             "synod_signatures_made_total" => sample.signatures.made += value,
@@ -79,6 +83,24 @@ mod tests {
     use synod_ledger::SignatureCount;
 
     use super::*;
+
+    #[test]
+    fn the_rounds_are_those_of_the_peer_that_has_begun_the_most() {
+        let sample = |counts: [u64; 2]| {
+            let mut total = Counters::default();
+            for count in counts {
+                let page = format!(
+                    "synod_engine_events_total{{event=\"rounds\"}} {count}\n\
+                     synod_engine_events_total{{event=\"timeouts\"}} 99"
+                );
+                let mut counters = Counters::default();
+                add(&page, &mut counters);
+                total.add(&counters);
+            }
+            total
+        };
+        assert_eq!(sample([30, 4]).since(&sample([10, 4])).rounds, Some(20));
+    }
 
     #[test]
     fn counters_of_several_peers_are_added_by_kind() {

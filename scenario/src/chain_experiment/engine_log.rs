@@ -1,14 +1,21 @@
 //! What an engine counts and reports during a run.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Mutex;
 
 use synod_consensus::Chain;
 use synod_consensus::engine::{BlockId, EngineEvent, Oracle, PeerId, Time};
 
+use crate::measure::RunLog;
+
 pub(crate) struct EngineLog {
     /// The sums over all peers.
     pub(crate) counts: BTreeMap<&'static str, u64>,
+    /// The number of rounds that each honest validator has begun.
+    rounds: BTreeMap<PeerId, usize>,
+    /// When the greatest of these numbers grew.
+    round_starts: Vec<Time>,
     /// When each validator has decided a block, if that was before it had a certificate.
     pub(crate) decided: BTreeMap<(BlockId, PeerId), Time>,
     /// In a traced run, the step in which each peer has first decided or connected a block.
@@ -24,6 +31,8 @@ impl EngineLog {
     pub(super) fn new(chain: &Chain) -> Self {
         Self {
             counts: BTreeMap::new(),
+            rounds: BTreeMap::new(),
+            round_starts: Vec::new(),
             decided: BTreeMap::new(),
             commit_steps: BTreeMap::new(),
             oracle: chain.other().and_then(|rule| rule.engine().oracle()).map(Mutex::new),
@@ -31,9 +40,26 @@ impl EngineLog {
         }
     }
 
-    pub(super) fn on_event(&mut self, event: EngineEvent, is_honest: bool) {
+    /// See [`RunLog::rounds`].
+    pub(crate) fn rounds_in(&self, window: Range<Time>) -> Option<u64> {
+        let starts = self.round_starts.iter().filter(|at| window.contains(at));
+        (!self.round_starts.is_empty()).then(|| starts.count() as u64)
+    }
+
+    pub(super) fn on_event(
+        &mut self,
+        now: Time,
+        peer: PeerId,
+        event: EngineEvent,
+        is_honest: bool,
+    ) {
         match (event, &mut self.oracle) {
-            (EngineEvent::Count(name), _) => *self.counts.entry(name).or_default() += 1,
+            (EngineEvent::Count(name), _) => {
+                *self.counts.entry(name).or_default() += 1;
+                if is_honest && name == RunLog::ROUNDS {
+                    self.on_round(now, peer);
+                }
+            }
             (EngineEvent::Fact(by, fact), Some(oracle))
                 if is_honest && self.violation.is_none() =>
             {
@@ -41,6 +67,14 @@ impl EngineLog {
                 self.violation = oracle.on_fact(by, &*fact).err();
             }
             _ => {}
+        }
+    }
+
+    fn on_round(&mut self, now: Time, peer: PeerId) {
+        let rounds = self.rounds.entry(peer).or_default();
+        *rounds += 1;
+        if *rounds > self.round_starts.len() {
+            self.round_starts.push(now);
         }
     }
 }

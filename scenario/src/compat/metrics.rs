@@ -123,7 +123,11 @@ pub fn traffic_figures<'a>(
 ) -> Vec<(&'static str, f64)> {
     let sent: Vec<_> = sent.collect();
     let purposes = [Purpose::Consensus, Purpose::Payments, Purpose::Blocks, Purpose::Upkeep];
-    let counts = purposes.map(|purpose| sent_for(purpose, engine, sent.iter().copied()));
+    let mut counts = purposes.map(|purpose| sent_for(purpose, engine, sent.iter().copied()));
+    // These four add up to all traffic, so endorsements stay with the blocks.
+    let endorsements = sent_for(Purpose::Endorsements, engine, sent.iter().copied());
+    let [_, _, blocks, _] = &mut counts;
+    blocks.add(endorsements.messages, endorsements.bytes);
     let sums = counts.into_iter().flat_map(|count| [count.messages, count.bytes]);
     let figure = |(metric, sum): (&MetricInfo, u64)| (metric.0, sum as f64 / payments);
     TRAFFIC_METRICS.iter().zip(sums).filter(|_| payments > 0.0).map(figure).collect()

@@ -61,6 +61,12 @@ fn formula(metric: ChainMetric) -> Formula {
         M::WireBytesPerPayment => Real(|run, usage| run.per_commit(usage.wire_bytes)),
         M::ConsensusMessages => Both(|run| run.per_commit(run.sent(Purpose::Consensus).messages)),
         M::ConsensusBytes => Both(|run| run.per_commit(run.sent(Purpose::Consensus).bytes)),
+        M::ConsensusMessagesPerRound => Both(|run| run.per_round(run.consensus()?.messages)),
+        M::ConsensusBytesPerRound => Both(|run| run.per_round(run.consensus()?.bytes)),
+        M::EndorsementMessages => {
+            Both(|run| run.per_commit(run.sent(Purpose::Endorsements).messages))
+        }
+        M::EndorsementBytes => Both(|run| run.per_commit(run.sent(Purpose::Endorsements).bytes)),
         M::PaymentMessages => Both(|run| run.per_commit(run.sent(Purpose::Payments).messages)),
         M::PaymentBytes => Both(|run| run.per_commit(run.sent(Purpose::Payments).bytes)),
         M::BlockMessages => Both(|run| run.per_commit(run.sent(Purpose::Blocks).messages)),
@@ -220,9 +226,29 @@ impl<'a> Run<'a> {
         Ok(secs(first.since(start)))
     }
 
-    pub(super) fn sent(&self, purpose: Purpose) -> MessageCount {
+    fn sent(&self, purpose: Purpose) -> MessageCount {
         let by_kind = self.log.sent.iter().map(|(kind, count)| (kind.as_str(), *count));
         sent_for(purpose, self.plan.chain.about(), by_kind)
+    }
+
+    fn consensus(&self) -> Result<MessageCount, &'static str> {
+        let sent = self.sent(Purpose::Consensus);
+        if sent.messages > 0 { Ok(sent) } else { Err("the engine sent no message of its own") }
+    }
+
+    /// The number of the messages that the engine's formula counts.
+    pub(super) fn votes(&self) -> u64 {
+        let kinds = self.plan.chain.about().votes.iter();
+        kinds.filter_map(|kind| self.log.sent.get(*kind)).map(|sent| sent.messages).sum()
+    }
+
+    fn per_round(&self, count: u64) -> Figure {
+        match self.log.rounds {
+            None => self.per_block(count),
+            Some(rounds) => {
+                ratio(count as f64, rounds as f64).ok_or("no round began in the window")
+            }
+        }
     }
 
     /// The number of the window's blocks on the main chain, if there are any.
@@ -238,7 +264,7 @@ impl<'a> Run<'a> {
     }
 
     fn votes_per_block(&self) -> Figure {
-        match self.sent(Purpose::Consensus).messages {
+        match self.votes() {
             0 => Err("no proposals or votes were sent"),
             votes => self.per_block(votes),
         }

@@ -28,6 +28,11 @@ pub struct RunLog {
     pub reorganisation_depth: u64,
     /// What all peers sent within the window, by kind of message.
     pub sent: BTreeMap<String, MessageCount>,
+    /// The number of rounds that began within the window, if the engine counts [`ROUNDS`]. It is
+    /// the count of the validator that has begun the most.
+    ///
+    /// [`ROUNDS`]: Self::ROUNDS
+    pub rounds: Option<u64>,
     /// The processor time of all peers within the window, if it was counted.
     pub cpu_seconds: Option<f64>,
     /// The estimator of the metric `payments_per_second`.
@@ -95,6 +100,9 @@ impl LoggedTx {
 }
 
 impl RunLog {
+    /// The event that an engine counts at each validator when a round begins.
+    pub const ROUNDS: &str = "rounds";
+
     /// The transactions that were accepted within the window.
     pub fn accepted(&self) -> impl Iterator<Item = &LoggedTx> {
         self.transactions.iter().flatten().filter(|tx| tx.is_accepted_in(&self.window))

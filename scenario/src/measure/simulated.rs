@@ -48,6 +48,7 @@ impl<'a> SimulatedRun<'a> {
             blocks: self.blocks(),
             reorganisation_depth: depths.max().copied().unwrap_or(0),
             sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
+            rounds: trial.engine_log.rounds_in(self.params.from..self.params.until),
             cpu_seconds: (!cpu_time.is_zero()).then(|| secs(cpu_time)),
             throughput: Throughput::InWindow,
             saturation: None,

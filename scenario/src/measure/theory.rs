@@ -7,13 +7,12 @@ use synod_sim::model::LinkEnd;
 
 use super::formulas::Run;
 use super::ratio;
-use super::traffic::Purpose;
 use crate::ScenarioPlan;
 use crate::metrics::Figure;
 
 /// The messages per block that [`messages_to_decide`] predicts, as a run has sent them.
 pub(super) fn measured_messages_to_decide(run: &Run<'_>) -> Figure {
-    let votes = run.sent(Purpose::Consensus).messages;
+    let votes = run.votes();
     if run.plan.chain.about().is_final() {
         return run.per_block(votes);
     }

@@ -4,11 +4,13 @@ use synod_consensus::engine::About;
 use synod_machine::MessageCount;
 
 /// What messages are for.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Blocks,
-    /// Proposals and votes.
+    /// All that the engine's protocol sends.
     Consensus,
+    /// What certifies the blocks of an ordering protocol. No paper has it.
+    Endorsements,
     Payments,
     Upkeep,
 }
@@ -32,15 +34,45 @@ pub(crate) fn is_sent_per_transaction(kind: &str) -> bool {
     matches!(kind, "push_payment" | "request")
 }
 
+/// The kinds that are named here are synod's own: those of replicas, of gossip, and of the adapter
+/// around ordering protocols.
 fn purpose_of(engine: &About, kind: &str) -> Purpose {
     match kind {
         _ if engine.votes.contains(&kind) => Purpose::Consensus,
-        "batch" | "client" | "get_payments" | "gossipsub_payment" | "payments" | "pool"
-        | "push_payment" | "reply" | "request" => Purpose::Payments,
+        "acknowledgement" | "available" | "batch" | "client" | "get_payments"
+        | "gossipsub_payment" | "payments" | "pool" | "push_payment" | "ready" | "reply"
+        | "request" => Purpose::Payments,
         "announce_block" | "announce_header" | "block" | "block_payments" | "compact_block"
-        | "decided" | "endorsement" | "fetched" | "fetch" | "proposal" | "get_block"
-        | "get_block_payments" | "get_blocks" | "get_headers" | "gossipsub_block" | "headers"
-        | "missing" | "padded_block" | "push_block" | "relay_block" => Purpose::Blocks,
+        | "decided" | "fetched" | "fetch" | "get_block" | "get_block_payments" | "get_blocks"
+        | "get_headers" | "gossipsub_block" | "headers" | "missing" | "padded_block"
+        | "push_block" | "relay_block" => Purpose::Blocks,
+        "certified" | "endorsement" | "uncertified" => Purpose::Endorsements,
+        "ahead" | "waiting" => Purpose::Upkeep,
+        _ if engine.has_message_kind(kind) => Purpose::Consensus,
+        // pBFT's answer to `fetch`.
+        "proposal" => Purpose::Blocks,
         _ => Purpose::Upkeep,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_consensus::engine;
+
+    use super::*;
+
+    #[test]
+    fn the_view_changes_and_checkpoints_of_pbft_are_consensus_but_its_downloads_are_not() {
+        let pbft = engine::find("pbft").expect("it is built in");
+        for (kind, purpose) in [
+            ("checkpoint", Purpose::Consensus),
+            ("new_view", Purpose::Consensus),
+            ("view_change", Purpose::Consensus),
+            ("proposal", Purpose::Blocks),
+            ("request", Purpose::Payments),
+            ("tip", Purpose::Upkeep),
+        ] {
+            assert_eq!(purpose_of(pbft, kind), purpose, "{kind}");
+        }
     }
 }

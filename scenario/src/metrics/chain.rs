@@ -67,6 +67,10 @@ pub enum ChainMetric {
     MemoryPeak,
     PaymentsAccepted,
     CoreWaitShare,
+    EndorsementMessages,
+    EndorsementBytes,
+    ConsensusMessagesPerRound,
+    ConsensusBytesPerRound,
 }
 
 impl ChainMetric {
@@ -406,14 +410,14 @@ impl ChainMetric {
                 title: "consensus messages",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "proposals and votes per committed payment",
+                about: "messages of the engine's protocol per committed payment",
             },
             Self::ConsensusBytes => MetricSpec {
                 name: "consensus_bytes",
                 title: "consensus bytes",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes of proposals and votes per committed payment",
+                about: "bytes of the engine's protocol per committed payment",
             },
             Self::PaymentMessages => MetricSpec {
                 name: "payment_messages",
@@ -448,8 +452,8 @@ impl ChainMetric {
                 title: "upkeep messages",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "all other messages per committed payment: heartbeats, changes of the \
-                        leader, votes that are sent again, tips, and the upkeep of gossip",
+                about: "all other messages per committed payment: tips, reminders, and the \
+                        maintenance of gossip and overlays",
             },
             Self::UpkeepBytes => MetricSpec {
                 name: "upkeep_bytes",
@@ -509,6 +513,38 @@ impl ChainMetric {
                 better: Better::Less,
                 about: "the time that a node's threads waited for a core, as a share of the time \
                         measured",
+            },
+            Self::EndorsementMessages => MetricSpec {
+                name: "endorsement_messages",
+                title: "endorsement messages",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages that certify the blocks of an ordering protocol, per committed \
+                        payment",
+            },
+            Self::EndorsementBytes => MetricSpec {
+                name: "endorsement_bytes",
+                title: "endorsement bytes",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes that certify the blocks of an ordering protocol, per committed \
+                        payment",
+            },
+            Self::ConsensusMessagesPerRound => MetricSpec {
+                name: "consensus_messages_per_round",
+                title: "consensus messages per round",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "messages of the engine's protocol per round, or per block if it counts no \
+                        rounds",
+            },
+            Self::ConsensusBytesPerRound => MetricSpec {
+                name: "consensus_bytes_per_round",
+                title: "consensus bytes per round",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes of the engine's protocol per round, or per block if it counts no \
+                        rounds",
             },
         }
     }
