@@ -7,6 +7,7 @@ use core::fmt::Debug;
 use core::time::Duration;
 
 use super::Addable;
+use crate::adversary::Behaviour;
 use crate::engine::{Context, Engine, EventOf};
 use crate::pbft::ValidatorId;
 
@@ -48,9 +49,20 @@ pub(super) fn all<E: Addable>() -> Vec<(&'static str, Box<dyn Adversary<E>>)> {
         (replayer, Box::new(Replayer(BTreeMap::new()))),
         (silent, Box::new(Silent)),
         (slow, Box::new(Slow)),
-        (TWINS, Box::new(Twin)),
+        (TWINS, Box::new(Harmless)),
     ];
     stock.into_iter().chain(E::adversaries()).collect()
+}
+
+/// The adversary of a validator, if it has one. An adversary's messages leave in another order,
+/// whatever it does. So a name that the engine lacks gets a harmless one, with which tests compare
+/// the others.
+pub(super) fn of<E: Addable>(behaviour: Behaviour) -> Option<Box<dyn Adversary<E>>> {
+    match all::<E>().into_iter().find(|(name, _)| *name == behaviour.name()) {
+        Some((_, adversary)) => Some(adversary),
+        None if matches!(behaviour, Behaviour::Other(_)) => Some(Box::new(Harmless)),
+        None => None,
+    }
 }
 
 /// Follows each message with an old one to the same receiver. To send it to another would be a lie.
@@ -93,8 +105,8 @@ impl<E: Engine> Adversary<E> for Slow {
     }
 }
 
-/// Each twin is honest.
+/// Changes nothing. Each twin is such an adversary.
 #[derive(Debug)]
-struct Twin;
+struct Harmless;
 
-impl<E: Engine> Adversary<E> for Twin {}
+impl<E: Engine> Adversary<E> for Harmless {}

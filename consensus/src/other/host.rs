@@ -107,10 +107,7 @@ impl<E: Addable> Host<E> {
             tag: tag_of(E::ABOUT.name),
             config: config.clone(),
             engines,
-            adversary: adversary::all::<E>()
-                .into_iter()
-                .find(|(known, _)| *known == name)
-                .map(|(_, it)| it),
+            adversary: adversary::of::<E>(params.behaviour),
             is_retired: is_retired && identity.is_some(),
             validator: Some(Box::new(Validator {
                 identity: identity.filter(|_| !is_retired),
