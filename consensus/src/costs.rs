@@ -5,7 +5,7 @@
 
 use core::ops::AddAssign;
 
-use synod_ledger::{Block, Mempool};
+use synod_ledger::{Block, Bundling, Mempool};
 use synod_machine::Out;
 
 use crate::engine::EngineEvent;
@@ -17,17 +17,24 @@ pub(crate) struct Costs {
     pub(crate) made: u32,
     /// Those that are checked one by one.
     pub(crate) checked: u32,
-    /// Those that are checked together: the votes of a certificate, and the payments of a block.
+    /// Those that are checked together but cannot be aggregated, such as a block's payments.
     pub(crate) batched: u32,
+    /// The certificates with several signatures that are checked.
+    certificates: u32,
+    /// Their signatures.
+    votes: u32,
 }
 
 impl Costs {
     /// Counts the check of a header, or of a certificate, that has this many signatures.
     pub(crate) const fn add_certificate(&mut self, signatures: usize) {
-        if signatures == 1 {
-            self.checked += 1;
-        } else {
-            self.batched = self.batched.saturating_add(signatures as u32);
+        match signatures {
+            0 => {}
+            1 => self.checked += 1,
+            _ => {
+                self.certificates += 1;
+                self.votes = self.votes.saturating_add(signatures as u32);
+            }
         }
     }
 
@@ -39,10 +46,15 @@ impl Costs {
     }
 
     /// Tells the host.
-    pub(crate) fn report(self, out: &mut Out<Replica>) {
-        let Self { made, checked, batched } = self;
+    pub(crate) fn report(self, bundling: Bundling, out: &mut Out<Replica>) {
+        let Self { made, checked, mut batched, certificates, votes } = self;
         if made + checked > 0 {
             out.emit(Event::Other(EngineEvent::Signatures { made, checked }));
+        }
+        if !bundling.has_aggregate_certificates() {
+            batched = batched.saturating_add(votes);
+        } else if certificates > 0 {
+            out.emit(Event::Other(EngineEvent::AggregateChecks(certificates)));
         }
         if batched > 0 {
             out.emit(Event::Other(EngineEvent::SignatureBatch(batched)));
@@ -55,5 +67,7 @@ impl AddAssign for Costs {
         self.made += other.made;
         self.checked += other.checked;
         self.batched = self.batched.saturating_add(other.batched);
+        self.certificates += other.certificates;
+        self.votes = self.votes.saturating_add(other.votes);
     }
 }

@@ -364,7 +364,12 @@ impl<P: Proposal> Agreement<P> {
 
     fn verify<T: Statement>(&mut self, signed: &Signed<T>) -> Result<(), Reject> {
         self.costs.checked += 1;
-        self.costs.batched += signed.body().votes_within() as u32;
+        let mut votes = signed.body().votes_within();
+        for size in signed.body().certificates_within().into_iter().filter(|size| *size > 1) {
+            self.costs.add_certificate(size);
+            votes -= size;
+        }
+        self.costs.batched += votes as u32;
         signed.check(&self.rules)
     }
 

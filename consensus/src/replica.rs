@@ -341,7 +341,7 @@ impl Replica {
         }
         let costs = core::mem::take(&mut self.costs);
         if costs != Costs::default() && self.chain().is_simulated() {
-            costs.report(out);
+            costs.report(self.chain().bundling(), out);
         }
     }
 

@@ -1,4 +1,5 @@
-//! Bundles: in the simulator, one payment may stand for many transactions, of any size.
+//! Bundles: in the simulator, one payment may stand for many transactions, of any size. Likewise, the
+//! signatures of a certificate may stand for one aggregate signature.
 //!
 //! The factor is a constant of a run, so no encoding changes. What costs time or is a matter of
 //! policy uses the *weighed length*, which the transactions would have. Limits that guard memory
@@ -6,24 +7,27 @@
 
 mod payload;
 
-use core::num::NonZeroU32;
+use core::num::{NonZeroU8, NonZeroU32};
 
 use synod_machine::wire;
 
 pub use self::payload::Payload;
 pub(crate) use self::payload::{PAYMENT_ID_NAME, PAYMENT_NAME};
-use crate::{Block, Tx, TxId};
+use crate::{Block, Tx, TxId, VOTES_MAX};
 
-/// What each payment of a run stands for. On real nodes it is always [`NONE`](Self::NONE).
+/// What each payment and certificate of a run stands for. On real nodes it is always
+/// [`NONE`](Self::NONE).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bundling {
     size: u32,
     transaction_bytes: Option<NonZeroU32>,
+    /// The length of an aggregate certificate, unless certificates are lists.
+    aggregate_bytes: Option<NonZeroU8>,
 }
 
 impl Bundling {
     /// Each payment is one transaction, of its own length.
-    pub const NONE: Self = Self { size: 1, transaction_bytes: None };
+    pub const NONE: Self = Self { size: 1, transaction_bytes: None, aggregate_bytes: None };
 
     /// Each payment stands for `size` transactions. They are as long as the payment, unless
     /// `transaction_bytes` says otherwise.
@@ -35,7 +39,24 @@ impl Bundling {
         assert!(size > 0, "a bundle must have a transaction");
         let transaction_bytes = transaction_bytes
             .map(|bytes| NonZeroU32::new(bytes).expect("a transaction must have a byte"));
-        Self { size, transaction_bytes }
+        Self { size, transaction_bytes, aggregate_bytes: None }
+    }
+
+    /// The same, where the signatures of a certificate weigh as much as one aggregate signature and
+    /// a bit for each validator.
+    ///
+    /// # Panics
+    ///
+    /// With more than [`VOTES_MAX`] validators.
+    pub fn with_aggregate_certificates(self, validators: usize) -> Self {
+        assert!(validators <= VOTES_MAX, "a chain has at most {VOTES_MAX} validators");
+        let bytes = AGGREGATE_SIGNATURE_BYTES + validators.div_ceil(8) as u8;
+        Self { aggregate_bytes: NonZeroU8::new(bytes), ..self }
+    }
+
+    /// Whether certificates have the size and the price of aggregate ones.
+    pub const fn has_aggregate_certificates(self) -> bool {
+        self.aggregate_bytes.is_some()
     }
 
     /// The number of transactions that a payment stands for.
@@ -63,7 +84,8 @@ impl Bundling {
 
     /// The weighed length of a block.
     pub fn block_len(self, block: &Block) -> usize {
-        self.weigh(block.len(), || Payload::of(&block.payments()))
+        let certificate = block.header().seal.certificate();
+        self.weigh(block.len(), || Payload::of(&(block.payments(), certificate)))
     }
 
     /// The weighed length of a value whose encoding has `len` bytes. Its payload is counted only
@@ -73,7 +95,13 @@ impl Bundling {
         if self == Self::NONE {
             return len;
         }
-        let Payload { payments, bytes, ids } = payload();
+        let Payload { payments, bytes, ids, certificates, certificate_bytes } = payload();
+        let len = match self.aggregate_bytes {
+            Some(each) => {
+                len.saturating_sub(certificate_bytes) + certificates * usize::from(each.get())
+            }
+            None => len,
+        };
         let further_ids = self.transactions(ids) - ids;
         len.saturating_sub(bytes)
             + self.payments_len(payments, bytes)
@@ -87,6 +115,9 @@ impl Bundling {
     }
 }
 
+/// A BLS12-381 signature in the group G2, compressed, as Ethereum has it.
+const AGGREGATE_SIGNATURE_BYTES: u8 = 96;
+
 impl Default for Bundling {
     fn default() -> Self {
         Self::NONE
@@ -99,7 +130,7 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::{Payment, TxInput};
+    use crate::{Certificate, Payment, Signature, TxInput};
 
     fn payment(inputs: usize) -> Tx {
         Payment { inputs: vec![TxInput::default(); inputs], ..Payment::default() }.into()
@@ -109,7 +140,8 @@ mod tests {
     fn payments_and_their_ids_are_found_at_any_depth() {
         let (short, long) = (payment(1), payment(3));
         let value = (Some(vec![Ok::<_, ()>(&short)]), BTreeMap::from([(long.id(), &long)]), "text");
-        let expected = Payload { payments: 2, bytes: short.len() + long.len(), ids: 1 };
+        let expected =
+            Payload { payments: 2, bytes: short.len() + long.len(), ..Payload::of_ids(1) };
         assert_eq!(Payload::of(&value), expected, "the ids within payments must not count");
     }
 
@@ -123,6 +155,21 @@ mod tests {
         assert_eq!(weighed(Bundling::NONE), wire::encoded_len(&message(2)));
         assert_eq!(weighed(Bundling::new(20, None)), wire::encoded_len(&message(40)));
         assert_eq!(weighed(Bundling::new(20, Some(512))), 3 + 40 * (512 + 33));
+    }
+
+    #[test]
+    fn an_aggregate_certificate_weighs_96_bytes_and_a_bit_for_each_validator() {
+        let weighed = |bundling: Bundling, votes| {
+            let certificate = Certificate::new(7, vec![(0, Signature::NONE); votes]);
+            bundling.weigh(wire::encoded_len(&certificate), || Payload::of(&certificate))
+        };
+        let aggregate = |validators| Bundling::NONE.with_aggregate_certificates(validators);
+        // One byte is the view.
+        assert_eq!(weighed(aggregate(16), 11), 1 + 96 + 2);
+        assert_eq!(weighed(aggregate(17), 12), 1 + 96 + 3);
+        assert_eq!(weighed(aggregate(VOTES_MAX), VOTES_MAX), 1 + 96 + 16);
+        assert_eq!(weighed(aggregate(16), 1), 2 + 66, "a single signature stays");
+        assert_eq!(weighed(Bundling::new(20, Some(512)), 11), 2 + 11 * 66);
     }
 
     #[test]

@@ -30,6 +30,7 @@ pub struct Certificate(Arc<Content>);
 #[serde(rename = "Certificate")]
 struct Content {
     view: u64,
+    #[serde(serialize_with = "crate::Payload::serialize_signatures")]
     votes: Vec<(u8, Signature)>,
     /// The block for which the maker has verified each vote.
     #[serde(skip)]

@@ -99,7 +99,7 @@ impl<N> Message<N> {
 }
 
 impl Message {
-    /// All payments and ids of payments in the message.
+    /// All payments, ids of payments and certificates in the message.
     #[doc(hidden)]
     pub fn payload(&self) -> Payload {
         match self {

@@ -287,16 +287,14 @@ impl Message {
         }
     }
 
-    /// The payments in the message.
+    /// The payments and certificates in the message.
     pub(crate) fn payload(&self) -> Payload {
         match self {
             Self::Block(block, _) | Self::Download(block, _) => Payload::of(block),
             Self::Payments(_, payments) => Payload::of(payments),
-            Self::Announce(_)
-            | Self::Compact(..)
-            | Self::GetBlock(_)
-            | Self::GetPayments(..)
-            | Self::Header(_) => Payload::default(),
+            Self::Compact(compact, _) => Payload::of(&compact.header),
+            Self::Header(header) => Payload::of(header),
+            Self::Announce(_) | Self::GetBlock(_) | Self::GetPayments(..) => Payload::default(),
         }
     }
 

@@ -7,6 +7,7 @@
 mod actions;
 mod adversaries;
 mod bundles;
+mod certificates;
 mod chain;
 mod error;
 mod genesis;
@@ -43,6 +44,7 @@ pub use crate::compat::config::*;
 pub(crate) use actions::Impact;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
+pub use certificates::Certificates;
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
 pub use error::{ScenarioError, TextPosition};
 pub use genesis::Founders;

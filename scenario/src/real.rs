@@ -7,7 +7,8 @@ pub use crate::by_role::{Roles, Standing};
 pub use crate::chain_experiment::START_SPREAD;
 pub use crate::compat::real::*;
 use crate::config::{
-    Action, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail, ValidatorBehaviour,
+    Action, Certificates, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail,
+    ValidatorBehaviour,
 };
 use crate::twins::TWINS;
 use crate::{Scenario, ScenarioPlan, padding};
@@ -38,6 +39,11 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "nodes take from 100 ms to 24 h",
         ),
         (chain.relay != Relay::Push, "chain.relay", "nodes push whole blocks"),
+        (
+            chain.certificates != Certificates::List,
+            "chain.certificates",
+            "nodes have no aggregate signatures",
+        ),
         (chain.block_bytes_min > 0, "chain.block-bytes-min", "nodes do not pad blocks"),
         (
             matches!(scenario.gossip, GossipConfig::Rumour(_)),
@@ -239,5 +245,17 @@ mod tests {
                 { at = '2 s', do = 'reap', peers = [0], most = 1 },
             ]";
         assert_eq!(refused(text), ["gossip.kind", "light", "actions[1]"]);
+    }
+
+    #[test]
+    fn real_nodes_refuse_aggregate_certificates() {
+        let text = "
+            name = 'aggregate'
+            peers = 4
+            chain = { certificates = 'aggregate', engine = { kind = 'pbft', validators = 4 } }
+            topology.kind = 'complete'
+            links.delay = '1 ms'
+            stop.time = '1 min'";
+        assert_eq!(refused(text), ["chain.certificates"]);
     }
 }

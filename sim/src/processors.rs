@@ -26,6 +26,8 @@ use crate::peer_state::DelayedInput;
 pub struct Work {
     /// Signatures that are checked.
     pub verified: u64,
+    /// Aggregate signatures that are checked.
+    pub aggregates: u64,
     /// Signatures that are made.
     pub signed: u64,
     /// Payments that are executed.
@@ -45,6 +47,7 @@ pub struct Work {
 impl AddAssign for Work {
     fn add_assign(&mut self, other: Self) {
         self.verified += other.verified;
+        self.aggregates += other.aggregates;
         self.signed += other.signed;
         self.executed += other.executed;
         self.requests += other.requests;
@@ -68,6 +71,7 @@ impl Work {
 
     fn nanos(&self, processor: &Processor) -> Nanos {
         let serial = self.verified * processor.verify.nanos()
+            + self.aggregates * processor.verify_aggregate.nanos()
             + self.signed * processor.sign.nanos()
             + self.executed * processor.execute.nanos()
             + self.bytes * processor.kilobyte.nanos() / 1_000;

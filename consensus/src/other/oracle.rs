@@ -34,6 +34,8 @@ pub enum EngineEvent {
         /// Those that it has checked.
         checked: u32,
     },
+    /// The number of aggregate certificates that this step has checked, in a simulation with them.
+    AggregateChecks(u32),
 }
 
 /// The judge of an engine's own safety properties. One oracle hears all honest validators of a

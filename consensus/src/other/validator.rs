@@ -153,7 +153,8 @@ impl Context<'_> {
         validator.is_some_and(|validator| validator.key.verify(digest.as_slice(), signature))
     }
 
-    /// Whether all these validators have signed a digest. Faster than one by one.
+    /// Whether all these validators have signed a digest. Faster than one by one. In a simulation
+    /// with aggregate certificates, it takes the time of one aggregate signature.
     pub fn verify_all(&mut self, digest: &Bytes<32>, votes: &[(ValidatorId, Signature)]) -> bool {
         self.costs.add_certificate(votes.len());
         let validators = self.chain().genesis().engine.validators();

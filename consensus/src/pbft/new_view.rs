@@ -46,6 +46,10 @@ impl Statement for NewView {
         changes.sum::<usize>() + self.orders.len()
     }
 
+    fn certificates_within(&self) -> Vec<usize> {
+        self.changes.iter().flat_map(|change| change.body().certificates_within()).collect()
+    }
+
     fn check_content(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         if rules.validators.primary(self.view) != by {
             return Err(Reject::VotePrimary);

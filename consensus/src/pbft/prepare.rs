@@ -41,6 +41,7 @@ pub struct PreparedCertificate {
     /// The pre-prepare.
     pub order: Signed<PrePrepare>,
     /// The backups that sent a matching prepare, in ascending order, with their signatures.
+    #[serde(serialize_with = "synod_ledger::Payload::serialize_signatures")]
     pub votes: Arc<[(ValidatorId, Signature)]>,
 }
 

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 use once_cell::race::OnceBox;
@@ -34,6 +35,12 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
     /// The number of votes in it that [`check_content`](Self::check_content) checks.
     fn votes_within(&self) -> usize {
         0
+    }
+
+    /// How many of these votes each certificate in it has.
+    #[doc(hidden)]
+    fn certificates_within(&self) -> Vec<usize> {
+        Vec::new()
     }
 
     /// The old name of [`check_content`](Self::check_content).

@@ -43,6 +43,11 @@ impl Statement for ViewChange {
         self.base.certificate.votes().len() + prepares
     }
 
+    fn certificates_within(&self) -> Vec<usize> {
+        let prepares = self.prepared.iter().map(|prepared| prepared.votes.len());
+        prepares.chain([self.base.certificate.votes().len()]).collect()
+    }
+
     fn check_content(&self, _: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         let mut height = self.base.height;
         let mut is_valid =

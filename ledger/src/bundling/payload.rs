@@ -1,7 +1,7 @@
-//! Finds the payments in any value, such as the message of a user's engine.
+//! Finds the payments and certificates in any value, such as the message of a user's engine.
 //!
-//! [`Tx`](crate::Tx) and [`TxId`](crate::TxId) tell serde their names, which no encoding keeps. A
-//! serializer that writes nothing counts these names.
+//! [`Tx`](crate::Tx), [`TxId`](crate::TxId) and lists of signatures tell serde their names, which
+//! no encoding keeps. A serializer that writes nothing counts these names.
 
 use core::fmt;
 
@@ -14,8 +14,9 @@ use synod_machine::wire;
 
 pub(crate) const PAYMENT_NAME: &str = "synod payment";
 pub(crate) const PAYMENT_ID_NAME: &str = "synod payment id";
+const SIGNATURES_NAME: &str = "synod signatures";
 
-/// The parts of a value that grow with the number of transactions.
+/// The parts of a value whose length a simulation can change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Payload {
@@ -25,6 +26,10 @@ pub struct Payload {
     pub bytes: usize,
     /// The number of ids of payments beside them.
     pub ids: usize,
+    /// The number of its lists of signatures that could be aggregated.
+    pub certificates: usize,
+    /// The length of their encodings.
+    pub certificate_bytes: usize,
 }
 
 impl Payload {
@@ -37,7 +42,20 @@ impl Payload {
 
     /// That of a list of so many ids.
     pub const fn of_ids(ids: usize) -> Self {
-        Self { payments: 0, bytes: 0, ids }
+        Self { payments: 0, bytes: 0, ids, certificates: 0, certificate_bytes: 0 }
+    }
+
+    /// Serialises signatures of one digest as a plain list, so that [`of`](Self::of) finds them. A
+    /// single signature has nothing to be aggregated with.
+    pub fn serialize_signatures<T: Serialize, S: Serializer>(
+        votes: &[T],
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        if votes.len() > 1 {
+            serializer.serialize_newtype_struct(SIGNATURES_NAME, votes)
+        } else {
+            votes.serialize(serializer)
+        }
     }
 }
 
@@ -64,6 +82,10 @@ impl Serializer for &mut Counter {
                 self.0.bytes += wire::encoded_len(&value);
             }
             PAYMENT_ID_NAME => self.0.ids += 1,
+            SIGNATURES_NAME => {
+                self.0.certificates += 1;
+                self.0.certificate_bytes += wire::encoded_len(&value);
+            }
             _ => return value.serialize(self),
         }
         Ok(())

@@ -41,6 +41,7 @@ pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Wor
             work.executed = bundle;
         }
         Effect::Emit(Event::Replica(ReplicaEvent::Other(event))) => match *event {
+            EngineEvent::AggregateChecks(checked) => work.aggregates = checked.into(),
             EngineEvent::SignatureBatch(checked) => work.verified = checked.into(),
             EngineEvent::Signatures { made, checked } => {
                 work.signed = made.into();

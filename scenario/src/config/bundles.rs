@@ -14,8 +14,13 @@ const FEES_PER_COIN: u64 = 10_000;
 const UNUSED_SHARE_MAX: f64 = 0.05;
 
 impl Scenario {
-    /// The chain for a seed, with what the load needs.
+    /// The chain for a seed, with what the load needs and with its kind of certificates.
     pub(super) fn draw_chain(&self, seed: u64) -> Result<Arc<Chain>, ScenarioError> {
+        let chain = self.draw_chain_for_load(seed)?;
+        self.chain.certificates.apply(chain)
+    }
+
+    fn draw_chain_for_load(&self, seed: u64) -> Result<Arc<Chain>, ScenarioError> {
         let draw =
             |chain: &ChainConfig| chain.chain(self.peers, seed).map_err(|it| it.within("chain"));
         let Some(load) = self.weighed_load() else { return draw(&self.chain) };

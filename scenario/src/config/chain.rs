@@ -12,7 +12,7 @@ use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode};
 use synod_ledger::{Amount, EngineFields, VALIDATORS_MAX};
 use synod_sim::model::{Span, number_or_text};
 
-use super::{Founders, OtherEngine, ScenarioError};
+use super::{Certificates, Founders, OtherEngine, ScenarioError};
 
 /// An amount in coins with up to eight decimals, such as `"12.5"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +50,9 @@ pub struct ChainConfig {
     /// How payments reach those who make blocks. Each engine has a default: pBFT's is the leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
+    /// The size of certificates, and the time to check one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub certificates: Certificates,
     /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to
     /// the online stake.
     #[serde(deserialize_with = "super::kinds::read_retarget")]
@@ -289,6 +292,7 @@ impl Default for ChainConfig {
             block_bytes_min: 0,
             relay: Relay::Push,
             payments: None,
+            certificates: Certificates::List,
             retarget: Retarget::Off,
             lottery: Lottery::Epoch,
             subsidy: Coins(Amount::from_coins(50)),

@@ -34,6 +34,10 @@ pub struct Processor {
     pub shared: bool,
     /// To check a signature. The default is for large batches, from `synod bench connect`.
     pub verify: Span,
+    /// To check an aggregate certificate, however many have signed it. Without effect unless
+    /// `chain.certificates` is `aggregate`. The default is what the library blst takes for
+    /// BLS12-381 on an Intel Xeon (docs/scenarios.md).
+    pub verify_aggregate: Span,
     /// To make a signature.
     pub sign: Span,
     /// To execute a payment, once for the mempool and once in its block. The default is from
@@ -94,6 +98,7 @@ impl Default for Processor {
             cores: 4,
             shared: false,
             verify: micros(13),
+            verify_aggregate: micros(1_100),
             sign: micros(15),
             execute: micros(2),
             kilobyte: micros(3),
@@ -126,6 +131,7 @@ impl Processor {
         let mut times = names
             .into_iter()
             .zip([verify, sign, execute, kilobyte, message, record, request, commit, wake])
+            .chain([("verify-aggregate", self.verify_aggregate)])
             .chain(of_worker);
         match times.find(|(_, time)| *time > TIME_MAX) {
             Some((field, time)) => {
