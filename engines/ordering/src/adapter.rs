@@ -330,7 +330,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
                 self.core.has_news = true;
                 protocol.on_message(from, message, self)?;
             }
-            Message::Ready(round) => self.on_ready(from, round),
+            Message::Ready(round) => self.on_ready(from, round)?,
             Message::Uncertified(endorsements) => self.on_uncertified(from, &endorsements)?,
             Message::Waiting(_, ids) if ids.len() > NAMED_MAX => return Err(Reject::TooMany),
             Message::Waiting(height, ids) => self.on_waiting(from, height, ids),
@@ -409,7 +409,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let pace = Pace {
             is_stuck: is_ordering_stuck || is_chain_stuck,
             round: core.dag.decided().leader.round,
-            rounds_until_turn: core.rounds_until_turn(),
+            // In an idle network, nobody waits for a turn.
+            rounds_until_turn: if core.is_commit_awaited() { core.rounds_until_turn() } else { 0 },
         };
         core.maker.on_tick(pace, &core.batches, self.host);
         let is_waiting = pace.is_stuck || core.batches.overdue().next().is_some();
@@ -418,7 +419,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             self.remind();
         }
         self.spread_overdue(now.commits > before.commits);
-        self.want_all_missing();
+        self.want_all_missing(Urgency::Now);
     }
 
     /// Wakes the others, and names batches that they may have missed.
@@ -498,7 +499,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
                 assert_eq!(result, Ok(()), "a validator must accept its own messages");
             } else if self.is_round_hopeless() {
                 self.host.count("skipped leaders");
-                self.core.pacemaker.on_skip();
+                self.core.pacemaker.skip(self.host);
                 self.core.has_news = true;
                 protocol.on_timeout(self);
             } else {

@@ -53,12 +53,15 @@ pub(crate) struct Incomplete<D> {
     wanted: BTreeMap<Item, Request>,
     /// The further vertices of equivocators that are not ordered, and who has referred to each.
     twins: BTreeMap<Ref, ValidatorId>,
+    /// Whether an item has found no room among the wanted ones.
+    has_overflowed: bool,
     timer: Option<Time>,
 }
 
 #[derive(Debug)]
 struct Request {
     holder: ValidatorId,
+    since: Time,
     due: Time,
     attempts: u32,
 }
@@ -69,6 +72,7 @@ impl<D> Incomplete<D> {
             waiting: BTreeMap::new(),
             wanted: BTreeMap::new(),
             twins: BTreeMap::new(),
+            has_overflowed: false,
             timer: None,
         }
     }
@@ -127,21 +131,33 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let is_wanted = self.core.incomplete.wanted.contains_key(&item);
         let origin = if is_wanted { Origin::Fetched(from) } else { Origin::Peer(from) };
         self.core.batches.check_room(&batch, origin)?;
-        if let Some(request) = self.core.incomplete.wanted.remove(&item) {
-            // While an uplink delivers batches, the others are more likely in its queue than lost.
-            let patient_until = self.host.now + self.patience(item, Urgency::Patient);
-            for (other, it) in &mut self.core.incomplete.wanted {
-                if it.holder == request.holder && matches!(other, Item::Batch(_)) {
-                    it.due = it.due.max(patient_until);
-                }
-            }
-        }
-        let is_open = self.accept_batch(batch.id, origin);
+        let request = self.core.incomplete.wanted.remove(&item);
+        let is_open = self.accept_batch(from, batch.id, is_wanted);
         self.core.has_news |= is_open;
         self.core.pacemaker.on_fruit();
         self.core.batches.insert(batch, origin, is_open);
         self.store_complete_vertices();
+        if let Some(request) = request {
+            self.on_wanted_batch(&request);
+        }
         Ok(())
+    }
+
+    /// While an uplink delivers batches, the later ones are more likely in its queue than lost.
+    fn on_wanted_batch(&mut self, done: &Request) {
+        let patient_until = self.host.now + self.core.pacemaker.base / BATCH_PATIENCE_PARTS;
+        let mut has_room = true;
+        for (item, other) in &mut self.core.incomplete.wanted {
+            if other.holder == done.holder && matches!(item, Item::Batch(_)) {
+                has_room = false;
+                if other.since >= done.since {
+                    other.due = other.due.max(patient_until);
+                }
+            }
+        }
+        if has_room && core::mem::take(&mut self.core.incomplete.has_overflowed) {
+            self.want_all_missing(if done.attempts > 0 { Urgency::Now } else { Urgency::Patient });
+        }
     }
 
     pub(crate) fn on_fetch(&mut self, from: ValidatorId, height: Height, items: &[Item]) {
@@ -190,24 +206,26 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.incomplete.wanted = wanted;
     }
 
-    /// Wants again what was given up.
-    pub(crate) fn want_all_missing(&mut self) {
+    /// Wants again what was given up, or has found no room.
+    pub(crate) fn want_all_missing(&mut self, urgency: Urgency) {
         for (vertex, holder) in Vec::from_iter(self.core.incomplete.waiting.values().cloned()) {
-            needs(&vertex).for_each(|item| self.want(item, holder, Urgency::Now));
+            needs(&vertex).for_each(|item| self.want(item, holder, urgency));
         }
     }
 
     pub(crate) fn want(&mut self, item: Item, holder: ValidatorId, urgency: Urgency) {
         let wanted = &self.core.incomplete.wanted;
-        if self.is_missing(&item)
-            && !wanted.contains_key(&item)
-            && usize::from(holder.0) < self.count()
-            && wanted.values().filter(|request| request.holder == holder).count() < WANTED_MAX
-        {
-            let due = self.host.now + self.patience(item, urgency);
-            self.core.incomplete.wanted.insert(item, Request { holder, due, attempts: 0 });
-            self.set_fetch_timer(due);
+        if !self.is_missing(&item) || wanted.contains_key(&item) || usize::from(holder.0) >= self.count() {
+            return;
         }
+        if wanted.values().filter(|request| request.holder == holder).count() >= WANTED_MAX {
+            self.core.incomplete.has_overflowed = true;
+            return;
+        }
+        let since = self.host.now;
+        let due = since + self.patience(item, urgency);
+        self.core.incomplete.wanted.insert(item, Request { holder, since, due, attempts: 0 });
+        self.set_fetch_timer(due);
     }
 
     /// One pass is enough, because parents come first.

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use synod_consensus::engine::{Reject, ValidatorId};
 
 use crate::adapter::Timer;
+use crate::availability::{Item, Urgency};
 use crate::batches::{BatchId, Origin};
 use crate::message::MessageOf;
 use crate::settings::Dissemination;
@@ -124,15 +125,13 @@ impl<P: Ordering> Validator<'_, '_, P> {
     }
 
     /// Acknowledges a batch that has arrived, and returns whether this validator may propose it.
-    pub(crate) fn accept_batch(&mut self, id: BatchId, origin: Origin) -> bool {
-        let is_announced = self.core.spreading.announced.remove(&id).is_some();
-        if let Origin::Peer(maker) = origin
-            && self.core.policy.dissemination == Dissemination::Acknowledged
-        {
-            self.host.send(maker, MessageOf::<P>::Acknowledgement(id));
-            return is_announced;
+    pub(crate) fn accept_batch(&mut self, from: ValidatorId, id: BatchId, is_wanted: bool) -> bool {
+        let needs_quorum = self.core.policy.dissemination == Dissemination::Acknowledged;
+        if needs_quorum {
+            self.host.send(from, MessageOf::<P>::Acknowledgement(id));
         }
-        is_announced || P::SHAPE == Shape::Chain
+        let is_announced = self.core.spreading.announced.remove(&id).is_some();
+        is_announced || P::SHAPE == Shape::Chain && (is_wanted || !needs_quorum)
     }
 
     pub(crate) fn on_acknowledgement(&mut self, from: ValidatorId, id: BatchId) {
@@ -150,25 +149,26 @@ impl<P: Ordering> Validator<'_, '_, P> {
         if ids.len() > ANNOUNCED_MAX {
             return Err(Reject::TooMany);
         }
-        let announced = &mut self.core.spreading.announced;
-        for id in ids {
-            if self.core.batches.get(id).is_some() {
-                if self.core.batches.open_up(*id) {
-                    self.core.pacemaker.on_fruit();
-                    self.core.has_news = true;
-                }
-            } else if announced.values().filter(|it| it.value == from).count() < ANNOUNCED_MAX {
-                announced.insert(*id, Note::new(from));
+        for &id in ids {
+            if self.core.batches.get(&id).is_none() {
+                self.await_batch(from, id);
+            } else if self.core.batches.open_up(id) {
+                self.core.pacemaker.on_fruit();
+                self.core.has_news = true;
             }
         }
         Ok(())
     }
 
-    pub(crate) fn on_ready(&mut self, from: ValidatorId, last_proposed_round: u64) {
-        if self.core.spreading.ready.insert(from, Note::new(last_proposed_round)).is_none() {
+    pub(crate) fn on_ready(&mut self, from: ValidatorId, last_round: u64) -> Result<(), Reject> {
+        if self.core.rounds_until_turn() == 0 {
+            return Err(Reject::Unsolicited);
+        }
+        if self.core.spreading.ready.insert(from, Note::new(last_round)).is_none() {
             self.core.pacemaker.on_fruit();
             self.core.has_news = true;
         }
+        Ok(())
     }
 
     /// Helps the transactions that have waited for long. `has_committed` tells whether others get
@@ -192,6 +192,18 @@ impl<P: Ordering> Validator<'_, '_, P> {
             if !overdue.is_empty() {
                 self.host.broadcast(MessageOf::<P>::Available(overdue));
             }
+        }
+    }
+
+    /// Remembers that a batch may be proposed once it is here.
+    fn await_batch(&mut self, from: ValidatorId, id: BatchId) {
+        let announced = &mut self.core.spreading.announced;
+        if announced.values().filter(|it| it.value == from).count() < ANNOUNCED_MAX {
+            announced.insert(id, Note::new(from));
+        }
+        // In a DAG the batch is overdue, and perhaps no vertex will make this validator fetch it.
+        if P::SHAPE == Shape::Dag {
+            self.want(Item::Batch(id), from, Urgency::Patient);
         }
     }
 

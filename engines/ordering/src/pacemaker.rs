@@ -117,10 +117,10 @@ impl Pacemaker {
         self.fruitless_rounds = 0;
     }
 
-    /// The round is given up at once, which says nothing about the network's speed.
-    pub(crate) const fn on_skip(&mut self) {
+    /// Gives the round up at once, which says nothing about the network's speed.
+    pub(crate) fn skip(&mut self, cx: &mut Context<'_>) {
         self.timeouts = 1;
-        self.is_running = false;
+        self.set_running(false, cx);
     }
 
     pub(crate) const fn on_commit(&mut self) {

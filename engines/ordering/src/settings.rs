@@ -78,7 +78,7 @@ impl Policy {
             Dissemination::Batches if set.batch_delay_ms.is_none() => usize::MAX,
             Dissemination::Acknowledged | Dissemination::Batches => 0,
         };
-        let usual_delay = if set.header_batches.is_some() { timeout } else { Duration::ZERO };
+        let usual_delay = if set.header_batches.is_some() { timeout / 2 } else { Duration::ZERO };
         Self {
             dissemination,
             batch_delay,

@@ -137,6 +137,18 @@ fn a_validator_of_a_dag_serves_its_clients_whatever_its_clock_says() {
 }
 
 #[test]
+fn the_share_of_a_silent_validator_is_proposed_by_others_in_an_idle_chain() {
+    let fields = "links.delay = '20 ms'
+        load.rate = 10.0
+        load.until = '4 s'
+        chain.payments = 'gossip'
+        chain.engine.dissemination = 'in-proposal'
+        adversaries = [{ peers = [1], behaviour = 'silent' }]";
+    let payments = outcome(plan("simplex", 4, 60, fields)).payments;
+    assert_eq!(payments.confirmed, payments.acknowledged);
+}
+
+#[test]
 fn a_stall_makes_no_validator_hand_its_transactions_to_the_others() {
     assert_eq!(sent("jolteon", "request", "absent = [1]\nchain.engine.timeout-ms = 2000"), 0);
 }
