@@ -70,8 +70,9 @@ async fn one_of_three_forks_raft_and_a_partition_alone_does_not() {
     assert!(report.to_string().contains("do not carry all their votes"), "{report:#}");
 }
 
-/// Leaders are drawn, and the merchant's side has two of five. So about one attack in a hundred
-/// fails: that side gets ten blocks ahead, or catches up before the sides have met again.
+/// An attack can fail, most often on a busy machine. Leaders are drawn, so the merchant's side may
+/// get ten blocks ahead, or catch up before the sides have met again. And if the partition begins
+/// while votes are under way, that side alone may justify a checkpoint.
 #[tokio::test(flavor = "multi_thread")]
 async fn slots_loses_confirmations_to_a_partition() {
     const TRIES_MAX: usize = 4;

@@ -317,7 +317,13 @@ impl Stage {
             }
             let behind = merchant.height.saturating_sub(other.height);
             if behind >= self.attack.params.give_up || self.is_out_of_time() {
-                self.tell(format!("the attacker gives up, {behind} blocks behind")).await;
+                // One side may have the votes for a checkpoint, which outweighs any length.
+                let text = if other.height > merchant.height && other.weight < merchant.weight {
+                    "the attacker gives up: its branch is longer, but lighter".to_owned()
+                } else {
+                    format!("the attacker gives up, {behind} blocks behind")
+                };
+                self.tell(text).await;
                 return false;
             }
             self.wait().await;
