@@ -401,6 +401,8 @@ mod tests {
         let expected = [
             ("certificate_delay", "no commit was observed ahead of its certificate"),
             ("recovery_time", "the run has no fault to recover from"),
+            ("consensus_bytes_per_round", "the engine sent no message of its own"),
+            ("consensus_messages_per_round", "the engine sent no message of its own"),
             ("votes_per_block", "no proposals or votes were sent"),
         ];
         assert_eq!(measurement.figures.unmeasured(), expected.into());

@@ -9,16 +9,20 @@ use synod_consensus::engine::{self, About, BlockId, PeerId, Time};
 use synod_scenario::measure::measure_so_far;
 use synod_scenario::{Scenario, Trial};
 
-/// The faults that give an adversary its occasion. Each is tried only if those before it gave none.
-const OCCASIONS: [&str; 3] = [
-    "",
+/// The faults that give an adversary its occasion, with their numbers of seeds. Each is tried only
+/// if those before it gave none.
+const OCCASIONS: [(&str, u64); 3] = [
+    ("", 1),
     // A round fails, and a validator has to catch up.
-    "actions = [
+    (
+        "actions = [
         { at = '3 s', do = 'crash', peers = [2] },
         { at = '8 s', do = 'start', peers = [2] },
     ]",
-    // Rounds fail after some validators have seen a quorum.
-    "links.loss = 0.25",
+        1,
+    ),
+    // Now and then, a round fails after some validators have seen a quorum.
+    ("links.loss = 0.15", 300),
 ];
 const SECONDS: u64 = 20;
 
@@ -36,7 +40,7 @@ struct Seen {
 ///
 /// Without an adversary it gets a harmless one. An honest validator sends its messages in another
 /// order and relays those of others, so its runs would differ from those of an idle adversary.
-fn run(about: &About, occasion: &str, adversary: Option<&str>) -> Seen {
+fn run(about: &About, (faults, seed): (&str, u64), adversary: Option<&str>) -> Seen {
     let adversaries = adversary.map(|name| format!("{{ peers = [0], behaviour = '{name}' }}"));
     let text = format!(
         "name = 'test'
@@ -47,11 +51,11 @@ fn run(about: &About, occasion: &str, adversary: Option<&str>) -> Seen {
         load = {{ rate = 5.0, from = '2 s' }}
         stop.time = '{SECONDS} s'
         adversaries = [{}]
-        {occasion}",
+        {faults}",
         about.name,
         adversaries.unwrap_or_default()
     );
-    let plan = Scenario::parse(&text).and_then(|scenario| scenario.draw_in(1, Path::new(".")));
+    let plan = Scenario::parse(&text).and_then(|scenario| scenario.draw_in(seed, Path::new(".")));
     let mut plan = plan.unwrap_or_else(|error| panic!("{text}: {error}"));
     plan.adversaries.entry(PeerId(0)).or_insert(Behaviour::Other("harmless"));
     let mut world = Trial::world(plan);
@@ -72,11 +76,14 @@ fn every_adversary_of_every_engine_changes_a_run() {
         let mut without = BTreeMap::new();
         // pBFT has a name for a validator that is no adversary.
         for adversary in about.adversaries().iter().filter(|name| **name != "honest") {
-            let has_effect = |occasion: &&'static str| {
-                let honest = without.entry(*occasion).or_insert_with(|| run(about, occasion, None));
+            let mut has_effect = |occasion: (&'static str, u64)| {
+                let honest = without.entry(occasion).or_insert_with(|| run(about, occasion, None));
                 *honest != run(about, occasion, Some(adversary))
             };
-            if !OCCASIONS.iter().any(has_effect) {
+            let with_seeds = |(faults, seeds)| (1..=seeds).map(move |seed| (faults, seed));
+            let found = OCCASIONS.into_iter().flat_map(with_seeds).find(|it| has_effect(*it));
+            println!("{adversary} of {}: {found:?}", about.name);
+            if found.is_none() {
                 idle.push(format!("{} of {}", adversary, about.name));
             }
         }
