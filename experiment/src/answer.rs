@@ -3,7 +3,9 @@
 mod assumptions;
 mod conditions;
 mod contest;
+mod leaders;
 mod opening;
+mod published;
 mod saturation;
 mod thresholds;
 mod unmeasured;
@@ -18,6 +20,9 @@ use self::assumptions::Topic;
 use self::contest::Contest;
 use self::opening::ContestOpening;
 pub use self::opening::{Opening, Ranking};
+pub use self::published::{
+    ComparedPoint, PointVerdict, PublishedTable, Reproduction, published_tables,
+};
 use crate::Experiment;
 use crate::attack::{AttackKind, confirmations_needed};
 use crate::folder::{MODELS, Results};
@@ -46,6 +51,9 @@ pub struct Answer {
     pub notes: Vec<String>,
     /// The differences between the competing values, in each headline metric and setting.
     pub differences: Vec<Difference>,
+    /// The published points of the chosen cells, beside our results.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub published: Vec<Reproduction>,
     /// The plots that carry the result: a metric, and an axis or another metric.
     pub plots: Vec<(String, String)>,
     /// Topics, and what was assumed about each.
@@ -139,6 +147,8 @@ pub(crate) fn answer(
         }
         None => {}
     }
+    let published = published::compare(summary, experiment);
+    verdict.splice(..0, published::tally(&published));
     let mut cautions = cautions(summary, experiment, cells, &headline);
     cautions.extend(capacity_caution(summary, experiment, runs));
     cautions.extend(saturation::cautions(summary, runs));
@@ -156,8 +166,12 @@ pub(crate) fn answer(
         |it: &&Metric| names.contains(&it.name) || experiment.show.contains(&it.name);
     let unmeasured = unmeasured::notes(summary, manifest.metrics.iter().filter(is_asked_for));
     let saturated = saturation::notes(summary, runs);
-    let notes =
-        cautions.iter().cloned().chain(saturated).chain(growths).chain(unmeasured).collect();
+    let mut notes = cautions.clone();
+    // Without faults, it is enough that the assumptions have these settings.
+    if cells.iter().filter_map(GridCell::scenario).any(|it| assumptions::faults(it).is_some()) {
+        notes.extend(leaders::sentences(summary, cells));
+    }
+    notes.extend(saturated.into_iter().chain(growths).chain(unmeasured));
     let of_contest = contest.as_ref().zip(compared).and_then(|(contest, axis)| {
         let lookup = Lookup::new(summary);
         ContestOpening { summary, contest, lookup, axis, reference: &reference }
@@ -176,6 +190,7 @@ pub(crate) fn answer(
         verdict,
         notes,
         differences: contest.map(Contest::into_differences).unwrap_or_default(),
+        published,
         assumptions: assumptions
             .into_iter()
             .map(|(topic, text)| (topic.to_string(), text))

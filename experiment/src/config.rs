@@ -7,6 +7,7 @@
 //! of which sets several fields.
 
 mod axis;
+mod published;
 mod size;
 
 use std::collections::BTreeMap;
@@ -19,7 +20,8 @@ use synod_sim::model::Span;
 use toml::{Table, Value};
 
 pub use self::axis::{AxisConfig, Case};
-pub(crate) use self::axis::{label, matches_rule};
+pub(crate) use self::axis::{label, matches_rule, parse_label};
+pub use self::published::{Published, PublishedPoint};
 pub(crate) use self::size::{RUNS_MAX, check_path};
 use crate::ExperimentError;
 use crate::precision::{FIRST_STAGE_MIN, Precision};
@@ -116,6 +118,9 @@ pub struct Experiment {
     /// `"> 128"` stands for all greater numbers, and `"< 128"` for all smaller ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skip: Vec<BTreeMap<String, Vec<Value>>>,
+    /// Figures that others have measured. The report compares the results with them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub published: Vec<Published>,
 }
 
 /// The attacker that payments must be safe from.
@@ -240,6 +245,7 @@ impl Experiment {
         let headline = self.headline.iter().map(|name| ("headline", name.as_str()));
         let mut named = headline
             .chain(self.thresholds.keys().map(|name| ("thresholds", name.as_str())))
+            .chain(self.published.iter().map(|it| ("published", it.metric.as_str())))
             .chain(plotted);
         match named.find(|(_, name)| !names.contains(name)) {
             Some((field, name)) => {
@@ -323,7 +329,8 @@ impl Experiment {
         }
         self.check_size()?;
         self.check_axes()?;
-        self.check_skips()
+        self.check_skips()?;
+        self.check_published()
     }
 
     fn check_knee(&self) -> Result<(), ExperimentError> {

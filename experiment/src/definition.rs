@@ -64,7 +64,9 @@ impl RunDefinition {
             Workload::Attack(attack) => fields.attack = Some(attack.clone()),
             Workload::Chain(scenario) => {
                 // No result depends on a scenario's texts, and the run has a seed of its own.
-                let mut scenario = Scenario::clone(scenario);
+                // A seed that does not fit its field makes the run fail.
+                let mut scenario =
+                    cell.scenario_for(seed).unwrap_or_else(|_| Scenario::clone(scenario));
                 scenario.name.clear();
                 scenario.about.clear();
                 scenario.seed = 0;

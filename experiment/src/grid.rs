@@ -11,8 +11,9 @@ use synod_sim::model::{Span, Topology};
 use toml::{Table, Value};
 
 use crate::attack::AttackConfig;
-use crate::config::{AxisConfig, RUNS_MAX, Section, matches_rule};
+use crate::config::{AxisConfig, RUNS_MAX, Section, matches_rule, parse_label};
 use crate::overrides::{get, merge, put};
+use crate::references::{REFERENCE, SEED, resolve, with_seed};
 use crate::search::SearchConfig;
 use crate::{Experiment, ExperimentError};
 
@@ -29,6 +30,8 @@ pub struct GridCell {
     pub window: Window,
     /// The texts of the files that the scenario names, from [`inputs::load`](crate::inputs::load).
     pub files: BTreeMap<String, Arc<str>>,
+    /// The fields of the scenario, if some of them stand for the run's seed.
+    seeded: Option<Table>,
 }
 
 /// The times of a scenario's run.
@@ -61,6 +64,14 @@ impl GridCell {
             Workload::Attack(_) | Workload::Search(_) => None,
         }
     }
+
+    /// The scenario of a run, in which the fields that follow the seed have their values.
+    pub fn scenario_for(&self, seed: u64) -> Result<Scenario, String> {
+        let scenario = self.scenario().ok_or("the cell has no scenario")?;
+        let Some(table) = &self.seeded else { return Ok(scenario.clone()) };
+        let scenario = read(with_seed(table, seed));
+        scenario.map(with_fitting_topology).map_err(|error| error.to_string())
+    }
 }
 
 /// All cells of an experiment, the last axis changing fastest. Each cell is checked, and errors
@@ -73,14 +84,7 @@ pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, Exper
         let values: Vec<String> =
             labels.iter().zip(&indices).map(|(labels, index)| labels[*index].clone()).collect();
         if !is_skipped(experiment, &values) {
-            let (workload, window) = workload(experiment, &indices, &values, text)?;
-            cells.push(GridCell {
-                number: cells.len(),
-                values,
-                workload,
-                window,
-                files: BTreeMap::new(),
-            });
+            cells.push(cell(experiment, cells.len(), &indices, values, text)?);
         }
         // Advance the last axis that has a next value, and restart the ones after it.
         let has_next = |axis: &usize| indices[*axis] + 1 < labels[*axis].len();
@@ -116,14 +120,13 @@ pub fn cell_name(axes: &[String], values: &[String]) -> String {
     if named.is_empty() { "the only cell".to_owned() } else { named.join(", ") }
 }
 
-/// Builds and checks the workload of the cell with these indices on the axes.
-fn workload(
+/// The fields of the cell with these indices and labels on the axes.
+fn fields(
     experiment: &Experiment,
     indices: &[usize],
     values: &[String],
     text: &str,
-) -> Result<(Workload, Window), ExperimentError> {
-    let section = experiment.section();
+) -> Result<Table, ExperimentError> {
     let mut table = experiment.common_fields().clone();
     for (axis_index, (axis, value_index)) in experiment.axes.iter().zip(indices).enumerate() {
         match axis.cases.get(*value_index) {
@@ -139,8 +142,32 @@ fn workload(
         }
     }
     let unresolved = table.clone();
-    resolve_references(&mut table, &unresolved)
-        .map_err(|(expected, got)| ExperimentError::invalid_field("scenario", expected, got))?;
+    let value_of = |path: &str| {
+        let axis = experiment.axes.iter().position(|axis| axis.name == path);
+        let label = || axis.map(|axis| parse_label(&values[axis]));
+        get(&unresolved, path).cloned().or_else(label)
+    };
+    let mut unknown = resolve(&mut table, &value_of);
+    unknown.retain(|path| path != SEED || experiment.section() != Section::Scenario);
+    let Some(path) = unknown.first() else { return Ok(table) };
+    let expected = format!(
+        "the path of a field after `{REFERENCE}`, such as `{REFERENCE}peers`, the name of an axis, \
+         or in a scenario `{SEED}`"
+    );
+    Err(ExperimentError::invalid_field("scenario", expected, format!("`{REFERENCE}{path}`")))
+}
+
+/// Builds and checks the cell with these indices and labels on the axes.
+fn cell(
+    experiment: &Experiment,
+    number: usize,
+    indices: &[usize],
+    values: Vec<String>,
+    text: &str,
+) -> Result<GridCell, ExperimentError> {
+    let section = experiment.section();
+    let table = fields(experiment, indices, &values, text)?;
+    let mut seeded = None;
     let axes: Vec<String> = experiment.axes.iter().map(|axis| axis.name.clone()).collect();
     let mut window = Window {
         warm_up: experiment.warm_up,
@@ -155,10 +182,13 @@ fn workload(
                 .map_err(ScenarioError::Network)
                 .map(|_| Workload::Search(search))
         }),
-        Section::Scenario => scenario(experiment, table, &mut window)
-            .map(|scenario| Workload::Chain(Box::new(scenario))),
+        Section::Scenario => complete(experiment, table, &mut window).and_then(|table| {
+            let first = with_seed(&table, experiment.first_seed);
+            seeded = Some(table).filter(|table| *table != first);
+            scenario(experiment, &first).map(|scenario| Workload::Chain(Box::new(scenario)))
+        }),
     };
-    workload.map(|workload| (workload, window)).map_err(|error| {
+    let workload = workload.map_err(|error| {
         let place = match &error {
             ScenarioError::Field { field, .. } => {
                 TextPosition::of_field(text, &format!("{}.{field}", section.name()))
@@ -168,11 +198,12 @@ fn workload(
             | ScenarioError::Syntax { .. } => None,
         };
         ExperimentError::Cell {
-            cell: cell_name(&axes, values),
+            cell: cell_name(&axes, &values),
             error: Box::new(error.unplaced()),
             place,
         }
-    })
+    })?;
+    Ok(GridCell { number, values, workload, window, files: BTreeMap::new(), seeded })
 }
 
 fn read<T: DeserializeOwned>(value: impl Into<Value>) -> Result<T, ScenarioError> {
@@ -192,12 +223,12 @@ pub(crate) fn field_error(field: &str, expected: &str, got: impl ToString) -> Sc
     }
 }
 
-/// Completes and checks the scenario of a cell. Moves the times that axes have set to `window`.
-fn scenario(
+/// Completes the fields of a cell's scenario. Moves the times that axes have set to `window`.
+fn complete(
     experiment: &Experiment,
     mut table: Table,
     window: &mut Window,
-) -> Result<Scenario, ScenarioError> {
+) -> Result<Table, ScenarioError> {
     // `Experiment::parse` refuses these in `[scenario]`, so an axis has set them.
     if let Some(field) = ["checks", "seed", "stop"].into_iter().find(|it| table.contains_key(*it)) {
         let expected = "no such field, because the experiment sets it";
@@ -243,9 +274,30 @@ fn scenario(
     if let Some(Value::Table(load)) = table.get_mut("load") {
         load.entry("until").or_insert_with(|| Value::String(Span::from_nanos(end).to_string()));
     }
-    let mut scenario =
-        Scenario::parse(&toml::to_string(&table).expect("a scenario can be written as TOML"))?;
-    // One topology must serve all sizes of an axis.
+    Ok(table)
+}
+
+/// Parses and checks the scenario of a cell.
+fn scenario(experiment: &Experiment, table: &Table) -> Result<Scenario, ScenarioError> {
+    let scenario =
+        Scenario::parse(&toml::to_string(table).expect("a scenario can be written as TOML"))?;
+    let load = scenario.load.as_ref();
+    if experiment.knee.is_some() && load.is_some_and(|load| !load.changes.is_empty()) {
+        let expected = "none with `[knee]`, because the search sets one rate for each run";
+        return Err(field_error("load.changes", expected, "some"));
+    }
+    if experiment.knee.is_some() && load.and_then(|load| load.rate).is_none() {
+        return Err(field_error(
+            "load.rate",
+            "the rate at which the search for the knee begins",
+            "none",
+        ));
+    }
+    Ok(with_fitting_topology(scenario))
+}
+
+/// One topology must serve all sizes of an axis.
+fn with_fitting_topology(mut scenario: Scenario) -> Scenario {
     if let Topology::RandomRegular { degree } = scenario.topology {
         // An odd number of peers cannot each have an odd number of links.
         let degree = degree.saturating_add(degree % 2 * (scenario.peers % 2));
@@ -255,49 +307,9 @@ fn scenario(
             Topology::RandomRegular { degree }
         };
     }
-    if experiment.knee.is_some() && has_changes {
-        let expected = "none with `[knee]`, because the search sets one rate for each run";
-        return Err(field_error("load.changes", expected, "some"));
-    }
-    if experiment.knee.is_some() && rate.is_none() {
-        return Err(field_error(
-            "load.rate",
-            "the rate at which the search for the knee begins",
-            "none",
-        ));
-    }
-    Ok(scenario)
+    scenario
 }
 
 fn set(table: &mut Table, name: &str, value: Value) {
     table.insert(name.to_owned(), value);
 }
-
-/// Replaces references to other fields, such as `"= peers"`, by the values of these fields in
-/// `whole`.
-fn resolve_references(table: &mut Table, whole: &Table) -> Result<(), (String, String)> {
-    for (_, value) in table.iter_mut() {
-        match value {
-            Value::String(text) => {
-                let Some(path) = text.strip_prefix(REFERENCE) else { continue };
-                let error = || {
-                    let expected = format!(
-                        "the path of a field after `{REFERENCE}`, such as `{REFERENCE}peers`"
-                    );
-                    (expected, format!("`{text}`"))
-                };
-                *value = get(whole, path).cloned().ok_or_else(error)?;
-            }
-            Value::Table(inner) => resolve_references(inner, whole)?,
-            Value::Array(_)
-            | Value::Boolean(_)
-            | Value::Datetime(_)
-            | Value::Float(_)
-            | Value::Integer(_) => {}
-        }
-    }
-    Ok(())
-}
-
-/// The prefix of a string that refers to another field.
-pub(crate) const REFERENCE: &str = "= ";

@@ -70,7 +70,7 @@ impl GridCell {
     /// The plan of the cell's scenario, with another rate if one is given. Its bundles and coins
     /// follow that rate.
     pub(crate) fn plan(&self, seed: u64, rate: Option<f64>) -> Result<ScenarioPlan, String> {
-        let mut scenario = self.scenario().ok_or("the cell has no scenario")?.clone();
+        let mut scenario = self.scenario_for(seed)?;
         if let Some(load) = &mut scenario.load {
             load.rate = rate.or(load.rate);
         }

@@ -31,6 +31,7 @@ pub mod precision;
 pub mod presets;
 pub mod record;
 pub mod recordings;
+mod references;
 mod sample;
 pub mod search;
 pub mod slurm;

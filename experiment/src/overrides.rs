@@ -7,7 +7,7 @@ use synod_scenario::config::kinds_with_field;
 use toml::{Table, Value};
 
 use crate::config::check_path;
-use crate::grid::REFERENCE;
+use crate::references::REFERENCE;
 
 /// Writes a value to a field, and creates the tables on its path. If the path ends in `?`, only an
 /// existing field is overwritten. If the path is invalid, returns what was expected.

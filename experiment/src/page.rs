@@ -7,6 +7,7 @@ mod grid;
 mod growths;
 mod means;
 mod opening;
+mod published;
 mod table;
 mod text;
 

@@ -60,6 +60,18 @@ pub struct Series {
     pub line: Vec<(f64, f64)>,
 }
 
+/// A value that others have measured. It is drawn as a hollow marker.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct PublishedMarker {
+    /// The index of the series whose colour and shape it has.
+    pub series: usize,
+    /// The value, with the range of the measurements.
+    pub point: Point,
+    /// Whether the series misses it. The marker is then crossed out.
+    pub is_missed: bool,
+}
+
 /// A plot.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plot {
@@ -79,6 +91,8 @@ pub struct Plot {
     pub categories: Vec<String>,
     /// Dashed vertical lines: the index of the series whose colour each has, and its position.
     pub marks: Vec<(usize, f64)>,
+    /// Published points.
+    pub published: Vec<PublishedMarker>,
 }
 
 impl Plot {
@@ -144,12 +158,21 @@ impl Plot {
         wrap(&self.title, SIZE.0 * 7 / 8)
     }
 
-    /// The entry of each series in the legend. Series without a name have none.
+    /// The entries of the legend. Series without a name have none.
     fn legend(&self) -> Vec<LegendEntry> {
         let mut entries: Vec<LegendEntry> = Vec::new();
         let mut left = 0;
-        for series in self.series.iter().take_while(|series| !series.name.is_empty()) {
-            let width = SAMPLE + text_width(&series.name) * 9 / 8 + LINE / 2;
+        let named = self.series.iter().take_while(|series| !series.name.is_empty());
+        let mut symbols = Vec::from_iter(
+            named.enumerate().map(|(index, series)| (Symbol::Series(index), &*series.name)),
+        );
+        for (is_missed, name) in [(false, "published"), (true, "published, missed")] {
+            if self.published.iter().any(|marker| marker.is_missed == is_missed) {
+                symbols.push((Symbol::Published { is_missed }, name));
+            }
+        }
+        for (symbol, name) in symbols {
+            let width = SAMPLE + text_width(name) * 9 / 8 + LINE / 2;
             let line = match entries.last() {
                 Some(last) if left + width > SIZE.0 => {
                     left = 0;
@@ -158,8 +181,8 @@ impl Plot {
                 Some(last) => last.line,
                 None => 0,
             };
-            let name = wrap(&series.name, (SIZE.0 - SAMPLE) * 8 / 9);
-            entries.push(LegendEntry { left, line, name });
+            let name = wrap(name, (SIZE.0 - SAMPLE) * 8 / 9);
+            entries.push(LegendEntry { symbol, left, line, name });
             left += width;
         }
         entries
@@ -169,17 +192,22 @@ impl Plot {
         root.fill(&WHITE)?;
         let title = self.title_lines();
         draw_lines(root, &title, (10, 10))?;
-        for (index, LegendEntry { left, line, name }) in self.legend().into_iter().enumerate() {
+        for LegendEntry { symbol, left, line, name } in self.legend() {
             let top = 10 + (title.len() as i32 + line) * LINE;
             let middle = top + 14;
-            if !self.series[index].line.is_empty() {
-                style::draw_line(
-                    root,
-                    index,
-                    vec![(left + 10, middle), (left + SAMPLE - 10, middle)],
-                )?;
+            let marker = (left + SAMPLE - 22, middle);
+            match symbol {
+                Symbol::Published { is_missed } => {
+                    style::draw_hollow_marker(root, None, marker, is_missed)?;
+                }
+                Symbol::Series(index) => {
+                    if !self.series[index].line.is_empty() {
+                        let path = vec![(left + 10, middle), (left + SAMPLE - 10, middle)];
+                        style::draw_line(root, index, path)?;
+                    }
+                    style::draw_marker(root, index, marker)?;
+                }
             }
-            style::draw_marker(root, index, (left + SAMPLE - 22, middle))?;
             draw_lines(root, &name, (left + SAMPLE, top))?;
         }
         self.draw_chart(root)?;
@@ -217,7 +245,23 @@ impl Plot {
             let line = self.series[index].line.iter().filter(|(_, y)| *y >= y_min);
             style::draw_line(root, index, line.map(|at| chart.backend_coord(at)).collect())?;
         }
-        self.draw_points(root, |x, y| chart.backend_coord(&(x, y.clamp(y_min, y_max))))
+        let position = |x: f64, y: f64| chart.backend_coord(&(x, y.clamp(y_min, y_max)));
+        for &PublishedMarker { series, point, is_missed } in &self.published {
+            let x = point.x + self.shift(series);
+            let range = [point.low, point.high].map(|y| position(x, y));
+            root.draw(&PathElement::new(range, style::stroke(series)))?;
+            style::draw_hollow_marker(root, Some(series), position(x, point.y), is_missed)?;
+        }
+        self.draw_points(root, position)
+    }
+
+    /// How far a series stands to the right, so that points of one category are side by side.
+    fn shift(&self, series: usize) -> f64 {
+        if self.categories.is_empty() {
+            return 0.0;
+        }
+        let count = self.series.len() as f64;
+        (series as f64 - (count - 1.0) / 2.0) * 0.5 / count
     }
 
     /// Draws the points with their intervals. `position` says where values lie in the drawing.
@@ -226,14 +270,11 @@ impl Plot {
         root: &DrawingArea<B, Shift>,
         position: impl Fn(f64, f64) -> BackendCoord,
     ) -> Drawn<B> {
-        let count = self.series.len() as f64;
         let mut markers = Vec::new();
         let mut intervals = Vec::new();
         for (index, series) in self.series.iter().enumerate() {
-            // Points of the same category stand side by side.
-            let shift = (index as f64 - (count - 1.0) / 2.0) * 0.5 / count;
             for point in &series.points {
-                let x = point.x + if self.categories.is_empty() { 0.0 } else { shift };
+                let x = point.x + self.shift(index);
                 markers.push((index, position(x, point.y)));
                 intervals.push([point.low, point.high].map(|y| position(x, y).1));
             }
@@ -251,7 +292,10 @@ impl Plot {
     }
 
     fn scales(&self) -> (Scale, Scale) {
-        let points = || self.series.iter().flat_map(|series| &series.points);
+        let points = || {
+            let published = self.published.iter().map(|marker| &marker.point);
+            self.series.iter().flat_map(|series| &series.points).chain(published)
+        };
         let lines = || self.series.iter().flat_map(|series| &series.line);
         let marks = self.marks.iter().map(|(_, x)| *x);
         let xs: Vec<f64> =
@@ -300,8 +344,15 @@ fn is_pdf(path: &std::path::Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("pdf"))
 }
 
-/// Where the legend names a series.
+/// What the legend shows before a name.
+enum Symbol {
+    Published { is_missed: bool },
+    Series(usize),
+}
+
+/// Where the legend has a name.
 struct LegendEntry {
+    symbol: Symbol,
     left: i32,
     line: i32,
     /// The name, in several lines if it is wider than the plot.

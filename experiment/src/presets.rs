@@ -127,12 +127,74 @@ pub const SELFISH_MINING: Preset = Preset {
 /// Latency against load, for all engines in five regions.
 pub const THROUGHPUT: Preset = Preset {
     name: "throughput",
-    text: include_str!("../presets/throughput.toml"),
-    small: &[("peers", &["10"]), ("crashed", &["0"])],
+    text: concat!(
+        include_str!("../presets/throughput.toml"),
+        include_str!("../presets/parts/aws-machine.toml"),
+        "nagle = false\n"
+    ),
+    small: &[("peers", &["10"]), ("crashed", &["0"]), ("silent", &["0"])],
 };
 
-/// All built-in experiments.
-pub const ALL: [Preset; 15] = [
+/// Latency against load, at loads that real processes can take.
+pub const THROUGHPUT_REAL: Preset = Preset {
+    name: "throughput",
+    text: include_str!("../presets/throughput-real.toml"),
+    small: &[("peers", &["10"]), ("crashed", &["0"]), ("silent", &["0"])],
+};
+
+/// Bullshark as its authors measured it.
+pub const BULLSHARK_AWS: Preset = Preset {
+    name: "bullshark-aws",
+    text: concat!(
+        include_str!("../presets/bullshark-aws.toml"),
+        include_str!("../presets/parts/aws-machine.toml"),
+        "nagle = true\n"
+    ),
+    small: &[],
+};
+
+/// Jolteon as its authors measured it.
+pub const JOLTEON_AWS: Preset = Preset {
+    name: "jolteon-aws",
+    text: concat!(
+        include_str!("../presets/jolteon-aws.toml"),
+        include_str!("../presets/parts/aws-machine.toml"),
+        "nagle = true\n"
+    ),
+    small: &[],
+};
+
+/// Mysticeti as its authors measured it.
+pub const MYSTICETI_AWS: Preset = Preset {
+    name: "mysticeti-aws",
+    text: concat!(
+        include_str!("../presets/mysticeti-aws.toml"),
+        include_str!("../presets/parts/aws-machine.toml"),
+        "nagle = false\n"
+    ),
+    small: &[],
+};
+
+/// The experiment of the Narwhal paper (Danezis et al. 2022).
+pub const DISSEMINATION: Preset = Preset {
+    name: "dissemination",
+    text: concat!(
+        include_str!("../presets/dissemination.toml"),
+        include_str!("../presets/parts/aws-machine.toml"),
+        "nagle = true\n"
+    ),
+    small: &[("peers", &["10"])],
+};
+
+/// Large messages in gossipsub, as Vac simulated them.
+pub const GOSSIPSUB_LARGE: Preset = Preset {
+    name: "gossipsub-large",
+    text: include_str!("../presets/gossipsub-large.toml"),
+    small: &[],
+};
+
+/// The built-in experiments that need no added engine.
+pub const ALL: [Preset; 17] = [
     ADVERSARIES,
     BITCOIN,
     CONSENSUS,
@@ -143,12 +205,18 @@ pub const ALL: [Preset; 15] = [
     FORKS,
     GOSSIP,
     GOSSIP_REAL,
+    GOSSIPSUB_LARGE,
     LOAD,
     SEARCH,
     SEARCH_REAL,
     SELFISH_MINING,
     THROUGHPUT,
+    THROUGHPUT_REAL,
 ];
+
+/// The other built-in experiments, which need the ordering engines.
+pub const OF_ORDERING_ENGINES: [Preset; 4] =
+    [BULLSHARK_AWS, DISSEMINATION, JOLTEON_AWS, MYSTICETI_AWS];
 
 /// Extends a built-in experiment by the engines and overlays that the program has added.
 pub fn add_protocols(experiment: &mut Experiment) {

@@ -1,14 +1,17 @@
 //! The plots of an experiment: the few that carry its result, and one for each metric and numeric
 //! axis.
 
+mod published;
+
 use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
 
-use crate::plot::{Plot, Point, Series};
+use crate::plot::{Plot, Point, PublishedMarker, Series};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
 
 /// The plots that carry the result. Each has a line for each rival, and holds the other axes at the
-/// reference. Only latency by load is also plotted for their other values, at the end.
+/// reference. Only latency by load is also plotted for their other values, at the end, and so are
+/// the curves that have published points.
 pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let figure = |(metric, along): &(String, String)| {
         let metric = summary.metric(metric)?;
@@ -18,8 +21,10 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
         }
     };
     let mut curves = knee_plots(summary).into_iter();
-    let chosen = summary.answer.plots.iter().filter_map(figure);
-    curves.next().into_iter().chain(chosen).chain(curves).collect()
+    let published = published::figures(summary);
+    let mut chosen = Vec::from_iter(summary.answer.plots.iter().filter_map(figure));
+    chosen.retain(|plot| !published.contains(plot));
+    curves.next().into_iter().chain(published).chain(chosen).chain(curves).collect()
 }
 
 /// The file name and the plot of each metric along each numeric axis, with a line for each
@@ -88,6 +93,20 @@ fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<
         series.points = series.points.iter().filter_map(moved).collect();
         series.line = series.points.iter().map(|point| (point.x, point.y)).collect();
     }
+    // A published point needs both its coordinates.
+    let moved = |marker: &PublishedMarker| {
+        let same_cell = other.published.iter().find(|other| {
+            other.series == marker.series && other.point.x.total_cmp(&marker.point.x).is_eq()
+        })?;
+        let point = Point { x: same_cell.point.y, ..marker.point };
+        Some(PublishedMarker {
+            point,
+            is_missed: marker.is_missed || same_cell.is_missed,
+            ..*marker
+        })
+    };
+    plot.published = plot.published.iter().filter_map(moved).collect();
+    plot.marks.clear();
     let place = with_place(summary, &summary.answer.reference, &fixed);
     let title = format!("{} against {}{place}", capitalised(&title(vertical)), title(horizontal));
     Some(Plot { title, x: other.y, is_log_x: false, categories: Vec::new(), ..plot })
@@ -120,9 +139,12 @@ fn by_axis(
     let numbers = axis.numbers();
     let (factor, unit) =
         if words::is_share(metric) { (100.0, "%") } else { (1.0, metric.unit.as_str()) };
-    let theory = metric.id.and_then(theory_of);
+    // Published points are compared with the curve, so the line is the curve's.
+    let is_published = summary.answer.published.iter().any(|it| it.metric == metric.name);
+    let theory = metric.id.and_then(theory_of).filter(|_| !is_published);
     let theory = theory.filter(|theory| numbers.is_some() && summary.has(*theory));
     let mut series: Vec<Series> = Vec::new();
+    let mut overlay = published::Overlay::new(summary, metric, axis);
     for cell in cells {
         let name = line_name(summary, cell, lines);
         // A rival keeps its colour in plots in which another has no figures.
@@ -131,10 +153,10 @@ fn by_axis(
             series.len() - 1
         });
         let position = axis.values.iter().position(|label| *label == cell.values[along]);
-        let (Some(position), Some(figure)) = (position, cell.figures.get(&metric.name)) else {
-            continue;
-        };
+        let Some(position) = position else { continue };
         let x = numbers.as_ref().map_or(position as f64, |numbers| numbers[position]);
+        overlay.add(cell, index, x, factor);
+        let Some(figure) = cell.figures.get(&metric.name) else { continue };
         series[index].points.push(point(x, figure, factor));
         series[index]
             .line
@@ -147,18 +169,21 @@ fn by_axis(
     } else if numbers.is_some() {
         series.iter_mut().for_each(connect);
     }
-    let lines = if theory.is_some() { " (lines: theory)" } else { "" };
+    let lines = match (theory.is_some(), overlay.saturations.is_empty()) {
+        (true, _) => " (lines: theory)",
+        (false, false) => " (vertical: published saturation)",
+        (false, true) => "",
+    };
     Plot {
         title: format!("{} by {}{lines}", capitalised(&title(metric)), axis.name.replace('-', " ")),
         x: axis_label(axis),
         y: with_unit(&title(metric), unit),
-        is_log_x: numbers
-            .as_deref()
-            .is_some_and(|numbers| ratio(numbers.iter().copied()) >= LOG_X_RATIO_MIN),
+        is_log_x: numbers.clone().is_some_and(grows_by_factors),
         is_log: is_log(&series),
         categories: if numbers.is_some() { Vec::new() } else { axis.values.clone() },
         series,
-        marks: Vec::new(),
+        marks: overlay.saturations,
+        published: overlay.markers,
     }
 }
 
@@ -203,6 +228,7 @@ fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<P
         series,
         categories: Vec::new(),
         marks: cells.iter().enumerate().filter_map(knee).collect(),
+        published: Vec::new(),
     })
 }
 
@@ -254,6 +280,15 @@ fn with_unit(name: &str, unit: &str) -> String {
 fn is_log(series: &[Series]) -> bool {
     ratio(series.iter().flat_map(|series| &series.points).map(|point| point.y).filter(|y| *y > 0.0))
         > LOG_Y_RATIO_MIN
+}
+
+/// Whether the values of an axis span a wide range, and do not crowd its upper half as the loads
+/// around a saturation do.
+fn grows_by_factors(mut values: Vec<f64>) -> bool {
+    values.sort_by(f64::total_cmp);
+    let [lowest, .., highest] = values[..] else { return false };
+    let median = values[(values.len() - 1) / 2];
+    ratio(values.into_iter()) >= LOG_X_RATIO_MIN && median <= lowest.midpoint(highest)
 }
 
 /// The highest value divided by the lowest, or 0 unless all are positive.

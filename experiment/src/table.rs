@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use crate::answer::Opening;
+use crate::answer::{Opening, published_tables};
 use crate::config::AxisConfig;
 use crate::folder::Results;
 use crate::outputs::figure_file;
@@ -72,9 +72,11 @@ fn axis_value(axis: &AxisConfig, label: &str) -> Value {
     }
 }
 
-/// The messages sent in the measurement window as CSV, one line per run and kind of message.
+/// The messages sent in the measurement window as CSV, one line per run and kind of message. The
+/// column of an axis `bytes` is `axis_bytes`.
 pub fn traffic(results: &Results) -> String {
-    let header = axes(results).chain(["seed", "kind", "messages", "bytes"].map(str::to_owned));
+    let axes = axes(results).map(|name| if name == "bytes" { "axis_bytes".into() } else { name });
+    let header = axes.chain(["seed", "kind", "messages", "bytes"].map(str::to_owned));
     let rows = results.records.iter().flat_map(|record| {
         record.sent.iter().map(|(kind, sent)| {
             let sent = [
@@ -140,6 +142,7 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
         add(&format!("{}\n", escape::markdown(&summary.about)));
     }
     opening(summary).iter().for_each(|block| add(&format!("{block}\n")));
+    published(summary).iter().for_each(|block| add(&format!("{block}\n")));
     add("## Details\n");
     for paragraph in summary.answer.details() {
         add(&format!("{}\n", escape::markdown(&paragraph)));
@@ -248,6 +251,20 @@ fn opening(summary: &Summary) -> Vec<String> {
     blocks.extend(opening.cautions.iter().map(|caution| escape::markdown(caution)));
     if let Some(plot) = summary_plots::figures(summary).first() {
         blocks.push(format!("![{}]({})", escape::markdown(&plot.title), figure_file(0, "svg")));
+    }
+    blocks
+}
+
+/// The blocks of Markdown that compare the results with published points.
+fn published(summary: &Summary) -> Vec<String> {
+    let tables = published_tables(summary);
+    let mut blocks = Vec::from_iter((!tables.is_empty()).then(|| "## Published points".to_owned()));
+    let line = |texts: &[String]| row(texts.iter().map(|text| escape::markdown(text)).collect());
+    for table in tables {
+        let header = [&table.axes[..], &table.columns.map(str::to_owned)].concat();
+        let mut lines = vec![line(&header), row(vec!["---".to_owned(); header.len()])];
+        lines.extend(table.rows.iter().map(|texts| line(texts)));
+        blocks.extend([escape::markdown(&table.caption), lines.join("\n")]);
     }
     blocks
 }

@@ -6,6 +6,7 @@ mod diffs;
 mod edits;
 mod grids;
 mod openings;
+mod published;
 mod runs;
 mod saturation;
 mod verdicts;

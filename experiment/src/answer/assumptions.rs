@@ -10,7 +10,7 @@ use synod_scenario::config::{Arrivals, GossipConfig, PeerSelection, Relay};
 use synod_scenario::metrics::ChainMetric;
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 
-use super::conditions;
+use super::{conditions, leaders};
 use crate::Experiment;
 use crate::attack::{AttackConfig, AttackKind};
 use crate::grid::{GridCell, Window, Workload};
@@ -31,6 +31,7 @@ pub(super) enum Topic {
     Energy,
     Faults,
     Floods,
+    Leaders,
     Links,
     Load,
     Measured,
@@ -81,7 +82,9 @@ pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell])
     };
     let peers = conditions::peers(summary, &Vec::from_iter(cells));
     let peers = peers.map(|peers| (Topic::Peers, format!("{peers}.")));
-    let of_cells = by_topic.into_iter().map(describe);
+    let leaders = Some(leaders::sentences(summary, cells).join("\n")).filter(|it| !it.is_empty());
+    let leaders = leaders.map(|text| (Topic::Leaders, text));
+    let of_cells = by_topic.into_iter().map(describe).chain(leaders);
     peers.into_iter().chain(of_cells).chain(of_experiment(summary, experiment)).collect()
 }
 
@@ -238,7 +241,11 @@ fn parameters(scenario: &Scenario) -> Vec<String> {
         return Vec::new();
     };
     fields.extend(chain.params);
-    let is_told_elsewhere = |name: &str| matches!(name, "kind" | "validators");
+    let has_leaders = leaders::settings(scenario).is_some();
+    let is_told_elsewhere = |name: &str| {
+        matches!(name, "kind" | "validators")
+            || has_leaders && leaders::PARAMETERS.contains(&&*name.replace('-', "_"))
+    };
     let fields = fields.iter().filter(|(name, _)| !is_told_elsewhere(name));
     fields.filter_map(|(name, value)| parameter(name, value)).collect()
 }
@@ -347,7 +354,13 @@ fn links(links: &Links) -> String {
     if links.regions.is_none() && links.upload.or(links.download).is_none() {
         parts.push("unlimited bandwidth".to_owned());
     }
-    parts.extend(links.tcp().map(|_| "connections with the windows of TCP".to_owned()));
+    if let Some(tcp) = links.tcp() {
+        let window = amount(tcp.window_max as f64, "B");
+        parts.push(format!("connections with the windows of TCP, of up to {window}"));
+        parts.extend(tcp.nagle.then(|| "Nagle's algorithm".to_owned()));
+        let count = tcp.lanes.len() + 1;
+        parts.extend((count > 1).then(|| format!("{count} connections between two peers")));
+    }
     parts.extend(
         (links.loss > 0.0).then(|| format!("{} of the messages lost", percent(links.loss))),
     );
@@ -359,8 +372,13 @@ fn processor(processor: &Processor) -> String {
     let cores = processor.cores;
     let verify = time(processor.verify);
     let message = time(processor.message);
+    let worker = processor.worker.map(|worker| {
+        let [transaction, kilobyte] = [worker.transaction, worker.kilobyte].map(time);
+        format!("; a worker needs {transaction} for a transaction and {kilobyte} for a kilobyte")
+    });
     format!(
-        "{owner} {cores} cores, which need {verify} for a signature and {message} for a message"
+        "{owner} {cores} cores, which need {verify} for a signature and {message} for a message{}",
+        worker.unwrap_or_default()
     )
 }
 
@@ -401,8 +419,8 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     let action = |action| {
         let table = toml::Table::try_from(action).unwrap_or_default();
         let field = |name: &str| table.get(name).map(crate::config::label);
-        let peers =
-            field("peers").map(|peers| format!(" of peers {}", peers.replace(['"', '[', ']'], "")));
+        let peers = table.get("peers").cloned().and_then(|peers| peers.try_into().ok());
+        let peers = peers.map(|peers| format!(" of {}", selection(&peers, "peers")));
         format!(
             "{}{} at {}",
             field("do").unwrap_or_default(),
@@ -411,12 +429,30 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
         )
     };
     let mut parts: Vec<String> = scenario.actions.iter().map(action).collect();
-    if scenario.absent != PeerSelection::of([]) {
-        parts.insert(0, "peers that are down from the start".to_owned());
+    let is_nobody = matches!(scenario.absent, PeerSelection::Count { count: 0, .. });
+    if scenario.absent != PeerSelection::of([]) && !is_nobody {
+        parts.insert(0, format!("down from the start: {}", selection(&scenario.absent, "peers")));
     }
     parts.extend(scenario.churn.as_ref().map(|churn| churn_text(&churn.sessions, &churn.gaps)));
-    parts.extend((!scenario.adversaries.is_empty()).then(|| "dishonest validators".to_owned()));
+    for adversary in &scenario.adversaries {
+        let table = toml::Table::try_from(adversary).unwrap_or_default();
+        let behaviour = table.get("behaviour").map(crate::config::label).unwrap_or_default();
+        parts.push(format!("{behaviour}: {}", selection(&adversary.peers, "validators")));
+    }
     (!parts.is_empty()).then(|| parts.join("; "))
+}
+
+/// Some peers in words. `noun` says what they are chosen from.
+fn selection(peers: &PeerSelection, noun: &str) -> String {
+    let drawn = |amount: String| format!("{amount} of the {noun} (drawn anew for each seed)");
+    match peers {
+        PeerSelection::All => format!("all {noun}"),
+        PeerSelection::Count { count, .. } => drawn(count.to_string()),
+        PeerSelection::Listed(ranges) => {
+            format!("{noun} {}", Vec::from_iter(ranges.iter().map(ToString::to_string)).join(", "))
+        }
+        PeerSelection::Share { share, .. } => drawn(percent(*share)),
+    }
 }
 
 fn of_search(search: &SearchConfig, platform: Platform) -> Topics {

@@ -29,6 +29,10 @@ pub struct AxisConfig {
     /// The cases of an axis that has no values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cases: Vec<Case>,
+    /// With cases: what a value that the command line adds sets, besides `fields`. In it, `= ` and
+    /// the name of the axis stand for that value.
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub added: Table,
 }
 
 /// A named set of fields of a workload.
@@ -68,28 +72,30 @@ impl AxisConfig {
             let known = |text: &String| {
                 self.values.iter().find(|known| is_same(&label(known), text)).cloned()
             };
-            self.values =
-                labels.iter().map(|text| known(text).unwrap_or_else(|| parse(text))).collect();
+            self.values = labels
+                .iter()
+                .map(|text| known(text).unwrap_or_else(|| parse_label(text)))
+                .collect();
             return Ok(());
         }
         let known = self.labels();
         self.cases.retain(|case| labels.contains(&case.name));
         for name in labels.iter().filter(|label| !known.contains(label)) {
-            if self.fields.is_empty() || !name.starts_with(|first: char| first.is_ascii_digit()) {
-                let or_value = self
-                    .fields
-                    .first()
-                    .map(|field| format!(", or a value of {field}"))
-                    .unwrap_or_default();
+            let or_value = match self.fields.first() {
+                Some(field) => format!(", or a value of {field}"),
+                None if self.added.is_empty() => String::new(),
+                None => ", or a number".to_owned(),
+            };
+            if or_value.is_empty() || !name.starts_with(|first: char| first.is_ascii_digit()) {
                 return invalid(
                     self.name.clone(),
                     format!("one of {}{or_value}", known.join(", ")),
                     name,
                 );
             }
-            let mut set = Table::new();
+            let mut set = self.added.clone();
             for field in &self.fields {
-                put(&mut set, field, &parse(name))
+                put(&mut set, field, &parse_label(name))
                     .or_else(|expected| invalid(self.name.clone(), expected, field))?;
             }
             self.cases.push(Case { name: name.clone(), set });
@@ -104,7 +110,7 @@ pub(crate) fn label(value: &Value) -> String {
 }
 
 /// A value from the command line: a number, `true` or `false`, or else text.
-fn parse(text: &str) -> Value {
+pub(crate) fn parse_label(text: &str) -> Value {
     let number = text.parse().map(Value::Integer).or_else(|_| text.parse().map(Value::Float));
     number
         .or_else(|_| text.parse().map(Value::Boolean))
@@ -121,7 +127,7 @@ fn is_in_names(letter: char) -> bool {
     }
 }
 
-fn is_same(one: &str, other: &str) -> bool {
+pub(super) fn is_same(one: &str, other: &str) -> bool {
     let number = crate::summary::number_with_unit;
     one == other || number(one).is_some_and(|one| Some(one) == number(other))
 }
@@ -152,7 +158,10 @@ impl Experiment {
             None => self.add_axis(name)?,
         };
         let axis = &mut self.axes[index];
+        let before = axis.clone();
         axis.select(labels)?;
+        self.published.iter_mut().for_each(|published| published.restrict(&before, axis));
+        self.published.retain(|published| !published.points.is_empty());
         // A rule in `skip` must not list values that the axis no longer has.
         let remaining = axis.labels();
         for values in self.skip.iter_mut().filter_map(|rule| rule.get_mut(&axis.name)) {
@@ -187,6 +196,7 @@ impl Experiment {
             fields: vec![field.to_owned()],
             values: Vec::new(),
             cases: Vec::new(),
+            added: Table::new(),
         });
         Ok(self.axes.len() - 1)
     }
@@ -213,6 +223,9 @@ impl Experiment {
             }
             if !axis.values.is_empty() && axis.fields.is_empty() {
                 return invalid(field("fields"), "the fields that `values` are written to", "[]");
+            }
+            if !axis.values.is_empty() && !axis.added.is_empty() {
+                return invalid(field("added"), "no such field without `cases`", "one");
             }
             let mut seen = BTreeSet::new();
             if let Some(label) = axis.labels().iter().find(|label| !seen.insert((*label).clone())) {
@@ -256,9 +269,10 @@ impl Experiment {
 /// file's.
 const NAME_BYTES_MAX: usize = 192;
 /// Names that axes cannot have, because tables use them for other columns. The other columns have
-/// an underscore in their names, which axes cannot have either.
-const RESERVED: [&str; 11] =
-    ["asked", "at", "bytes", "cell", "hops", "kind", "knee", "messages", "seed", "success", "took"];
+/// an underscore in their names, which axes cannot have either. `traffic.csv` makes room for an
+/// axis `bytes`.
+const RESERVED: [&str; 10] =
+    ["asked", "at", "cell", "hops", "kind", "knee", "messages", "seed", "success", "took"];
 /// The fields outside of tables that can become axes although the experiment does not set them.
 const TOP_FIELDS: [&str; 17] = [
     "confirmations",

@@ -73,8 +73,8 @@ pub(super) const CELLS_MAX: usize = 10_000;
 pub(crate) const RUNS_MAX: usize = 1_000_000;
 /// The maximum number of axes. No more than 13 of them can have several values.
 const AXES_MAX: usize = 100;
-/// The maximum length of a list of metrics, plots or fields.
-const LIST_MAX: usize = 1_000;
+/// The maximum length of a list of metrics, plots, fields or published points.
+pub(super) const LIST_MAX: usize = 1_000;
 /// The maximum number of values in `skip`. Each is compared with every cell.
 const SKIPPED_VALUES_MAX: usize = 20_000;
 /// The maximum size of the workloads of all cells, which are in memory together.

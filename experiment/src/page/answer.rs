@@ -4,6 +4,7 @@
 use maud::{Markup, PreEscaped, html};
 
 use super::opening::opening;
+use super::published::published;
 use super::table::{dashes, headings};
 use crate::outputs::figure_file;
 use crate::plot::Plot;
@@ -24,6 +25,7 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
         section {
             @if let Some(label) = label { h2 { "Result of " (label) } }
             (opening(summary, opening_figure))
+            (published(summary))
             h2 { "Details" }
             div class="figures" { @for figure in figures { (figure) } }
             div class="verdict" { @for paragraph in answer.details() { p { (paragraph) } } }
@@ -51,6 +53,7 @@ fn figure(index: usize, plot: &Plot, has_files: bool) -> Markup {
             div role="img" aria-label=(plot.title) { (PreEscaped(svg)) }
             figcaption {
                 "Figure " (index + 1) ". Bars are confidence intervals."
+                @if !plot.published.is_empty() { " Hollow markers are published points." }
                 @if has_files {
                     " " a href=(figure_file(index, "svg")) { "SVG" }
                     " " a href=(figure_file(index, "pdf")) { "PDF" }

@@ -4,7 +4,7 @@
 use plotters::coord::Shift;
 use plotters::drawing::DrawingArea;
 use plotters::element::{Circle, DashedPathElement, PathElement, Polygon};
-use plotters::style::{Color, RGBColor, ShapeStyle};
+use plotters::style::{BLACK, Color, RGBColor, ShapeStyle};
 use plotters_backend::{BackendCoord, DrawingBackend};
 
 use super::Drawn;
@@ -52,23 +52,50 @@ pub(super) fn draw_line<B: DrawingBackend>(
     }
 }
 
-/// Draws a disc, a square, a triangle, a diamond, a triangle on its tip, or an hourglass.
+/// Draws the marker of a series.
 pub(super) fn draw_marker<B: DrawingBackend>(
     root: &DrawingArea<B, Shift>,
     series: usize,
     (x, y): BackendCoord,
 ) -> Drawn<B> {
     let fill = COLOURS[series % COLOURS.len()].filled();
-    let corners: &[(i32, i32)] = match series % 6 {
-        0 => return root.draw(&Circle::new((x, y), 9, fill)),
+    let Some(corners) = corners(series) else { return root.draw(&Circle::new((x, y), 9, fill)) };
+    let corners: Vec<_> = corners.iter().map(|(right, down)| (x + right, y + down)).collect();
+    root.draw(&Polygon::new(corners, fill))
+}
+
+/// Draws the outline of a series' marker, large enough to hold the marker itself. Without a series,
+/// it is a black ring.
+pub(super) fn draw_hollow_marker<B: DrawingBackend>(
+    root: &DrawingArea<B, Shift>,
+    series: Option<usize>,
+    (x, y): BackendCoord,
+    is_crossed: bool,
+) -> Drawn<B> {
+    let stroke = series.map_or(BLACK.stroke_width(3), stroke);
+    if is_crossed {
+        for down in [-16, 16] {
+            root.draw(&PathElement::new([(x - 16, y - down), (x + 16, y + down)], stroke))?;
+        }
+    }
+    let Some(corners) = series.and_then(corners) else {
+        return root.draw(&Circle::new((x, y), 14, stroke));
+    };
+    let outline = corners.iter().chain(&corners[..1]);
+    let outline = outline.map(|(right, down)| (x + right * 8 / 5, y + down * 8 / 5));
+    root.draw(&PathElement::new(Vec::from_iter(outline), stroke))
+}
+
+/// A square, a triangle, a diamond, a triangle on its tip, or an hourglass. `None` is a disc.
+const fn corners(series: usize) -> Option<&'static [(i32, i32)]> {
+    Some(match series % 6 {
+        0 => return None,
         1 => &[(-8, -8), (8, -8), (8, 8), (-8, 8)],
         2 => &[(0, -12), (11, 8), (-11, 8)],
         3 => &[(0, -12), (12, 0), (0, 12), (-12, 0)],
         4 => &[(0, 12), (11, -8), (-11, -8)],
         _ => &[(-10, -10), (10, -10), (2, 0), (10, 10), (-10, 10), (-2, 0)],
-    };
-    let corners: Vec<_> = corners.iter().map(|(right, down)| (x + right, y + down)).collect();
-    root.draw(&Polygon::new(corners, fill))
+    })
 }
 
 /// How far each marker steps to the right, so that those which would hide each other stand side by

@@ -289,3 +289,19 @@ fn errors_in_a_search_workload_name_the_field_and_what_was_expected() {
         assert!(error.contains(expected), "{to}: {error}");
     }
 }
+
+#[test]
+fn a_field_can_stand_for_the_seed_of_each_run_or_for_a_value_that_is_added_to_an_axis() {
+    let axis = "[[axes]]\nname = 'bytes'\ncases = [{ name = '0' }]\n\
+                added.places = [{ name = 'hub', peers = { count = '= bytes' }, links = 1 }]";
+    let text = SMALL.replace("maturity = 10", "maturity = '= seed'") + axis;
+    let mut experiment = Experiment::parse(&text).expect("the experiment is valid");
+    experiment.restrict("bytes", &["2".to_owned()]).expect("the axis takes numbers");
+    let cell = grid::cells(&experiment, &text).expect("the cells are valid").remove(0);
+    let of_seed = |seed| cell.scenario_for(seed).expect("the seed fits the field");
+    assert_eq!(&of_seed(1), scenario(&cell));
+    assert_eq!([7, (1 << 63) + 9].map(|seed| of_seed(seed).chain.maturity), [7, 9]);
+    assert!(of_seed(1).to_toml().contains("count = 2"));
+    let search = "name = 'a'\nsearch = { mode = 'chord', peers = 8, queries = '= seed' }";
+    assert!(cells(search).is_err_and(|error| error.ends_with("got `= seed`")));
+}

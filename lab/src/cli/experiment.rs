@@ -156,9 +156,14 @@ enum Comparison {
     Adversaries,
     /// Stale blocks in Bitcoin's network of 2015, as Gervais et al. simulated it
     Bitcoin,
+    /// Bullshark's latency against load, beside what its authors measured on AWS
+    BullsharkAws,
     /// The cost of each consensus engine
     #[value(help = consensus_help())]
     Consensus,
+    /// HotStuff with transactions in proposals, in batches and in acknowledged batches, beside
+    /// Bullshark
+    Dissemination,
     /// What a double spend takes under each engine, and how many confirmations are safe
     DoubleSpend,
     /// The consensus engines under a crash of the busiest peer, a partition, and the loss of three
@@ -168,8 +173,14 @@ enum Comparison {
     Forks,
     /// The cost of gossip by flooding, a mesh, and rumour spreading
     Gossip,
+    /// The time until the last of 1,500 peers has a large message, beside Vac's figures
+    GossipsubLarge,
+    /// Jolteon's latency against load, beside what its authors measured on AWS
+    JolteonAws,
     /// The capacity of the consensus engines, and their latency at 70 % of it
     Load,
+    /// Mysticeti's latency, beside what its authors measured on AWS
+    MysticetiAws,
     /// The cost of searches by Chord, Kademlia, flooding, superpeers, a central index and added
     /// overlays
     Search,
@@ -200,6 +211,8 @@ Example:
   synod compare consensus --real --only peers=4,8
   synod compare faults --real
   synod compare throughput --real --hosts hosts.txt
+  synod compare throughput --only crashed=0,3 --only silent=0,3 --only engine=jolteon
+  synod compare jolteon-aws --only peers=20 --only crashed=3 --only rate=10000
   synod compare search --real --only churn=2-min
 
 By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in
@@ -281,19 +294,25 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
     let Preset { name, text, small } = match (args.what, args.grid.real) {
         (Comparison::Adversaries, false) => presets::ADVERSARIES,
         (Comparison::Bitcoin, false) => presets::BITCOIN,
+        (Comparison::BullsharkAws, false) => presets::BULLSHARK_AWS,
         (Comparison::Consensus, false) => presets::CONSENSUS,
         (Comparison::Consensus, true) => presets::CONSENSUS_REAL,
+        (Comparison::Dissemination, false) => presets::DISSEMINATION,
         (Comparison::DoubleSpend, false) => presets::DOUBLE_SPEND,
         (Comparison::Faults, false) => presets::FAULTS,
         (Comparison::Faults, true) => presets::FAULTS_REAL,
         (Comparison::Forks, false) => presets::FORKS,
         (Comparison::Gossip, false) => presets::GOSSIP,
         (Comparison::Gossip, true) => presets::GOSSIP_REAL,
+        (Comparison::GossipsubLarge, false) => presets::GOSSIPSUB_LARGE,
+        (Comparison::JolteonAws, false) => presets::JOLTEON_AWS,
         (Comparison::Load, false) => presets::LOAD,
+        (Comparison::MysticetiAws, false) => presets::MYSTICETI_AWS,
         (Comparison::Search, false) => presets::SEARCH,
         (Comparison::Search, true) => presets::SEARCH_REAL,
         (Comparison::SelfishMining, false) => presets::SELFISH_MINING,
-        (Comparison::Throughput, _) => presets::THROUGHPUT,
+        (Comparison::Throughput, false) => presets::THROUGHPUT,
+        (Comparison::Throughput, true) => presets::THROUGHPUT_REAL,
         (_, true) => {
             return Err(CommandError::usage(format!(
                 "`--real`: {what} can only be compared in the simulator"

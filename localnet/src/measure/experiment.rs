@@ -121,9 +121,12 @@ impl RealPeers {
                     Workload::Attack(_) => {
                         Err(LocalnetError::unreal("attack", "`synod attack` attacks real peers"))
                     }
-                    Workload::Chain(scenario) => {
+                    Workload::Chain(_) => {
+                        let scenario = cell
+                            .scenario_for(seed)
+                            .map_err(|message| LocalnetError::InvalidRequest { message })?;
                         let real_scenario =
-                            RealScenario::new(scenario, seed, |name| cell.read(name))?;
+                            RealScenario::new(&scenario, seed, |name| cell.read(name))?;
                         window::measure(
                             &real_scenario,
                             attempt,

@@ -16,7 +16,7 @@ use crate::twins::TWINS;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct AdversaryConfig {
-    /// The peers, which must be validators.
+    /// The peers, which must be validators. A random selection draws among these.
     pub peers: PeerSelection,
     /// Their behaviour. With `twins`, each of them runs twice with one key, under partitions that
     /// change with the rounds. An added engine also has `replayer`, `silent`, `slow`, and those
@@ -133,9 +133,10 @@ pub(super) fn draw(
             ScenarioError::field(field("behaviour"), expected, adversary.behaviour.name())
         };
         let behaviour = adversary.behaviour.behaviour(engine).map_err(wrong)?;
-        let group = adversary.peers.draw(peers, seed, &field("peers"))?;
+        let validators = engine.validator_count(peers);
+        let group = adversary.peers.draw_validators(peers, validators, seed, &field("peers"))?;
         for &peer in &group {
-            if peer.0 >= engine.validator_count(peers) {
+            if peer.0 >= validators {
                 return Err(ScenarioError::field(
                     field("peers"),
                     "validators",
@@ -157,4 +158,32 @@ pub(super) fn draw(
         }
     }
     Ok(drawn)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use crate::Scenario;
+
+    #[test]
+    fn random_adversaries_are_drawn_among_the_validators() {
+        let parse = |count: u32| {
+            Scenario::parse(&format!(
+                "name = 'a'
+                peers = 20
+                topology.kind = 'complete'
+                links.delay = '1 ms'
+                stop.time = '1 s'
+                chain.engine = {{ kind = 'pbft', validators = 4 }}
+                adversaries = [{{ peers = {{ count = {count} }}, behaviour = 'silent' }}]"
+            ))
+        };
+        let scenario = parse(1).expect("the scenario is valid");
+        let plans = (1..=20).map(|seed| scenario.draw_in(seed, ".".as_ref()).expect("it is valid"));
+        let drawn = plans.flat_map(|plan| plan.adversaries.into_keys()).map(|peer| peer.0);
+        assert_eq!(BTreeSet::from_iter(drawn), [0, 1, 2, 3].into());
+        let error = parse(5).expect_err("there are too few validators").to_string();
+        assert!(error.contains("at most 4, the number of validators, got 5"), "{error}");
+    }
 }

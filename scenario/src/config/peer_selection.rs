@@ -122,6 +122,26 @@ impl PeerSelection {
         self.draw_with_roles(peers, seed, field)
     }
 
+    /// Like [`Self::draw`], but a random selection passes over the peers that are no validators.
+    pub(super) fn draw_validators(
+        &self,
+        peers: u32,
+        validators: u32,
+        seed: u64,
+        field: &str,
+    ) -> Result<Vec<PeerId>, ScenarioError> {
+        let drawn = self.draw(peers, seed, field)?;
+        let (Self::Count { group, .. } | Self::Share { group, .. }) = self else {
+            return Ok(drawn);
+        };
+        if drawn.len() > validators as usize {
+            let expected = format!("at most {validators}, the number of validators");
+            return Err(ScenarioError::field(field, expected, drawn.len()));
+        }
+        let order = order(peers, seed, group).into_iter().filter(|peer| peer.0 < validators);
+        Ok(Vec::from_iter(BTreeSet::from_iter(order.take(drawn.len()))))
+    }
+
     /// Like [`Self::draw`]. Roles become the ids that [stand for them](by_role).
     pub(super) fn draw_with_roles(
         &self,
@@ -166,11 +186,17 @@ impl PeerSelection {
 
 /// The first `count` peers of a group's random order, sorted by number.
 fn first_of(peers: u32, count: u32, seed: u64, group: &str) -> Vec<PeerId> {
-    let mut order: Vec<PeerId> = (0..peers).map(PeerId).collect();
-    Rng::new(seed, 0, &format!("group {group}")).shuffle(&mut order);
+    let mut order = order(peers, seed, group);
     order.truncate(count as usize);
     order.shrink_to_fit();
     order.sort_unstable();
+    order
+}
+
+/// All peers in a group's random order.
+fn order(peers: u32, seed: u64, group: &str) -> Vec<PeerId> {
+    let mut order: Vec<PeerId> = (0..peers).map(PeerId).collect();
+    Rng::new(seed, 0, &format!("group {group}")).shuffle(&mut order);
     order
 }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use comfy_table::Cell;
 use serde::Serialize;
-use synod_experiment::answer::Opening;
+use synod_experiment::answer::{Opening, PublishedTable, published_tables};
 use synod_experiment::diff::Comparison;
 use synod_experiment::plot::figures_warning;
 use synod_experiment::summary::{CellSummary, Metric};
@@ -76,9 +76,24 @@ fn answer(shell: Shell, summary: &Summary) -> String {
     }
     blocks.push(wrap(&caption));
     blocks.extend(opening.cautions.iter().map(wrap));
+    let published = published_tables(summary);
+    blocks.extend((!published.is_empty()).then(|| "PUBLISHED POINTS".to_owned()));
+    for table in &published {
+        blocks.extend([wrap(&table.caption), published_table(shell, table)]);
+    }
     blocks.extend((!details.is_empty()).then(|| "DETAILS".to_owned()));
     blocks.extend(details);
     blocks.join("\n\n") + "\n"
+}
+
+/// Formats published points beside our results.
+fn published_table(shell: Shell, table: &PublishedTable) -> String {
+    let [published, ours, difference, verdict] = table.columns;
+    let figures = [published, ours, difference].map(|name| format!("#{name}"));
+    let names = table.axes.iter().chain(&figures).map(String::as_str).chain([verdict]);
+    let header = Vec::from_iter(names.map(str::to_uppercase));
+    let rows = Vec::from_iter(table.rows.iter().map(|row| row.iter().map(Cell::new).collect()));
+    layout::narrow_table(shell, &Vec::from_iter(header.iter().map(String::as_str)), &rows, &[])
 }
 
 /// A longer table of all cells would push the answer off the screen. The report has it.

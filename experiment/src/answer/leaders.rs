@@ -1,0 +1,66 @@
+//! The settings of the ordering engines' leaders, timeouts and dissemination, in words. They decide
+//! what a crash costs, so a report states them even if the experiment sets none.
+
+use serde_json::Value;
+use synod_scenario::Scenario;
+
+use crate::grid::GridCell;
+use crate::summary::Summary;
+use crate::words::{self, Group};
+
+/// The parameters that [`sentences`] tells.
+pub(super) const PARAMETERS: [&str; 6] = [
+    "dissemination",
+    "leader_rounds",
+    "leader_seed",
+    "leaders",
+    "timeouts_grow",
+    "wait_for_disconnected",
+];
+
+/// A sentence for each group of cells with the same settings.
+pub(super) fn sentences(summary: &Summary, cells: &[GridCell]) -> Vec<String> {
+    let texts = cells.iter().map(|cell| (&cell.values[..], cell.scenario().and_then(settings)));
+    let sentence = |Group { value, place }: Group<Option<String>>| {
+        let place = match place.as_str() {
+            "" => String::new(),
+            "otherwise" => " in the other cells".to_owned(),
+            place => format!(" {place}"),
+        };
+        Some(format!("Leaders and timeouts{place}: {}.", value?))
+    };
+    words::group(&summary.axes, &Vec::from_iter(texts)).into_iter().filter_map(sentence).collect()
+}
+
+/// `None` for an engine without such settings.
+pub(super) fn settings(scenario: &Scenario) -> Option<String> {
+    let engine = scenario.chain.with_params_in_place().ok()?.engine;
+    let about = engine.about();
+    about.complete_params(&[("dissemination".to_owned(), "batches".into())].into()).ok()?;
+    let params = engine.added_params()?;
+    let given = |name: &str| {
+        params.iter().find(|(known, _)| known.replace('-', "_") == name).map(|(_, value)| value)
+    };
+    let is_random = given("leaders").is_some_and(|leaders| leaders == "random");
+    let has_two_rounds = about.name == "hotstuff" && !is_random;
+    let rounds = given("leader_rounds").and_then(Value::as_u64);
+    let rounds = match rounds.unwrap_or(if has_two_rounds { 2 } else { 1 }) {
+        1 => "1 round".to_owned(),
+        rounds => format!("{rounds} rounds"),
+    };
+    let order = match (is_random, given("leader_seed")) {
+        (true, _) => "drawn at random",
+        (false, Some(_)) => "in a shuffled order",
+        (false, None) => "in turn",
+    };
+    let waits = given("wait_for_disconnected").and_then(Value::as_bool);
+    let waits = waits.unwrap_or(!["mysticeti", "snowman"].contains(&about.name));
+    let grows = given("timeouts_grow").and_then(Value::as_bool).unwrap_or(true);
+    let dissemination = given("dissemination").and_then(Value::as_str).unwrap_or("batches");
+    Some(format!(
+        "{rounds} for each leader, {order}; a disconnected leader is {}; timeouts {}; the \
+         dissemination is `{dissemination}`",
+        if waits { "waited for" } else { "not waited for" },
+        if grows { "grow" } else { "do not grow" },
+    ))
+}

@@ -1,0 +1,134 @@
+//! The comparison with published points in words, for the terminal, the page and Markdown.
+
+use super::{ComparedPoint, PointVerdict, Reproduction, SATURATION_FACTOR};
+use crate::summary::{Better, Metric, Platform, Summary};
+use crate::words::{self, capitalised, number, percent, title};
+
+/// The points of one [`Reproduction`] as plain text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PublishedTable {
+    /// What is compared, by which rule, and with whose figures.
+    pub caption: String,
+    /// The names of the axes that the rows begin with.
+    pub axes: Vec<String>,
+    /// The names of the columns after these: both values, their difference, and the verdict.
+    pub columns: [&'static str; 4],
+    /// A row for each point.
+    pub rows: Vec<Vec<String>>,
+}
+
+/// A table for each group of published points.
+pub fn published_tables(summary: &Summary) -> Vec<PublishedTable> {
+    let ours = match summary.place {
+        Platform::Real => "real",
+        Platform::Simulated => "simulated",
+    };
+    let mut tables = Vec::new();
+    let mut last_source = None;
+    for group in &summary.answer.published {
+        let unmeasured = || Metric::new(&group.metric, "", "", Better::Neither);
+        let metric = summary.metric(&group.metric).cloned().unwrap_or_else(unmeasured);
+        let mut axes = summary.varied_axes();
+        axes.retain(|axis| Some(&summary.axes[*axis].name) != group.saturation.as_ref());
+        let row = |point: &ComparedPoint| {
+            let labels = axes.iter().map(|axis| point.cell[*axis].clone());
+            labels.chain(columns(group, &metric, point)).collect()
+        };
+        let is_same_source = last_source.replace(&group.source) == Some(&group.source);
+        let source = if is_same_source { "as above" } else { group.source.trim_end_matches('.') };
+        tables.push(PublishedTable {
+            caption: format!("{} Source: {source}.", explanation(group, &metric)),
+            axes: axes.iter().map(|axis| summary.axes[*axis].name.clone()).collect(),
+            columns: ["published", ours, "difference", "verdict"],
+            rows: group.points.iter().map(row).collect(),
+        });
+    }
+    tables
+}
+
+/// A sentence on how many points are met, unless there are none.
+pub(in crate::answer) fn tally(groups: &[Reproduction]) -> Option<String> {
+    let counts = |fitted: bool| {
+        let groups = groups.iter().filter(|group| group.fitted == fitted);
+        let points = Vec::from_iter(groups.flat_map(|group| &group.points));
+        let verdicts = [
+            PointVerdict::Met,
+            PointVerdict::Missed,
+            PointVerdict::Undecided,
+            PointVerdict::NotMeasured,
+        ];
+        let count = |verdict: PointVerdict| {
+            let count = points.iter().filter(|point| point.verdict == verdict).count();
+            (count > 0).then(|| format!("{count} {}", verdict.name()))
+        };
+        let counts = Vec::from_iter(verdicts.into_iter().filter_map(count));
+        (!counts.is_empty()).then(|| words::list(&counts, "and"))
+    };
+    Some(match (counts(false), counts(true)) {
+        (Some(predicted), Some(fitted)) => {
+            format!("Published points: {predicted}; of those that are {FITTED}, {fitted}.")
+        }
+        (Some(predicted), None) => format!("Published points: {predicted}."),
+        (None, Some(fitted)) => format!("Published points, {FITTED}: {fitted}."),
+        (None, None) => return None,
+    })
+}
+
+const FITTED: &str = "fitted, not predicted";
+
+impl PointVerdict {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Met => "met",
+            Self::Missed => "missed",
+            Self::NotMeasured => "not measured",
+            Self::Undecided => "undecided",
+        }
+    }
+}
+
+fn explanation(group: &Reproduction, metric: &Metric) -> String {
+    let tolerance = percent(group.tolerance);
+    let mut sentences = vec![match &group.saturation {
+        Some(axis) => format!(
+            "Saturation, with a tolerance of {tolerance}. Ours is the {axis} at which the {} has \
+             grown to {SATURATION_FACTOR} times its first value, on a straight line between two \
+             cells.",
+            title(metric)
+        ),
+        None => format!("{}, with a tolerance of {tolerance}.", capitalised(&title(metric))),
+    }];
+    if group.points.iter().any(|point| point.range.is_some()) {
+        sentences.push("A result within a published range is met, too.".to_owned());
+    }
+    sentences.extend(group.fitted.then(|| format!("These points are {FITTED}.")));
+    sentences.extend((!group.note.is_empty()).then(|| group.note.clone()));
+    sentences.join(" ")
+}
+
+fn columns(group: &Reproduction, metric: &Metric, point: &ComparedPoint) -> [String; 4] {
+    let quantity = |value: f64| match group.saturation {
+        Some(_) => number(value),
+        None => words::quantity(metric, value),
+    };
+    let mut published = quantity(point.published);
+    if let Some([low, high]) = point.range {
+        published += &format!(" ({} to {})", quantity(low), quantity(high));
+    }
+    let is_undecided = point.verdict == PointVerdict::Undecided;
+    let ours = match (point.ours, point.above, point.below) {
+        (_, Some(above), Some(below)) if is_undecided => {
+            format!("{} to {}", quantity(above), quantity(below))
+        }
+        (Some(ours), ..) => quantity(ours),
+        (None, Some(above), _) => format!("above {}", quantity(above)),
+        (None, None, _) => "-".to_owned(),
+    };
+    let difference = match point.difference.filter(|_| !is_undecided) {
+        Some(difference) => format!("{:+.1} %", 100.0 * difference),
+        None => "-".to_owned(),
+    };
+    let fitted = if group.fitted { " (fitted)" } else { "" };
+    [published, ours, difference, format!("{}{fitted}", point.verdict.name())]
+}

@@ -1,0 +1,31 @@
+//! The tables that compare the results with published points.
+
+use maud::{Markup, html};
+
+use super::table::headings;
+use crate::answer::published_tables;
+use crate::summary::Summary;
+
+pub(super) fn published(summary: &Summary) -> Markup {
+    let tables = published_tables(summary);
+    html! {
+        @if !tables.is_empty() { h2 { "Published points" } }
+        @for table in &tables {
+            p { (table.caption) }
+            div class="wide" tabindex="0" {
+                table {
+                    thead { tr { (headings(&table.axes)) (headings(table.columns)) } }
+                    tbody {
+                        @for row in &table.rows {
+                            @let (labels, columns) = row.split_at(table.axes.len());
+                            tr {
+                                @for label in labels { th scope="row" { (label) } }
+                                @for text in columns { td { (text) } }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! The built-in experiments that need the added engines. Other tests run without them, so these
+//! have a process of their own.
+
+use std::collections::BTreeSet;
+
+use synod_experiment::folder::{ComputerInfo, Manifest, Origin, Results};
+use synod_experiment::grid::{self, GridCell};
+use synod_experiment::presets::{self, Preset};
+use synod_experiment::record::{Runner, SimulationRunner};
+use synod_experiment::{Experiment, summarise};
+use synod_scenario::{Scenario, ScenarioPlan, bundled, real};
+
+/// A preset with values as `--only` gives them, separated by spaces.
+fn chosen(preset: Preset, only: &str) -> (Experiment, Vec<GridCell>) {
+    synod_engines::register_all();
+    let mut experiment = Experiment::parse(preset.text).expect(preset.name);
+    presets::add_protocols(&mut experiment);
+    for (axis, values) in only.split_whitespace().filter_map(|it| it.split_once('=')) {
+        let values = Vec::from_iter(values.split(',').map(str::to_owned));
+        experiment.restrict(axis, &values).expect(only);
+    }
+    let text = experiment.to_toml();
+    let experiment = Experiment::parse(&text).expect(only);
+    let cells = grid::cells(&experiment, &text).expect(only);
+    (experiment, cells)
+}
+
+fn plan(cell: &GridCell, seed: u64) -> ScenarioPlan {
+    let scenario = cell.scenario_for(seed).expect("the cell has a scenario");
+    scenario.draw_in(seed, ".".as_ref()).expect("the scenario is valid")
+}
+
+#[test]
+fn the_presets_of_papers_have_valid_cells_and_name_metrics_that_are_measured() {
+    for preset in presets::OF_ORDERING_ENGINES.into_iter().chain([presets::GOSSIPSUB_LARGE]) {
+        let (experiment, _) = chosen(preset, "");
+        assert_eq!(experiment.name, preset.name);
+        assert!(!experiment.published.is_empty(), "{}", preset.name);
+        experiment.check_metrics(&SimulationRunner.metrics(&experiment)).expect(preset.name);
+    }
+}
+
+#[test]
+fn they_take_values_that_nobody_has_published() {
+    for preset in [presets::BULLSHARK_AWS, presets::JOLTEON_AWS, presets::MYSTICETI_AWS] {
+        let (experiment, cells) = chosen(preset, "peers=20 crashed=3 rate=25000");
+        let plan = plan(&cells[0], 1);
+        assert_eq!((plan.graph.peer_count(), plan.absent.len(), plan.load.rate), (20, 3, 25_000.0));
+        assert_eq!((cells.len(), experiment.published.len()), (1, 0));
+    }
+}
+
+#[test]
+fn each_seed_has_its_own_leaders_and_crashes_and_would_silence_the_same_validators() {
+    let (_, cells) = chosen(presets::JOLTEON_AWS, "crashed=0,3 silent=0,3 rate=10000");
+    let [_, silent, crashed] = &cells[..] else { panic!("crashes and silence exclude each other") };
+    let mut drawn = BTreeSet::new();
+    for seed in 1..=3 {
+        let absent = plan(crashed, seed).absent;
+        assert_eq!(Vec::from_iter(plan(silent, seed).adversaries.into_keys()), absent);
+        drawn.insert(absent);
+        let text = crashed.scenario_for(seed).expect("the cell has a scenario").to_toml();
+        assert!(text.contains(&format!("leader-seed = {seed}\n")), "{text}");
+    }
+    assert_eq!(drawn.len(), 3);
+}
+
+#[test]
+fn every_engine_takes_the_loads_and_faults_of_the_comparison_of_throughput() {
+    let (_, cells) = chosen(presets::THROUGHPUT, "peers=10 crashed=0 silent=0,1");
+    // Proof of work and proof of stake have no validators that could be silent.
+    assert_eq!(cells.len(), 12 + 10);
+    let (_, cells) = chosen(presets::THROUGHPUT_REAL, "peers=4 crashed=1 silent=0 engine=jolteon");
+    let scenario = cells[0].scenario().expect("the cell has a scenario");
+    assert_eq!(real::refused_fields(scenario, &plan(&cells[0], 1)), []);
+}
+
+#[test]
+fn the_preset_of_large_messages_has_the_network_of_the_shipped_scenario() {
+    let text = bundled::text("large-messages").expect("the scenario is shipped");
+    let shipped = Scenario::parse(text).expect("the scenario is valid");
+    let (_, cells) = chosen(presets::GOSSIPSUB_LARGE, "bytes=1000000");
+    let network = |it: &Scenario| {
+        (
+            it.peers,
+            it.chain.block_bytes_min,
+            it.gossip.clone(),
+            it.topology.clone(),
+            it.links.clone(),
+        )
+    };
+    assert_eq!(cells[0].scenario().map(network), Some(network(&shipped)));
+}
+
+/// What a report assumes about leaders, before any run.
+fn leaders(preset: Preset, only: &str) -> String {
+    let (experiment, cells) = chosen(preset, only);
+    let manifest = Manifest {
+        version: String::new(),
+        commit: String::new(),
+        command: Vec::new(),
+        place: SimulationRunner.place(),
+        metrics: SimulationRunner.metrics(&experiment),
+        machine: ComputerInfo::this(),
+        begun: String::new(),
+        ended: None,
+        origin: Origin::default(),
+    };
+    let results =
+        Results { experiment, manifest, records: vec![], costs: vec![], failures: vec![] };
+    let mut assumptions = summarise(&results, &cells).answer.assumptions.into_iter();
+    assumptions.find(|(topic, _)| topic == "Leaders").expect("the topic is there").1
+}
+
+#[test]
+fn a_report_states_the_settings_of_leaders_whether_they_are_set_or_not() {
+    assert_eq!(
+        leaders(presets::JOLTEON_AWS, "crashed=0 rate=10000"),
+        "Leaders and timeouts: 1 round for each leader, in a shuffled order; a disconnected leader \
+         is waited for; timeouts do not grow; the dissemination is `acknowledged`."
+    );
+    let only = "peers=10 crashed=0 silent=0 engine=pbft,raft,hotstuff,mysticeti";
+    let expected = [
+        "Leaders and timeouts with hotstuff: 2 rounds for each leader, in turn; a disconnected \
+         leader is waited for; timeouts grow; the dissemination is `batches`.",
+        "Leaders and timeouts with mysticeti: 1 round for each leader, in turn; a disconnected \
+         leader is not waited for; timeouts grow; the dissemination is `batches`.",
+    ];
+    assert_eq!(leaders(presets::THROUGHPUT, only), expected.join("\n"));
+}
