@@ -431,7 +431,7 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     let mut parts: Vec<String> = scenario.actions.iter().map(action).collect();
     let is_nobody = matches!(scenario.absent, PeerSelection::Count { count: 0, .. });
     if scenario.absent != PeerSelection::of([]) && !is_nobody {
-        parts.insert(0, format!("down from the start: {}", selection(&scenario.absent, "peers")));
+        parts.insert(0, format!("{} down from the start", selection(&scenario.absent, "peers")));
     }
     parts.extend(scenario.churn.as_ref().map(|churn| churn_text(&churn.sessions, &churn.gaps)));
     for adversary in &scenario.adversaries {
@@ -449,6 +449,8 @@ fn selection(peers: &PeerSelection, noun: &str) -> String {
         PeerSelection::All => format!("all {noun}"),
         PeerSelection::Count { count, .. } => drawn(count.to_string()),
         PeerSelection::Listed(ranges) => {
+            let is_one = matches!(ranges[..], [range] if range.first == range.last);
+            let noun = if is_one { noun.trim_end_matches('s') } else { noun };
             format!("{noun} {}", Vec::from_iter(ranges.iter().map(ToString::to_string)).join(", "))
         }
         PeerSelection::Share { share, .. } => drawn(percent(*share)),

@@ -133,7 +133,8 @@ fn errors_name_the_line_the_field_and_what_was_expected() {
         (
             "\"= peers\"",
             "\"= pears\"",
-            "expected the path of a field after `= `, such as `= peers`, got `= pears`",
+            "expected the path of a field after `= `, such as `= peers`, the name of an axis, or \
+             in a scenario `seed`, got `= pears`",
         ),
         (
             "[scenario]",
