@@ -6,7 +6,7 @@ use serde_json::Value;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{Faults, Makers};
 use synod_scenario::Scenario;
-use synod_scenario::config::{Arrivals, GossipConfig, PeerSelection, Relay};
+use synod_scenario::config::{Arrivals, Certificates, GossipConfig, PeerSelection, Relay};
 use synod_scenario::metrics::ChainMetric;
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 
@@ -213,6 +213,9 @@ fn consensus(scenario: &Scenario) -> String {
     let mut parts = vec![makers.to_owned(), when_payments_count(scenario)];
     if about.makers() == Makers::Validators {
         parts.extend(parameters(scenario));
+    }
+    if scenario.chain.certificates == Certificates::Aggregate {
+        parts.push("certificates have the size and price of aggregate signatures".to_owned());
     }
     if !about.votes_formula.is_empty() {
         parts.push(format!("in theory, the votes of n validators are {}", about.votes_formula));
