@@ -101,6 +101,7 @@ fn formula(metric: ChainMetric) -> Formula {
         M::ReorganisationDepth => Both(|run| Ok(run.log.reorganisation_depth as f64)),
         M::BlockDelayP50 => Simulated(|run, sim| sim.block_delay(run, 50)),
         M::BlockDelayP99 => Simulated(|run, sim| sim.block_delay(run, 99)),
+        M::BlockDelayMax => Simulated(|run, sim| sim.block_delay(run, 100)),
         M::GossipReach => Simulated(|_, sim| sim.gossip_reach()),
         M::SafetyTime => Simulated(|run, sim| sim.safety_time(run)),
         M::SafetyTimePreMining => Simulated(|run, sim| sim.safety_time_against_pre_mining(run)),

@@ -71,6 +71,7 @@ pub enum ChainMetric {
     EndorsementBytes,
     ConsensusMessagesPerRound,
     ConsensusBytesPerRound,
+    BlockDelayMax,
 }
 
 impl ChainMetric {
@@ -226,6 +227,13 @@ impl ChainMetric {
                 unit: Unit::Seconds,
                 better: Better::Less,
                 about: "time until 99% of the peers have a block, averaged over the blocks",
+            },
+            Self::BlockDelayMax => MetricSpec {
+                name: "block_delay_max",
+                title: "block delay to the last peer",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "time until the last peer has a block, averaged over the blocks",
             },
             Self::StaleRate => MetricSpec {
                 name: "stale_rate",
