@@ -81,19 +81,18 @@ fn open(text: &str) -> Result<Table<'_>, TableError> {
     if table.separator() != Separator::Tab || text.contains('\t') {
         return Ok(table);
     }
-    if let Ok(by_commas) = Table::with_separator(text, &FORMAT, Separator::Comma)
-        && by_commas.header.as_ref().is_some_and(|header| header.row.cells.len() > 1)
-    {
-        return Ok(by_commas);
-    }
-    let has_comma = |row: &Row<'_>| row.text.contains(',') && !row.text.contains('"');
-    let unclear = table.rows().flatten().find(has_comma).filter(|_| table.header.is_none());
-    match unclear {
+    let by_commas = Table::with_separator(text, &FORMAT, Separator::Comma)?;
+    let has_columns = by_commas.header.as_ref().is_some_and(|header| header.row.cells.len() > 1);
+    let is_comma_number =
+        |row: &Row<'_>| row.text.contains(',') && !row.text.contains('"') && is_stake(row.cell(0));
+    let with_comma = table.rows().flatten().find(is_comma_number);
+    match with_comma.filter(|_| !has_columns) {
+        Some(_) if table.header.is_some() => Ok(table),
         Some(row) => Err(row.error(format!(
             "{} can be one column or two; add a header with a column `stake`",
             shown(row.text)
         ))),
-        None => Ok(table),
+        None => Ok(by_commas),
     }
 }
 
