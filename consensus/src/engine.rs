@@ -22,8 +22,8 @@ use core::fmt::Debug;
 use core::time::Duration;
 
 pub use synod_ledger::{
-    Block, BlockId, BlockTree, Bundling, Certificate, Header, Height, IdMap, IdSet, PublicKey,
-    SharedHeader, Signature, Tx, TxId, U256, commit_digest, digest, faulty_max, quorum,
+    Block, BlockId, BlockTree, Bundling, Certificate, EngineFields, Header, Height, IdMap, IdSet,
+    PublicKey, SharedHeader, Signature, Tx, TxId, U256, commit_digest, digest, faulty_max, quorum,
 };
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
 
@@ -57,6 +57,9 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     const SPREADS_PAYMENTS: bool = false;
     /// The parameters that it has in common with other engines ([`Config::shared`]).
     const SHARED_PARAMS: SharedParams = SharedParams::NONE;
+    /// Raise it when earlier versions of the engine would misunderstand its messages. Real nodes
+    /// with different versions refuse each other.
+    const MESSAGES_VERSION: u32 = 0;
 
     /// The rule for headers, with the parameters of a chain. For an added engine, [`Config`] of its
     /// [`Parameters`].
@@ -145,6 +148,12 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// then.
     fn has_enough_leaders(_: &Self::Rule, _is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
         true
+    }
+
+    /// The values that [shared parameters](Self::SHARED_PARAMS) have with this rule, set or not, as
+    /// far as reports should state them. The rule may have no validators.
+    fn shared_in_effect(_: &Self::Rule) -> EngineFields {
+        EngineFields::new()
     }
 
     /// How many records a validator keeps at most. The swarm takes more for a leak.

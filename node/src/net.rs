@@ -63,6 +63,12 @@ use shape::Links;
 use table::Table;
 use task::Task;
 
+/// The version of the messages of a chain's engine.
+pub fn engine_version(genesis: &synod_ledger::Genesis) -> u32 {
+    let engine = synod_consensus::engine::EngineType::named(genesis.engine.as_str());
+    engine.map_or(0, |engine| engine.messages_version())
+}
+
 /// The configuration of the network.
 #[derive(Clone, Debug)]
 pub struct NetConfig {
@@ -76,6 +82,8 @@ pub struct NetConfig {
     pub chain: String,
     /// The genesis's digest in hexadecimal. Nodes with different digests refuse each other.
     pub genesis: String,
+    /// The [`engine_version`] of the genesis. Nodes with different versions refuse each other.
+    pub engine_version: u32,
     /// The program and version to announce, such as `synod/0.1.0`.
     pub agent: String,
     /// The maximum number of connections, inbound and outbound together. A quarter is reserved for

@@ -515,6 +515,7 @@ fn net_config(
         bootstrap: config.bootstrap.clone(),
         chain: name,
         genesis,
+        engine_version: crate::net::engine_version(chain.genesis()),
         agent: concat!("synod/", env!("CARGO_PKG_VERSION")).into(),
         connections_max: config.network.connections_max,
         discover: config.network.discover,

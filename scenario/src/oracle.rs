@@ -484,7 +484,8 @@ impl Oracles {
         let records_max =
             block_records + payments + agreement_records + RECORDS_OF_STAKE + added_records;
         let records = world.net().disk(peer).len();
-        if records > records_max {
+        // Vertices are deleted only after a commit.
+        if records > records_max && run::tolerance::has_enough_leaders_after_healing(&self.plan) {
             let reason = format!(
                 "peer {} stores {records} records, at most {records_max} are allowed",
                 peer.0

@@ -84,6 +84,20 @@ impl<P: Parameters> Config<P> {
         })
     }
 
+    /// The parameters alone, for a chain whose validators are not known yet.
+    pub(super) fn without_validators<E: Addable<Params = P>>(
+        given: &EngineFields,
+    ) -> Result<Self, String> {
+        let given = Given::<E>::parse(given)?;
+        Ok(Self {
+            params: given.own,
+            validators: Arc::default(),
+            block_time: Duration::ZERO,
+            stakes: Stakes::equal(0),
+            shared: Arc::new(given.shared),
+        })
+    }
+
     /// The engine's [shared parameters](crate::engine::Engine::SHARED_PARAMS). Each call parses
     /// them, so keep the result.
     ///

@@ -31,6 +31,9 @@ impl SharedParams {
 
     /// The fields of `S`, which must all be `Option`s: a genesis has only those that are set. A
     /// field with the name of one of the engine's own parameters stays unset.
+    ///
+    /// [`Parameters::for_swarm`] of `S` gets the same random numbers as that of the engine's own
+    /// parameters. It should draw these first, and then knows them.
     pub const fn of<S: Parameters>() -> Self {
         Self {
             names: names_of::<S>,
@@ -44,8 +47,9 @@ impl SharedParams {
 /// The name of the list of the validators' stakes.
 pub(crate) const STAKES: &str = "stakes";
 
-/// The maximum number of signatures that fit into a seal, beside some data of the engine.
-const SEAL_VOTES_MAX: usize = 96;
+/// The maximum number of signatures that fit into a seal, beside the round of each validator that
+/// a DAG keeps there.
+const SEAL_VOTES_MAX: usize = 95;
 
 /// The parameters of the engine `E`, by whose they are.
 pub(super) struct Given<E: Addable> {
@@ -145,7 +149,7 @@ impl<E: Addable> Given<E> {
 
     /// See [`Parameters::for_swarm`].
     pub(super) fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
-        let mut fields = fields_of(&E::Params::for_swarm(setting, rng));
+        let mut fields = fields_of(&E::Params::for_swarm(setting, &mut rng.clone()));
         let own_names = names_of::<E::Params>();
         let shared = (E::SHARED_PARAMS.for_swarm)(setting, rng);
         fields.extend(shared.into_iter().filter(|(name, _)| !has(&own_names, name)));

@@ -75,6 +75,8 @@ pub struct EngineType {
     complete: fn(&EngineFields) -> Result<EngineFields, String>,
     check: fn(&EngineFields, usize) -> Result<Stakes, String>,
     for_swarm: fn(&SwarmSetting, &mut Rng) -> EngineFields,
+    shared_in_effect: fn(&EngineFields) -> Result<EngineFields, String>,
+    messages_version: u32,
     weighs_stakes: bool,
     oracle: fn() -> Option<Box<dyn Oracle>>,
 }
@@ -94,6 +96,10 @@ impl EngineType {
             complete: Given::<E>::complete,
             check: |given, validators| Given::<E>::parse(given)?.check(validators),
             for_swarm: Given::<E>::for_swarm,
+            shared_in_effect: |given| {
+                Ok(E::shared_in_effect(&Config::without_validators::<E>(given)?))
+            },
+            messages_version: E::MESSAGES_VERSION,
             weighs_stakes: E::WEIGHS_STAKES,
             oracle: E::oracle,
         }
@@ -162,6 +168,17 @@ impl EngineType {
     /// See [`Engine::WEIGHS_STAKES`](crate::engine::Engine::WEIGHS_STAKES).
     pub const fn weighs_stakes(&self) -> bool {
         self.weighs_stakes
+    }
+
+    /// See [`Engine::shared_in_effect`](crate::engine::Engine::shared_in_effect).
+    pub fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, EngineError> {
+        (self.shared_in_effect)(given)
+            .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
+    }
+
+    /// See [`Engine::MESSAGES_VERSION`](crate::engine::Engine::MESSAGES_VERSION).
+    pub const fn messages_version(&self) -> u32 {
+        self.messages_version
     }
 
     /// See [`Parameters::for_swarm`](super::Parameters::for_swarm).

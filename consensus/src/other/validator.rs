@@ -9,7 +9,7 @@ use core::any::Any;
 use serde::Serialize;
 use synod_ledger::{
     Amount, Block, Certificate, ConnectedBlock, Seal, SharedHeader, Signature, SignatureBatch,
-    Signatures, Tx, commit_digest, quorum,
+    Signatures, Tx, commit_digest,
 };
 use synod_machine::{Bytes, PeerId, Time, wire};
 
@@ -211,7 +211,7 @@ impl Context<'_> {
         let rules = self.chain().rules();
         self.mempool().mark_verified(block.payments());
         // A block that is decided must still be valid with the votes that decide it.
-        let votes = quorum(self.chain().genesis().engine.validators().len());
+        let votes = rule.stakes().quorum_votes_max();
         if block.header().parent != self.tip().id()
             || wire::encoded_len(&block.header().seal) + (votes + 1) * VOTE_BYTES > SEAL_BYTES_MAX
             || rule.check_without_engine(self.tree(), block.header()).is_err()

@@ -6,12 +6,11 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::OnceCell;
-use core::cmp::Reverse;
 use core::time::Duration;
 
 use synod_consensus::engine::{
     About, Adversary, Block, BlockTree, Certificate, ChainEvent, Config, Context, Description,
-    Engine, EngineState, EventOf, HeaderError, Height, Key, Oracle, Parameters, Params, Reject,
+    Engine, EngineFields, EngineState, EventOf, HeaderError, Height, Key, Oracle, Params, Reject,
     Rng, SharedHeader, SharedParams, Time, ValidatorId, seal_of,
 };
 
@@ -112,6 +111,8 @@ impl<P: Ordering> Engine for Ordered<P> {
     const ABOUT: About = P::ABOUT;
     const VOTERS_DECIDE: bool = true;
     const SHARED_PARAMS: SharedParams = SharedParams::of::<Settings<P>>();
+    /// Version 0 sent endorsements to all, and knew no collector.
+    const MESSAGES_VERSION: u32 = 1;
     const SPREADS_PAYMENTS: bool = true;
     const WEIGHS_STAKES: bool = P::WEIGHS_STAKES;
 
@@ -171,6 +172,10 @@ impl<P: Ordering> Engine for Ordered<P> {
 
     fn has_enough_leaders(config: &Self::Rule, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
         Leaders::of::<P>(config).has_run(P::LEADERS_IN_A_ROW, is_live)
+    }
+
+    fn shared_in_effect(config: &Self::Rule) -> EngineFields {
+        Settings::<P>::in_effect(config)
     }
 
     fn records_max(validators: usize) -> usize {
@@ -248,7 +253,7 @@ impl<P: Ordering> Core<P> {
             config: config.clone(),
             policy,
             leaders,
-            smallest_quorum: smallest_quorum(config),
+            smallest_quorum: config.stakes.votes_needed(&[]),
             rng: Rng::new(seed, 0, "ordering"),
             maker: Maker::new(policy.limits),
             spreading: Spreading::default(),
@@ -296,13 +301,6 @@ impl<P: Ordering> Core<P> {
 fn rounds_until_turn<P: Ordering>(policy: &Policy, leaders: &Leaders) -> u64 {
     let must_lead = P::SHAPE == Shape::Chain && policy.dissemination == Dissemination::InProposal;
     if must_lead { leaders.period() } else { 0 }
-}
-
-fn smallest_quorum<P: Parameters>(config: &Config<P>) -> usize {
-    let mut heaviest = Vec::from_iter(config.validator_ids());
-    heaviest.sort_by_key(|validator| Reverse(config.stakes.of(*validator)));
-    let is_quorum = |count: &usize| config.stakes.is_quorum(heaviest[..*count].iter().copied());
-    (1..heaviest.len()).find(is_quorum).unwrap_or(heaviest.len())
 }
 
 impl<P: Ordering> Validator<'_, '_, P> {

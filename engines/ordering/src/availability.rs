@@ -215,7 +215,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     pub(crate) fn want(&mut self, item: Item, holder: ValidatorId, urgency: Urgency) {
         let wanted = &self.core.incomplete.wanted;
-        if !self.is_missing(&item) || wanted.contains_key(&item) || usize::from(holder.0) >= self.count() {
+        if !self.is_missing(&item)
+            || wanted.contains_key(&item)
+            || usize::from(holder.0) >= self.count()
+        {
             return;
         }
         if wanted.values().filter(|request| request.holder == holder).count() >= WANTED_MAX {

@@ -6,7 +6,7 @@ use synod_consensus::engine::{Config, Rng, Stakes, ValidatorId};
 
 use crate::Ordering;
 use crate::authors::Authors;
-use crate::settings::Settings;
+use crate::settings::Policy;
 
 #[derive(Debug)]
 pub(crate) struct Leaders {
@@ -18,9 +18,8 @@ pub(crate) struct Leaders {
 
 impl Leaders {
     pub(crate) fn of<P: Ordering>(config: &Config<P::Params>) -> Self {
-        let set: Settings<P> = config.shared();
-        let rounds = set.leader_rounds.unwrap_or(P::leader_rounds(&config.params));
-        Self::new(config.validator_ids().collect(), &config.stakes, set.leader_seed, rounds)
+        let Policy { leader_rounds, leader_seed, .. } = Policy::new::<P>(config);
+        Self::new(config.validator_ids().collect(), &config.stakes, leader_seed, leader_rounds)
     }
 
     fn new(mut order: Vec<ValidatorId>, stakes: &Stakes, seed: Option<u64>, rounds: u64) -> Self {

@@ -80,7 +80,8 @@ impl<P: Ordering> Portrait<'_, P> {
 
     /// Shows these validators against a quorum. `name` is in the plural: `timeouts of round 3`.
     pub fn voters(&mut self, name: impl Display, voters: impl IntoIterator<Item = ValidatorId>) {
-        let needed = self.quorum();
+        let voters = Vec::from_iter(voters);
+        let needed = self.stakes().votes_needed(&voters);
         self.description.tally(name, voters, needed);
     }
 

@@ -7,7 +7,7 @@ use core::marker::PhantomData;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine::{Config, Parameters, Rng, SwarmSetting};
+use synod_consensus::engine::{Config, EngineFields, Parameters, Rng, SwarmSetting};
 
 use crate::batches::BatchLimits;
 use crate::{Ordering, Shape};
@@ -43,8 +43,8 @@ pub(crate) struct Settings<P> {
     dissemination: Option<Dissemination>,
     header_batches: Option<u64>,
     header_delay_ms: Option<u64>,
-    pub(crate) leader_rounds: Option<u64>,
-    pub(crate) leader_seed: Option<u64>,
+    leader_rounds: Option<u64>,
+    leader_seed: Option<u64>,
     timeouts_grow: Option<bool>,
     wait_for_disconnected: Option<bool>,
     #[serde(skip)]
@@ -60,6 +60,8 @@ pub(crate) struct Policy {
     pub(crate) batches_on_proposal: usize,
     pub(crate) header_batches: usize,
     pub(crate) header_delay: Duration,
+    pub(crate) leader_rounds: u64,
+    pub(crate) leader_seed: Option<u64>,
     pub(crate) timeouts_grow: bool,
     pub(crate) waits_for_disconnected: bool,
     pub(crate) limits: BatchLimits,
@@ -85,6 +87,8 @@ impl Policy {
             batches_on_proposal,
             header_batches: set.header_batches.map_or(usize::MAX, |count| count as usize),
             header_delay: set.header_delay_ms.map_or(usual_delay, Duration::from_millis),
+            leader_rounds: set.leader_rounds.unwrap_or(P::leader_rounds(&config.params)),
+            leader_seed: set.leader_seed,
             timeouts_grow: set.timeouts_grow.unwrap_or(true),
             waits_for_disconnected: set.wait_for_disconnected.unwrap_or(P::WAITS_FOR_DISCONNECTED),
             limits: BatchLimits::new(
@@ -118,6 +122,7 @@ impl<P: Ordering> Parameters for Settings<P> {
 
     /// Half of the runs have the defaults.
     fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
+        // These are the protocol's own parameters in the same run.
         let timeout = P::timeout(&P::Params::for_swarm(setting, rng));
         if rng.below(2) == 0 {
             return Self::default();
@@ -149,6 +154,22 @@ impl<P: Ordering> Parameters for Settings<P> {
 }
 
 impl<P: Ordering> Settings<P> {
+    /// The settings that decide what a crash costs, with the protocol's defaults.
+    pub(crate) fn in_effect(config: &Config<P::Params>) -> EngineFields {
+        let policy = Policy::new::<P>(config);
+        let dissemination = match policy.dissemination {
+            Dissemination::Acknowledged => "acknowledged",
+            Dissemination::Batches => "batches",
+            Dissemination::InProposal => "in-proposal",
+        };
+        EngineFields::from([
+            ("dissemination".into(), dissemination.into()),
+            ("leader_rounds".into(), policy.leader_rounds.into()),
+            ("timeouts_grow".into(), policy.timeouts_grow.into()),
+            ("wait_for_disconnected".into(), policy.waits_for_disconnected.into()),
+        ])
+    }
+
     /// A parameter that is set in vain, and why.
     fn without_effect(&self) -> Option<(&'static str, &'static str)> {
         let batch_delay = self.batch_delay_ms.map(|_| "batch_delay_ms");

@@ -1,7 +1,7 @@
 //! The settings of the ordering engines' leaders, timeouts and dissemination, in words. They decide
 //! what a crash costs, so a report states them even if the experiment sets none.
 
-use serde_json::Value;
+use synod_consensus::engine::EngineType;
 use synod_scenario::Scenario;
 
 use crate::grid::GridCell;
@@ -35,16 +35,15 @@ pub(super) fn sentences(summary: &Summary, cells: &[GridCell]) -> Vec<String> {
 /// `None` for an engine without such settings.
 pub(super) fn settings(scenario: &Scenario) -> Option<String> {
     let engine = scenario.chain.with_params_in_place().ok()?.engine;
-    let about = engine.about();
-    about.complete_params(&[("dissemination".to_owned(), "batches".into())].into()).ok()?;
-    let params = engine.added_params()?;
+    let mut params = engine.added_params()?.clone();
+    // They may still be the path of a file.
+    params.remove("stakes");
+    let effective = EngineType::named(engine.about().name).ok()?.shared_in_effect(&params).ok()?;
     let given = |name: &str| {
         params.iter().find(|(known, _)| known.replace('-', "_") == name).map(|(_, value)| value)
     };
     let is_random = given("leaders").is_some_and(|leaders| leaders == "random");
-    let has_two_rounds = about.name == "hotstuff" && !is_random;
-    let rounds = given("leader_rounds").and_then(Value::as_u64);
-    let rounds = match rounds.unwrap_or(if has_two_rounds { 2 } else { 1 }) {
+    let rounds = match effective.get("leader_rounds")?.as_u64()? {
         1 => "1 round".to_owned(),
         rounds => format!("{rounds} rounds"),
     };
@@ -53,10 +52,9 @@ pub(super) fn settings(scenario: &Scenario) -> Option<String> {
         (false, Some(_)) => "in a shuffled order",
         (false, None) => "in turn",
     };
-    let waits = given("wait_for_disconnected").and_then(Value::as_bool);
-    let waits = waits.unwrap_or(!["mysticeti", "snowman"].contains(&about.name));
-    let grows = given("timeouts_grow").and_then(Value::as_bool).unwrap_or(true);
-    let dissemination = given("dissemination").and_then(Value::as_str).unwrap_or("batches");
+    let waits = effective.get("wait_for_disconnected")?.as_bool()?;
+    let grows = effective.get("timeouts_grow")?.as_bool()?;
+    let dissemination = effective.get("dissemination")?.as_str()?;
     Some(format!(
         "{rounds} for each leader, {order}; a disconnected leader is {}; timeouts {}; the \
          dissemination is `{dissemination}`",

@@ -84,7 +84,7 @@ impl ProtocolNames {
                 "{VERSION_PREFIX}{}/{}/{}",
                 config.genesis,
                 config.gossip.name(),
-                messages_version(config.gossip)
+                messages_version(config)
             ),
             topics: Topic::ALL
                 .map(|topic| IdentTopic::new(format!("/synod/{chain}/{}", topic.name()))),
@@ -300,14 +300,20 @@ fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
 /// message. Version 2 had provider records without signatures. Version 3, of release e1e7bd6,
 /// gossiped decided blocks and relayed no votes. Version 5 adds `Withdraw`, which only the mesh
 /// sends, so networks with other gossip remain open to older programs.
-pub(super) const fn messages_version(gossip: GossipKind) -> &'static str {
-    match gossip {
+///
+/// An engine whose own messages have changed adds its revision, as in `4r1`.
+pub(super) fn messages_version(config: &NetConfig) -> String {
+    let version = match config.gossip {
         GossipKind::Mesh => "5",
         GossipKind::Chord
         | GossipKind::Flood
         | GossipKind::Gossipsub
         | GossipKind::Kadcast
         | GossipKind::Plumtree => "4",
+    };
+    match config.engine_version {
+        0 => version.to_owned(),
+        revision => format!("{version}r{revision}"),
     }
 }
 

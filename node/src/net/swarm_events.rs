@@ -234,7 +234,7 @@ impl Task {
                 ("other_chain", reason)
             }
             Refusal::Messages(their_value) => {
-                let own_value = messages_version(self.config.gossip);
+                let own_value = messages_version(&self.config);
                 let reason = format!(
                     "its messages have version {their_value}, ours {own_value}: run the same \
                      release on both"

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_ledger::TxId;
-use synod_machine::Time;
+use synod_machine::{PeerId, Time};
 
 use super::{LatencyHistogram, MeasureParams, ratio};
 use crate::{Acknowledged, Found, Trial};
@@ -31,6 +31,8 @@ pub(super) struct Phases {
     /// The length of each [`Phase`].
     of_payments: BTreeMap<TxId, [Duration; 4]>,
     certificate_delays: Vec<Duration>,
+    /// The times from submission until the first peer has committed.
+    first_latencies: Vec<Duration>,
 }
 
 impl Phases {
@@ -43,13 +45,21 @@ impl Phases {
     ) -> Self {
         let is_proposed = trial.chain().about().is_final();
         let mut certificate_delays = Vec::new();
+        let mut first_latencies = Vec::new();
+        let confirmed_at = |height: usize, peer: PeerId| match trial.plan.blocks_above() {
+            Some(blocks_above) => main.get(height + blocks_above)?.arrival(peer),
+            None => trial.observed().finality.at_peer(main.get(height)?, peer),
+        };
+        let first_commit = |height: usize| {
+            let decided = |peer| trial.engine_log.decided.get(&(main[height].id, peer)).copied();
+            let peers = (0..trial.plan.full_count()).map(PeerId);
+            peers.filter_map(|peer| decided(peer).or_else(|| confirmed_at(height, peer))).min()
+        };
+        let mut first_commits = BTreeMap::new();
         let phases_of = |(id, payment): (&TxId, &Acknowledged)| {
             let height = *heights.get(id)?;
             let block = main.get(height)?;
-            let confirmed = match trial.plan.blocks_above() {
-                Some(blocks_above) => main.get(height + blocks_above)?.arrival(payment.by)?,
-                None => trial.observed().finality.at_peer(block, payment.by)?,
-            };
+            let confirmed = confirmed_at(height, payment.by)?;
             let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
             let ends = match trial.engine_log.decided.get(&(block.id, payment.by)) {
                 Some(&decided) => {
@@ -61,6 +71,8 @@ impl Phases {
             // Clocks, and the rounding of a header's time, can put the end of a phase before its
             // beginning.
             let mut begin: Time = *trial.submitted_at.get(id)?;
+            let first = *first_commits.entry(height).or_insert_with(|| first_commit(height));
+            first_latencies.extend(first.map(|first| first.max(begin).since(begin)));
             let phases = ends.map(|end| {
                 let phase = end.max(begin).since(begin);
                 begin = end.max(begin);
@@ -70,7 +82,7 @@ impl Phases {
         };
         let in_window = trial.acknowledged().iter().filter(|(_, it)| params.contains(it.at));
         let of_payments = in_window.filter_map(phases_of).collect();
-        Self { of_payments, certificate_delays }
+        Self { of_payments, certificate_delays, first_latencies }
     }
 
     /// The sum of a payment's phases.
@@ -84,6 +96,12 @@ impl Phases {
             self.of_payments.values().map(|phases| phases[index].as_secs_f64()).sum::<f64>()
         });
         ratio(sums[phase as usize], sums.iter().sum())
+    }
+
+    /// The mean time from submission until the first peer has committed, in seconds.
+    pub(super) fn first_commit_latency(&self) -> Option<f64> {
+        let latencies: LatencyHistogram = self.first_latencies.iter().copied().collect();
+        Some(latencies.mean_micros()? / 1e6)
     }
 
     /// The mean time from a validator's commit until it has the certificate, in seconds.

@@ -47,6 +47,7 @@ fn formula(metric: ChainMetric) -> Formula {
         M::ClientLatencyMean => Both(|run| run.latency(run.of_clients.mean_micros())),
         M::ClientLatencyP50 => Both(|run| run.latency(run.of_clients.quantile_micros(0.5))),
         M::ClientLatencyP99 => Both(|run| run.latency(run.of_clients.quantile_micros(0.99))),
+        M::FirstCommitLatencyMean => Simulated(|run, sim| sim.first_commit_latency(run)),
         M::LatencyTheory => Simulated(|run, _| theory::latency(run.plan)),
         M::AcceptShare => Simulated(|run, sim| sim.phase_share(run, Phase::Accept)),
         M::WaitShare => Simulated(|run, sim| sim.phase_share(run, Phase::Wait)),

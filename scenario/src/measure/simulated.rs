@@ -98,6 +98,10 @@ impl<'a> SimulatedRun<'a> {
         self.phases.share(phase).ok_or_else(|| run.why_no_latency())
     }
 
+    pub(super) fn first_commit_latency(&self, run: &Run<'_>) -> Figure {
+        self.phases.first_commit_latency().ok_or_else(|| run.why_no_latency())
+    }
+
     pub(super) fn certificate_delay(&self, run: &Run<'_>) -> Figure {
         let reason = run.committed().err();
         let reason = reason.unwrap_or("no commit was observed ahead of its certificate");

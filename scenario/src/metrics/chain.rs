@@ -72,6 +72,7 @@ pub enum ChainMetric {
     ConsensusMessagesPerRound,
     ConsensusBytesPerRound,
     BlockDelayMax,
+    FirstCommitLatencyMean,
 }
 
 impl ChainMetric {
@@ -380,6 +381,14 @@ impl ChainMetric {
                 unit: Unit::Seconds,
                 better: Better::Less,
                 about: "mean time from a validator's commit until it has the block's certificate",
+            },
+            Self::FirstCommitLatencyMean => MetricSpec {
+                name: "first_commit_latency_mean",
+                title: "mean latency to the first commit",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "mean time from a transaction's submission until the first peer has \
+                        committed it",
             },
             Self::GossipReach => MetricSpec {
                 name: "gossip_reach",

@@ -18,7 +18,7 @@
 
 mod network;
 mod overlays;
-mod tolerance;
+pub(super) mod tolerance;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -11,7 +11,7 @@ use synod_scenario::measure::{measure, measure_so_far, waits};
 use synod_scenario::{Trial, Watch};
 use synod_sim::NetEvent;
 
-use crate::{ALL, engine, plan, window};
+use crate::{ALL, engine, figures, plan, window};
 
 const BUSY: &str = "links.delay = '50 ms'\nload.rate = 40.0\nload.arrivals = 'constant'";
 
@@ -115,6 +115,14 @@ fn a_commit_is_explained_by_the_messages_of_its_protocol() {
     let total: f64 = median.waits.iter().map(|wait| wait.seconds).sum();
     assert!((total - measured.figures["client_latency_p50"]).abs() < 1e-3, "{median:?}");
     assert!((measured.figures["certificate_delay"] - 0.1).abs() < 1e-3);
+}
+
+/// Jolteon's next leader commits when it has the votes, and the others learn that from its block.
+#[test]
+fn the_first_validator_commits_one_delay_before_the_others() {
+    let figures = figures(plan("jolteon", 10, 10, BUSY), 3, 8);
+    let lead = figures["client_latency_mean"] - figures["first_commit_latency_mean"];
+    assert!((lead - 0.9 * 0.05).abs() < 0.005, "{lead}");
 }
 
 #[test]

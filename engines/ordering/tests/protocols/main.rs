@@ -1,6 +1,7 @@
 //! The six ordering protocols in simulated networks. They share one program, which saves five
 //! builds of the simulator.
 
+mod adversaries;
 mod bundles;
 mod costs;
 mod dissemination;
@@ -8,6 +9,7 @@ mod faults;
 mod leaders;
 mod published;
 mod stakes;
+mod traffic;
 
 use std::collections::BTreeMap;
 use std::path::Path;

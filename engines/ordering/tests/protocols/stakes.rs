@@ -99,7 +99,7 @@ fn wrong_stakes_and_engines_that_count_votes_are_refused() {
         (chain("tendermint", "[4, 1]"), "has 2 entries, but needs one for each of 7 validators"),
         (chain("tendermint", "[4, 1, 0, 1, 1, 1, 1]"), "gives validator 2 nothing"),
         (chain("tendermint", "[0.5, -1]"), "must be a list of whole numbers"),
-        (many, "a quorum can take 125 signatures, but a block holds 96"),
+        (many, "a quorum can take 125 signatures, but a block holds 95"),
         (chain("raft", &format!("{STAKES:?}")), "gives each validator one vote"),
         (chain("snowman", "'stakes.csv'"), "gives each validator one vote"),
         (pbft.to_owned(), "gives each validator one vote"),

@@ -109,7 +109,7 @@ fn has_enough_leaders(plan: &ScenarioPlan, is_live: impl Fn(PeerId) -> bool) -> 
 
 /// Whether the engine has enough leaders in the healed network. Adversaries stay, and validators
 /// that have lost their disks retire.
-pub(super) fn has_enough_leaders_after_healing(plan: &ScenarioPlan) -> bool {
+pub(crate) fn has_enough_leaders_after_healing(plan: &ScenarioPlan) -> bool {
     let wipes = plan.actions.iter().filter(|action| matches!(action, Action::Wipe { .. }));
     let wiped: BTreeSet<PeerId> = wipes.flat_map(Action::peers).collect();
     has_enough_leaders(plan, |peer| !plan.adversaries.contains_key(&peer) && !wiped.contains(&peer))
