@@ -127,8 +127,8 @@ pub struct Target {
     pub name: String,
     /// Its API.
     pub client: Client,
-    /// See [`Candidate::is_producer`].
-    is_producer: bool,
+    /// See [`Candidate::weight`].
+    weight: u64,
     site: Option<Site>,
 }
 
@@ -138,7 +138,7 @@ impl Target {
         Self {
             name: name.to_owned(),
             client: Client::with_timeout(address, REQUEST_TIMEOUT),
-            is_producer: false,
+            weight: 0,
             site: None,
         }
     }
@@ -150,9 +150,9 @@ impl Target {
             machine: machine.to_owned(),
             peer: index,
         });
-        let Candidate { name, is_producer, .. } = network.candidate(index);
+        let Candidate { name, weight, .. } = network.candidate(index);
         let client = network.client_with_timeout(index, REQUEST_TIMEOUT);
-        Self { name, client, is_producer, site }
+        Self { name, client, weight, site }
     }
 
     /// All full peers of a network, but for those on failed machines. Light peers have no UTXO set
@@ -286,8 +286,8 @@ async fn unless_stopped<T>(
 /// The target whose chain the load follows at first.
 async fn witness_of(targets: &[Target]) -> Result<ReachablePeer, LocalnetError> {
     let mut candidates = Vec::new();
-    for Target { name, client, is_producer, .. } in targets.iter().cloned() {
-        candidates.push(Candidate { name, client, is_producer });
+    for Target { name, client, weight, .. } in targets.iter().cloned() {
+        candidates.push(Candidate { name, client, weight });
     }
     witness::choose(candidates).await
 }

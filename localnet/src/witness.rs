@@ -28,8 +28,8 @@ use crate::status::SafetyViolation;
 pub(crate) struct Candidate {
     pub(crate) name: String,
     pub(crate) client: Client,
-    /// Whether it is a validator, or a full peer of a chain without validators.
-    pub(crate) is_producer: bool,
+    /// A validator's stake, 1 for a full peer of a chain without validators, and otherwise 0.
+    pub(crate) weight: u64,
 }
 
 /// What a witness knows of the peers among which it was chosen.
@@ -72,7 +72,9 @@ impl Network {
             validators => validators,
         };
         let name = self.peers()[index].name.clone();
-        Candidate { name, client: self.client(index), is_producer: index < producers }
+        let stake = settings.params.get("stakes").and_then(|all| all.get(index)?.as_u64());
+        let weight = if index < producers { stake.unwrap_or(1) } else { 0 };
+        Candidate { name, client: self.client(index), weight }
     }
 }
 
@@ -82,7 +84,7 @@ pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, 
     let sides = sides(&answers);
     let mut standings = Vec::new();
     for side in &sides {
-        let producers = side.iter().filter(|index| answers[**index].is_producer).count();
+        let producers = side.iter().map(|index| u128::from(answers[*index].weight)).sum();
         standings.extend(side.iter().map(|&index| {
             let status = &answers[index].peer.status;
             let has_neighbours = status.peers > 0;
@@ -178,7 +180,7 @@ pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<Reacha
 /// A candidate that has answered.
 struct Answer {
     peer: ReachablePeer,
-    is_producer: bool,
+    weight: u64,
     /// The ids of the peers to or from which a fault stops all messages.
     cut: BTreeSet<String>,
 }
@@ -215,12 +217,12 @@ async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError>
 const ANSWER_SPREAD_MAX: Duration = Duration::from_secs(2);
 
 async fn ask(index: usize, candidate: &Candidate) -> Result<(usize, Answer), LocalnetError> {
-    let Candidate { name, client, is_producer } = candidate.clone();
+    let Candidate { name, client, weight } = candidate.clone();
     let peer = ReachablePeer::reach(name, client).await?;
     // A node that takes no faults has none.
     let faults = peer.client.faults().await.unwrap_or_default();
     let cut = [faults.cut, faults.lost_to, faults.lost_from].into_iter().flatten().collect();
-    Ok((index, Answer { peer, is_producer, cut }))
+    Ok((index, Answer { peer, weight, cut }))
 }
 
 fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
@@ -233,8 +235,8 @@ fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
 struct Standing {
     index: usize,
     chain: ChainRank,
-    /// The number of block producers on its side.
-    producers: usize,
+    /// The weight of the block producers on its side.
+    producers: u128,
     has_neighbours: bool,
 }
 

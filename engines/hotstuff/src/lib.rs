@@ -75,7 +75,6 @@ impl Ordering for HotStuff {
     };
     const SHAPE: Shape = Shape::Chain;
     const WEIGHS_STAKES: bool = true;
-    const LEADERS_IN_A_ROW: u64 = 4;
 
     type Params = HotStuffParams;
     type Message = Message;
@@ -88,6 +87,11 @@ impl Ordering for HotStuff {
 
     fn leader_rounds(params: &HotStuffParams) -> u64 {
         if params.leaders == Leaders::InTurn { 2 } else { 1 }
+    }
+
+    /// Random leaders form every row in the end.
+    fn leaders_in_a_row(params: &HotStuffParams) -> u64 {
+        if params.leaders == Leaders::InTurn { 4 } else { 1 }
     }
 
     fn restore(_: &HotStuffParams, mut records: Vec<State>) -> Self {

@@ -83,7 +83,6 @@ impl Ordering for Jolteon {
     };
     const SHAPE: Shape = Shape::Chain;
     const WEIGHS_STAKES: bool = true;
-    const LEADERS_IN_A_ROW: u64 = 3;
 
     type Params = TimeoutParams;
     type Message = Message;
@@ -92,6 +91,10 @@ impl Ordering for Jolteon {
 
     fn timeout(params: &TimeoutParams) -> Duration {
         params.timeout()
+    }
+
+    fn leaders_in_a_row(_: &TimeoutParams) -> u64 {
+        3
     }
 
     fn restore(_: &TimeoutParams, mut records: Vec<State>) -> Self {

@@ -171,7 +171,7 @@ impl<P: Ordering> Engine for Ordered<P> {
     }
 
     fn has_enough_leaders(config: &Self::Rule, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
-        Leaders::of::<P>(config).has_run(P::LEADERS_IN_A_ROW, is_live)
+        Leaders::of::<P>(config).has_run(P::leaders_in_a_row(&config.params), is_live)
     }
 
     fn shared_in_effect(config: &Self::Rule) -> EngineFields {
@@ -316,10 +316,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
                 self.core.no_headers_until = self.host.now + self.core.pacemaker.base / 4;
                 self.host.request_headers();
             }
-            Message::Acknowledgement(id) => self.on_acknowledgement(from, id),
-            Message::Available(ids) => self.on_available(from, &ids)?,
+            Message::BatchAcknowledgement(id) => self.on_acknowledgement(from, id),
+            Message::BatchAvailable(ids) => self.on_available(from, &ids)?,
             Message::Batch(batch) => self.on_batch(from, batch)?,
-            Message::Certified(certificate) => self.on_certified(certificate)?,
+            Message::EndorsedBlock(certificate) => self.on_certified(certificate)?,
             Message::Endorsement(endorsements) => self.on_endorsements(from, &endorsements)?,
             Message::Fetch(_, items) if items.len() > WANTED_MAX => return Err(Reject::TooMany),
             Message::Fetch(height, items) => self.on_fetch(from, height, &items),
@@ -328,8 +328,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
                 self.core.has_news = true;
                 protocol.on_message(from, message, self)?;
             }
-            Message::Ready(round) => self.on_ready(from, round)?,
-            Message::Uncertified(endorsements) => self.on_uncertified(from, &endorsements)?,
+            Message::TurnRequest(round) => self.on_ready(from, round)?,
+            Message::LateEndorsement(endorsements) => self.on_uncertified(from, &endorsements)?,
             Message::Waiting(_, ids) if ids.len() > NAMED_MAX => return Err(Reject::TooMany),
             Message::Waiting(height, ids) => self.on_waiting(from, height, ids),
         }

@@ -128,7 +128,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     pub(crate) fn accept_batch(&mut self, from: ValidatorId, id: BatchId, is_wanted: bool) -> bool {
         let needs_quorum = self.core.policy.dissemination == Dissemination::Acknowledged;
         if needs_quorum {
-            self.host.send(from, MessageOf::<P>::Acknowledgement(id));
+            self.host.send(from, MessageOf::<P>::BatchAcknowledgement(id));
         }
         let is_announced = self.core.spreading.announced.remove(&id).is_some();
         is_announced || P::SHAPE == Shape::Chain && (is_wanted || !needs_quorum)
@@ -190,7 +190,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         if P::SHAPE == Shape::Dag && has_committed {
             let overdue = Vec::from_iter(self.core.batches.own_overdue().take(ANNOUNCED_MAX));
             if !overdue.is_empty() {
-                self.host.broadcast(MessageOf::<P>::Available(overdue));
+                self.host.broadcast(MessageOf::<P>::BatchAvailable(overdue));
             }
         }
     }
@@ -232,7 +232,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.batches.open_up(id);
         self.on_proposable();
         if P::SHAPE == Shape::Chain {
-            self.host.broadcast(MessageOf::<P>::Available(Vec::from([id])));
+            self.host.broadcast(MessageOf::<P>::BatchAvailable(Vec::from([id])));
         }
     }
 
@@ -247,7 +247,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let spreading = &mut self.core.spreading;
         if P::SHAPE == Shape::Chain && spreading.ready_ticks.is_none() {
             spreading.ready_ticks = Some(0);
-            self.host.broadcast(MessageOf::<P>::Ready(spreading.last_proposed_round));
+            self.host.broadcast(MessageOf::<P>::TurnRequest(spreading.last_proposed_round));
             self.core.pacemaker.on_fruit();
         }
     }

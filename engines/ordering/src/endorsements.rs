@@ -165,7 +165,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             }
         }
         for part in overdue.chunks(ENDORSEMENTS_MAX) {
-            self.host.broadcast(MessageOf::<P>::Uncertified(part.into()));
+            self.host.broadcast(MessageOf::<P>::LateEndorsement(part.into()));
         }
         self.core.endorsements.is_timer_set = false;
         self.set_endorsement_timer();
@@ -211,7 +211,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
         if let Some(certificate) = collection.certificate.as_ref().filter(|_| collection.is_owed) {
             collection.is_owed = false;
-            self.host.broadcast(MessageOf::<P>::Certified(certificate.clone()));
+            self.host.broadcast(MessageOf::<P>::EndorsedBlock(certificate.clone()));
         }
         if P::IS_PROBABILISTIC {
             self.report_conflict(height);

@@ -74,9 +74,6 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
     const IS_PACED: bool = false;
     /// The default of the parameter `wait_for_disconnected`.
     const WAITS_FOR_DISCONNECTED: bool = true;
-    /// How many turns in a row must have live leaders for a commit. The swarm demands liveness only
-    /// where they do.
-    const LEADERS_IN_A_ROW: u64 = 1;
 
     /// Its parameters, such as [`TimeoutParams`].
     type Params: Parameters;
@@ -93,6 +90,12 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
     /// The default of the parameter `leader_rounds`: for how many [turns](Validator::in_turn) in a
     /// row a validator leads.
     fn leader_rounds(_: &Self::Params) -> u64 {
+        1
+    }
+
+    /// How many [turns](Validator::in_turn) in a row must have live leaders for a commit. The swarm
+    /// demands liveness only where they do.
+    fn leaders_in_a_row(_: &Self::Params) -> u64 {
         1
     }
 

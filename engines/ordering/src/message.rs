@@ -12,7 +12,8 @@ use crate::batches::{Batch, BatchId};
 use crate::endorsements::{Certified, Endorsement};
 use crate::{Ordering, Vertex};
 
-/// A message between validators.
+/// A message between validators. Its kinds share the counters with those of the protocol, so
+/// they avoid words that a paper may use, such as `ready`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Message<M, D: Serialize> {
@@ -31,15 +32,15 @@ pub enum Message<M, D: Serialize> {
     /// The sender, whose tip has this height, has waited for a commit for long, with these batches.
     Waiting(Height, Vec<BatchId>),
     /// The sender has this batch of the receiver.
-    Acknowledgement(BatchId),
+    BatchAcknowledgement(BatchId),
     /// Any validator may propose these batches of the sender.
-    Available(Vec<BatchId>),
+    BatchAvailable(Vec<BatchId>),
     /// The certificate of a block, from its collector.
-    Certified(Certified),
+    EndorsedBlock(Certified),
     /// The sender has payments for its next proposal. Its last one was in this round.
-    Ready(u64),
+    TurnRequest(u64),
     /// The sender has executed these blocks, and no certificate has come.
-    Uncertified(Arc<[Endorsement]>),
+    LateEndorsement(Arc<[Endorsement]>),
 }
 
 pub(crate) type MessageOf<P> = Message<<P as Ordering>::Message, <P as Ordering>::Data>;

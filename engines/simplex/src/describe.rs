@@ -23,7 +23,11 @@ pub(crate) fn validator(it: &Simplex, portrait: &mut Portrait<'_, Simplex>) {
     portrait.tally(format_args!("votes to finalize {}", notarized.round), &it.votes, ballot);
     portrait.mark(notarized, "notarized");
     if portrait.committed().contains(&known.finalized()) {
-        let reason = format!("{} validators have voted to finalize it", portrait.quorum());
+        let reason = if portrait.stakes().are_equal() {
+            format!("{} validators have voted to finalize it", portrait.quorum())
+        } else {
+            "more than two thirds of the stake have voted to finalize it".into()
+        };
         portrait.explain(known.finalized(), reason, []);
     }
 }

@@ -122,7 +122,7 @@ impl PeerSelection {
         self.draw_with_roles(peers, seed, field)
     }
 
-    /// Like [`Self::draw`], but a random selection passes over the peers that are no validators.
+    /// Like [`Self::draw`], but a random selection is a count or a share of the validators.
     pub(super) fn draw_validators(
         &self,
         peers: u32,
@@ -131,15 +131,17 @@ impl PeerSelection {
         field: &str,
     ) -> Result<Vec<PeerId>, ScenarioError> {
         let drawn = self.draw(peers, seed, field)?;
-        let (Self::Count { group, .. } | Self::Share { group, .. }) = self else {
-            return Ok(drawn);
+        let (count, group) = match self {
+            Self::All | Self::Listed(_) => return Ok(drawn),
+            Self::Count { count, group } => (*count, group),
+            Self::Share { share, group } => ((f64::from(validators) * share).round() as u32, group),
         };
-        if drawn.len() > validators as usize {
+        if count > validators {
             let expected = format!("at most {validators}, the number of validators");
-            return Err(ScenarioError::field(field, expected, drawn.len()));
+            return Err(ScenarioError::field(field, expected, count));
         }
         let order = order(peers, seed, group).into_iter().filter(|peer| peer.0 < validators);
-        Ok(Vec::from_iter(BTreeSet::from_iter(order.take(drawn.len()))))
+        Ok(Vec::from_iter(BTreeSet::from_iter(order.take(count as usize))))
     }
 
     /// Like [`Self::draw`]. Roles become the ids that [stand for them](by_role).

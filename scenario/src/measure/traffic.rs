@@ -39,14 +39,14 @@ pub(crate) fn is_sent_per_transaction(kind: &str) -> bool {
 fn purpose_of(engine: &About, kind: &str) -> Purpose {
     match kind {
         _ if engine.votes.contains(&kind) => Purpose::Consensus,
-        "acknowledgement" | "available" | "batch" | "client" | "get_payments"
-        | "gossipsub_payment" | "payments" | "pool" | "push_payment" | "ready" | "reply"
+        "batch_acknowledgement" | "batch_available" | "batch" | "client" | "get_payments"
+        | "gossipsub_payment" | "payments" | "pool" | "push_payment" | "turn_request" | "reply"
         | "request" => Purpose::Payments,
         "announce_block" | "announce_header" | "block" | "block_payments" | "compact_block"
         | "decided" | "fetched" | "fetch" | "get_block" | "get_block_payments" | "get_blocks"
         | "get_headers" | "gossipsub_block" | "headers" | "missing" | "padded_block"
         | "push_block" | "relay_block" => Purpose::Blocks,
-        "certified" | "endorsement" | "uncertified" => Purpose::Endorsements,
+        "endorsed_block" | "endorsement" | "late_endorsement" => Purpose::Endorsements,
         "ahead" | "waiting" => Purpose::Upkeep,
         _ if engine.has_message_kind(kind) => Purpose::Consensus,
         // pBFT's answer to `fetch`.

@@ -279,6 +279,9 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
         ("state transfers", received("block") + received("decided")),
         ("view changes", observed.view.0),
     ]);
+    if !tolerance::has_enough_leaders_after_healing(trial.scenario_plan()) {
+        met.insert("too few leaders for liveness", 1);
+    }
     met.extend(&trial.engine_log.counts);
     met.extend(overlays::counts(world));
     met

@@ -57,7 +57,7 @@ fn a_block_takes_one_endorsement_and_one_certificate_for_each_other_validator() 
     let peer = world.net().protocol(synod_machine::PeerId(0)).expect("it is up");
     let expected = 6 * peer.replica().state().height().0;
     let traffic = &world.net().counters().traffic;
-    let sent = ["endorsement", "certified", "uncertified"].map(|it| traffic.of(it).sent.messages);
+    let sent = ["endorsement", "endorsed_block", "late_endorsement"].map(|it| traffic.of(it).sent.messages);
     assert_eq!(sent, [expected, expected, 0]);
 }
 
@@ -66,7 +66,7 @@ fn blocks_get_their_certificates_if_messages_of_collectors_are_lost() {
     let fields = "links.delay = '20 ms'\nlinks.loss = 0.1\nload.rate = 20.0\nload.until = '8 s'";
     let mut world = Trial::world(plan("mysticeti", 4, 30, fields));
     world.run(Time::from_secs(30), u64::MAX);
-    assert!(world.net().counters().traffic.of("uncertified").sent.messages > 0);
+    assert!(world.net().counters().traffic.of("late_endorsement").sent.messages > 0);
     for peer in (0..4).map(synod_machine::PeerId) {
         assert!(world.net().protocol(peer).expect("it is up").replica().mempool().is_empty());
     }
