@@ -43,6 +43,7 @@ pub(crate) fn message(message: &Message) -> String {
     match message {
         Message::Certificate(certificate) => format!("round {}", certificate.round()),
         Message::GetCertificates(headers) => format!("{} missing", headers.len()),
+        Message::RequestedCertificates(all) => format!("{} certificates", all.len()),
         Message::Vertex(header) => {
             format!("round {}, {} edges", header.round, header.parents.len())
         }

@@ -63,6 +63,8 @@ pub enum Message {
     Vertex(Vertex),
     /// The sender stores the receiver's header, and has signed no other of that round.
     Vote(Vote),
+    /// The answer to [`GetCertificates`](Self::GetCertificates).
+    RequestedCertificates(Vec<Quorum>),
 }
 
 impl Ordering for Bullshark {
@@ -116,22 +118,22 @@ impl Ordering for Bullshark {
         cx: &mut Cx<'_, '_>,
     ) -> Result<(), Reject> {
         match message {
-            Message::Certificate(certificate) => {
-                let header = certificate.statement;
-                if !self.is_certified(header, cx) {
-                    certificate.check_quorum(cx)?;
-                    cx.report_common("certificate", header.round, header.author, Some(header));
-                    self.certificates.insert(header, certificate);
-                    self.missing.push(header);
-                }
-            }
+            Message::Certificate(certificate) => self.on_certificate(certificate, cx)?,
             Message::GetCertificates(headers) if headers.len() > cx.count() => {
                 return Err(Reject::TooMany);
             }
             Message::GetCertificates(headers) => {
-                for certificate in headers.iter().filter_map(|it| self.certificates.get(it)) {
-                    cx.send(from, Message::Certificate(certificate.clone()));
+                let known = headers.iter().filter_map(|it| self.certificates.get(it));
+                let known = Vec::from_iter(known.cloned());
+                if !known.is_empty() {
+                    cx.send(from, Message::RequestedCertificates(known));
                 }
+            }
+            Message::RequestedCertificates(all) if all.len() > cx.count() => {
+                return Err(Reject::TooMany);
+            }
+            Message::RequestedCertificates(all) => {
+                all.into_iter().try_for_each(|it| self.on_certificate(it, cx))?;
             }
             Message::Vertex(header) => {
                 cx.receive(from, &header)?;
@@ -205,6 +207,17 @@ impl Bullshark {
         self.last = header.reference();
         cx.save(0, Record::Header(self.last, certificates));
         cx.broadcast(Message::Vertex(header));
+    }
+
+    fn on_certificate(&mut self, certificate: Quorum, cx: &mut Cx<'_, '_>) -> Result<(), Reject> {
+        let header = certificate.statement;
+        if !self.is_certified(header, cx) {
+            certificate.check_quorum(cx)?;
+            cx.report_common("certificate", header.round, header.author, Some(header));
+            self.certificates.insert(header, certificate);
+            self.missing.push(header);
+        }
+        Ok(())
     }
 
     fn on_header(&mut self, header: &Vertex, cx: &mut Cx<'_, '_>) {

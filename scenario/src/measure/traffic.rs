@@ -39,8 +39,17 @@ pub(crate) fn is_sent_per_transaction(kind: &str) -> bool {
 fn purpose_of(engine: &About, kind: &str) -> Purpose {
     match kind {
         _ if engine.votes.contains(&kind) => Purpose::Consensus,
-        "batch_acknowledgement" | "batch_available" | "batch" | "client" | "get_payments"
-        | "gossipsub_payment" | "payments" | "pool" | "push_payment" | "turn_request" | "reply"
+        "batch_acknowledgement"
+        | "batch_available"
+        | "batch"
+        | "client"
+        | "get_payments"
+        | "gossipsub_payment"
+        | "payments"
+        | "pool"
+        | "push_payment"
+        | "turn_request"
+        | "reply"
         | "request" => Purpose::Payments,
         "announce_block" | "announce_header" | "block" | "block_payments" | "compact_block"
         | "decided" | "fetched" | "fetch" | "get_block" | "get_block_payments" | "get_blocks"

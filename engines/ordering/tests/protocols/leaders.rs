@@ -57,7 +57,8 @@ fn a_block_takes_one_endorsement_and_one_certificate_for_each_other_validator() 
     let peer = world.net().protocol(synod_machine::PeerId(0)).expect("it is up");
     let expected = 6 * peer.replica().state().height().0;
     let traffic = &world.net().counters().traffic;
-    let sent = ["endorsement", "endorsed_block", "late_endorsement"].map(|it| traffic.of(it).sent.messages);
+    let sent = ["endorsement", "endorsed_block", "late_endorsement"]
+        .map(|it| traffic.of(it).sent.messages);
     assert_eq!(sent, [expected, expected, 0]);
 }
 
