@@ -119,7 +119,7 @@ fn a_report_states_the_settings_of_leaders_whether_they_are_set_or_not() {
         "Leaders and timeouts: 1 round for each leader, in a shuffled order; a disconnected leader \
          is waited for; timeouts do not grow; the dissemination is `acknowledged`."
     );
-    let only = "peers=10 crashed=0 silent=0 engine=pbft,raft,hotstuff,mysticeti";
+    let only = "peers=10 crashed=0 silent=0 engine=pbft,hotstuff,mysticeti";
     let expected = [
         "Leaders and timeouts with hotstuff: 2 rounds for each leader, in turn; a disconnected \
          leader is waited for; timeouts grow; the dissemination is `batches`.",

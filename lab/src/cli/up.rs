@@ -10,7 +10,7 @@ use nix::sys::signal::{Signal, raise};
 use serde::Serialize;
 use synod_consensus::PaymentRoute;
 use synod_consensus::adversary::Behaviour;
-use synod_consensus::engine::Makers;
+use synod_consensus::engine::{EngineType, Makers};
 use synod_experiment::escape;
 use synod_ledger::{Amount, BlockId, EngineFields, Height, Lottery};
 use synod_localnet::LocalnetError;
@@ -369,7 +369,8 @@ impl UpArgs {
     fn read_stakes(&mut self, from_file: Option<&mut Settings>) -> Result<(), CommandError> {
         // A stored network has an engine that is not known yet.
         let consensus = self.consensus.or(from_file.as_ref().map(|settings| settings.consensus));
-        let weighs_stakes = |it| matches!(it, Consensus::Other(engine) if engine.weighs_stakes());
+        let weighs_stakes =
+            |it: Consensus| EngineType::named(it.about().name).is_ok_and(EngineType::weighs_stakes);
         if !consensus.is_none_or(weighs_stakes) {
             return Ok(());
         }

@@ -114,7 +114,9 @@ fn a_commit_is_explained_by_the_messages_of_its_protocol() {
     assert_eq!(kinds, ["batch", "proposal", "notarize", "finalize"]);
     let total: f64 = median.waits.iter().map(|wait| wait.seconds).sum();
     assert!((total - measured.figures["client_latency_p50"]).abs() < 1e-3, "{median:?}");
-    assert!((measured.figures["certificate_delay"] - 0.1).abs() < 1e-3);
+    // One of the seven is the collector, which has the certificate a delay earlier.
+    let delay = measured.figures["certificate_delay"];
+    assert!((0.085..0.101).contains(&delay), "{delay}");
 }
 
 /// Jolteon's next leader commits when it has the votes, and the others learn that from its block.
