@@ -34,6 +34,9 @@ const AWAKE_TICKS: u32 = 6;
 const REMINDER_TICKS: u32 = 3;
 /// How many batches it then names.
 const NAMED_MAX: usize = 4;
+/// A validator that is behind downloads blocks only if it has made none for this many timeouts.
+/// Until then it is only late, and the blocks would repeat the batches that are on their way.
+const STUCK_TIMEOUTS: u32 = 2;
 
 /// The vertices and batches of the rounds between two blocks, and of a stretch without commits.
 const RECORDS_PER_VALIDATOR: usize = 256;
@@ -76,7 +79,8 @@ pub(crate) struct Core<P: Ordering> {
     at_tick: Option<Progress>,
     /// For how many ticks in a row this validator has waited.
     waited_ticks: u32,
-    /// Many validators say that they are ahead, but one request is enough.
+    /// See [`STUCK_TIMEOUTS`]. Also, many validators say that they are ahead, but one request is
+    /// enough.
     no_headers_until: Time,
 }
 
@@ -449,6 +453,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         if let Some(block) = self.next_certified() {
             debug_assert!(self.is_certified(&block), "a validator must verify each endorsement");
             self.host.add_block(block);
+            self.core.no_headers_until = self.host.now + self.core.pacemaker.base * STUCK_TIMEOUTS;
         }
         self.core.pacemaker.set_running(self.core.has_work, self.host);
         let is_busy = self.core.is_commit_awaited()

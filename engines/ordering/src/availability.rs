@@ -26,8 +26,6 @@ pub(crate) const WANTED_MAX: usize = 256;
 const ATTEMPTS_MAX: u32 = 7;
 /// A missing vertex is usually on its way, and so is first requested after this part of a timeout.
 const PATIENCE_PARTS: u32 = 16;
-/// The same for a batch, which may wait in a busy uplink. A second copy would make that worse.
-const BATCH_PATIENCE_PARTS: u32 = 2;
 
 /// Something that can be fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -145,7 +143,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// While an uplink delivers batches, the later ones are more likely in its queue than lost.
     fn on_wanted_batch(&mut self, done: &Request) {
-        let patient_until = self.host.now + self.core.pacemaker.base / BATCH_PATIENCE_PARTS;
+        let patient_until = self.host.now + self.core.pacemaker.patience();
         let mut has_room = true;
         for (item, other) in &mut self.core.incomplete.wanted {
             if other.holder == done.holder && matches!(item, Item::Batch(_)) {
@@ -309,7 +307,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     fn patience(&self, item: Item, urgency: Urgency) -> Duration {
         match (urgency, item) {
             (Urgency::Now, _) => Duration::ZERO,
-            (Urgency::Patient, Item::Batch(_)) => self.core.pacemaker.base / BATCH_PATIENCE_PARTS,
+            (Urgency::Patient, Item::Batch(_)) => self.core.pacemaker.patience(),
             (Urgency::Patient, Item::Vertex(_)) => self.core.pacemaker.base / PATIENCE_PARTS,
         }
     }

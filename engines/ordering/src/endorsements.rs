@@ -23,8 +23,6 @@ use crate::{Ordering, Validator};
 
 /// The most endorsements of a message.
 const ENDORSEMENTS_MAX: usize = 8;
-/// A collector has this part of a timeout, which must cover a round trip.
-const PATIENCE_PARTS: u32 = 2;
 
 /// A validator's signature of a block that it has executed.
 #[derive(Clone, Serialize, Deserialize)]
@@ -83,7 +81,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             endorsements.own.push_front(own.clone());
             let collection = endorsements.heights.entry(height).or_default();
             collection.is_owed = collector == self.me;
-            collection.due = Some(self.host.now + self.core.pacemaker.base / PATIENCE_PARTS);
+            collection.due = Some(self.host.now + self.core.pacemaker.patience());
             self.collect(self.me, &own);
             if collector != self.me {
                 let to = Some(collector).filter(|collector| self.is_connected(*collector));

@@ -76,7 +76,10 @@ pub(crate) struct Pacemaker {
     fruitless_since: Option<Time>,
     /// How long after the timer's start the last messages are repeated next.
     repeat_after: Duration,
-    is_running: bool,
+    /// When the timer was started, while it runs.
+    started: Option<Time>,
+    /// A moving mean of the length of rounds without a timeout.
+    usual_round: Duration,
 }
 
 impl Pacemaker {
@@ -90,11 +93,20 @@ impl Pacemaker {
         self.round
     }
 
+    /// After this time, a message is taken for lost. On busy links, a second copy would only add to
+    /// the queues, so this follows the length of rounds as TCP's timer follows the round trip.
+    pub(crate) fn patience(&self) -> Duration {
+        (self.usual_round * 3).clamp(self.base / 2, self.base)
+    }
+
     pub(crate) const fn is_resting(&self) -> bool {
         self.fruitless_rounds > self.fruitless_rounds_max
     }
 
     pub(crate) fn enter(&mut self, round: u64, cx: &mut Context<'_>) {
+        if let Some(started) = self.started.filter(|_| self.timeouts == 0) {
+            self.usual_round = (self.usual_round * 3 + cx.now.since(started).min(self.base)) / 4;
+        }
         self.round = round;
         self.needed = None;
         self.timeouts = 0;
@@ -127,22 +139,26 @@ impl Pacemaker {
         self.failures /= 2;
     }
 
-    pub(crate) const fn on_timer(&mut self) {
+    pub(crate) fn on_timer(&mut self) {
+        // The cause may be losses, which repeats would have made up for.
+        self.usual_round = self.usual_round * 7 / 8;
         self.failures += (self.timeouts == 0) as u32;
         self.timeouts = self.timeouts.saturating_add(1);
-        self.is_running = false;
+        self.started = None;
     }
 
     pub(crate) fn set_running(&mut self, is_running: bool, cx: &mut Context<'_>) {
-        match (core::mem::replace(&mut self.is_running, is_running), is_running) {
+        match (self.started.is_some(), is_running) {
             (false, true) => {
+                self.started = Some(cx.now);
                 cx.set_timer(Timer::Round, cx.now + self.wait());
-                if self.timeouts == 0 {
-                    self.repeat_after = self.base / 2;
+                if self.timeouts == 0 && self.patience() < self.wait() {
+                    self.repeat_after = self.patience();
                     cx.set_timer(Timer::Repeat, cx.now + self.repeat_after);
                 }
             }
             (true, false) => {
+                self.started = None;
                 cx.cancel_timer(Timer::Round);
                 cx.cancel_timer(Timer::Repeat);
             }
