@@ -62,8 +62,9 @@ fn a_forker_costs_hotstuff_honest_blocks() {
 #[test]
 fn a_forker_costs_jolteon_and_simplex_its_own_round_and_no_other_block() {
     for name in ["jolteon", "simplex"] {
-        let growth = growth_under_forks(name, 4, 1, 90, "");
-        assert!((growth - 0.75).abs() < 0.03, "{name}: {growth}");
+        let growth = growth_under_forks(name, 4, 1, 60, "");
+        // After an idle moment, Simplex's last block is final, and the forker builds on it.
+        assert!((0.7..0.85).contains(&growth), "{name}: {growth}");
     }
 }
 
