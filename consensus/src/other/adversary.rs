@@ -54,9 +54,10 @@ pub(super) fn all<E: Addable>() -> Vec<(&'static str, Box<dyn Adversary<E>>)> {
     stock.into_iter().chain(E::adversaries()).collect()
 }
 
-/// The adversary of a validator, if it has one. An adversary's messages leave in another order,
-/// whatever it does. So a name that the engine lacks gets a harmless one, with which tests compare
-/// the others.
+/// The adversary of a validator, if it has one.
+///
+/// An unknown name gives `Harmless`. Tests use that as their baseline, because merely wrapping a
+/// validator changes the order of its messages.
 pub(super) fn of<E: Addable>(behaviour: Behaviour) -> Option<Box<dyn Adversary<E>>> {
     match all::<E>().into_iter().find(|(name, _)| *name == behaviour.name()) {
         Some((_, adversary)) => Some(adversary),

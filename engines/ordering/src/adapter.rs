@@ -411,7 +411,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let pace = Pace {
             is_stuck: is_ordering_stuck || is_chain_stuck,
             round: core.dag.decided().leader.round,
-            // In an idle network, nobody waits for a turn.
+            // No rounds pass in an idle network, so waiting for a turn would never end.
             rounds_until_turn: if core.is_commit_awaited() { core.rounds_until_turn() } else { 0 },
         };
         core.maker.on_tick(pace, &core.batches, self.host);
