@@ -392,7 +392,7 @@
     return [how.isFromZero && floor === 0 ? 0 : floor - room, ceiling + room];
   }
 
-  // Draws the points and their confidence intervals. Points at the same position are placed side by side, so that none hides another.
+  // Draws the points and their confidence intervals. Points of one category are placed side by side. On a numeric axis they stay at their value.
   function drawIntervals(plot, lines, how, { isAbove, colorOf, fillOf, shapeOf }) {
     const { ctx, bbox } = plot;
     const ratio = window.devicePixelRatio || 1;
@@ -401,7 +401,7 @@
     ctx.beginPath();
     ctx.rect(bbox.left - 4 * ratio, bbox.top - 4 * ratio, bbox.width + 8 * ratio, bbox.height + 8 * ratio);
     ctx.clip();
-    const step = Math.min((how.isNumeric ? 5 : 14) * ratio, (how.isNumeric ? 40 * ratio : Infinity) / lines.all.length, (0.7 * bbox.width) / lines.xs.length / lines.all.length);
+    const step = how.isNumeric ? 0 : Math.min(14 * ratio, (0.7 * bbox.width) / lines.xs.length / lines.all.length);
     lines.all.forEach((line, number) => {
       if (!plot.series[number + 1].show) return;
       ctx.strokeStyle = colorOf(line);

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_experiment::answer::Answer;
 use synod_experiment::page;
 use synod_experiment::summary::{
     Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary,
@@ -82,7 +83,7 @@ fn summary(place: Platform, suffix: &str) -> Summary {
         place,
         repetitions: 5,
         doubt: 0.05,
-        answer: Default::default(),
+        answer: answer(&name),
         axes: vec![
             Axis {
                 name: name("peers"),
@@ -100,6 +101,17 @@ fn summary(place: Platform, suffix: &str) -> Summary {
         growths: growths(&name),
         failures: failures(place, &name),
         cells,
+    }
+}
+
+/// Asks for figures with curves and with dots.
+fn answer(name: &impl Fn(&str) -> String) -> Answer {
+    let plots = |axis| ["delay_p50_ms", "copies_per_message"].map(|it| (name(it), name(axis)));
+    Answer {
+        compared: Some(name("gossip")),
+        reference: vec!["100".into(), name(GOSSIPS[0]), LOSSES[0].into()],
+        plots: ["peers", "gossip"].map(plots).concat(),
+        ..Answer::default()
     }
 }
 

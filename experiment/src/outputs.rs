@@ -41,11 +41,13 @@ pub fn write_results(
     )?;
     folder.write("notebook.ipynb", render_notebook(&summary).as_bytes())?;
     for (name, plot) in summary_plots::all(&summary, &results.experiment.show) {
-        folder.write(&format!("{PLOTS}/{name}"), plot.svg().as_bytes())?;
+        folder.write(&format!("{PLOTS}/{name}.svg"), plot.svg().as_bytes())?;
+        folder.write(&format!("{PLOTS}/{name}.csv"), plot.csv().as_bytes())?;
     }
     for (index, plot) in summary_plots::figures(&summary).iter().enumerate() {
         folder.write(&figure_file(index, "svg"), plot.svg().as_bytes())?;
         folder.write(&figure_file(index, "pdf"), &plot.pdf())?;
+        folder.write(&figure_file(index, "csv"), plot.csv().as_bytes())?;
     }
     Ok(summary)
 }

@@ -2,10 +2,11 @@
 //! axis.
 
 mod published;
+pub(crate) mod styles;
 
 use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
 
-use crate::plot::{Plot, Point, PublishedMarker, Series};
+use crate::plot::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
 
@@ -27,7 +28,7 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     curves.next().into_iter().chain(published).chain(chosen).chain(curves).collect()
 }
 
-/// The file name and the plot of each metric along each numeric axis, with a line for each
+/// The file stem and the plot of each metric along each numeric axis, with a line for each
 /// combination of labels on the other axes. If these lines would hide each other, the plot is like
 /// one of the [`figures`] instead. `show` names the metrics to plot; if it is empty, all
 /// are plotted.
@@ -43,8 +44,8 @@ pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
         for metric in
             summary.metrics.iter().filter(|metric| show.is_empty() || show.contains(&metric.name))
         {
-            let name = format!("{}-by-{}.svg", metric.name, summary.axes[along].name);
-            let plot = match lines > LINES_MAX {
+            let name = format!("{}-by-{}", metric.name, summary.axes[along].name);
+            let plot = match lines > CURVES_MAX {
                 true => at_reference(summary, metric, along),
                 false => by_axis(summary, metric, along, &cells, &others),
             };
@@ -91,7 +92,9 @@ fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<
             Some(Point { x: same_cell.y, ..*point })
         };
         series.points = series.points.iter().filter_map(moved).collect();
-        series.line = series.points.iter().map(|point| (point.x, point.y)).collect();
+        // Names have no order that a line could follow.
+        let ordered = series.points.iter().filter(|_| plot.categories.is_empty());
+        series.line = ordered.map(|point| (point.x, point.y)).collect();
     }
     // A published point needs both its coordinates.
     let moved = |marker: &PublishedMarker| {
@@ -109,7 +112,9 @@ fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<
     plot.marks.clear();
     let place = with_place(summary, &summary.answer.reference, &fixed);
     let title = format!("{} against {}{place}", capitalised(&title(vertical)), title(horizontal));
-    Some(Plot { title, x: other.y, is_log_x: false, categories: Vec::new(), ..plot })
+    let is_log_x =
+        other.is_log && other.series.iter().flat_map(|it| &it.points).all(|it| it.y > 0.0);
+    Some(Plot { title, x: other.y, is_log_x, categories: Vec::new(), ..plot })
 }
 
 /// The end of a title that names the axes which are held at these values.
@@ -137,19 +142,24 @@ fn by_axis(
 ) -> Plot {
     let axis = &summary.axes[along];
     let numbers = axis.numbers();
-    let (factor, unit) =
-        if words::is_share(metric) { (100.0, "%") } else { (1.0, metric.unit.as_str()) };
+    let (factor, unit) = match metric.id {
+        _ if words::is_share(metric) => (100.0, "%"),
+        Some(MetricId::Chain(ChainMetric::Knee)) => (1.0, PAYMENTS_PER_SECOND),
+        _ => (1.0, metric.unit.as_str()),
+    };
     // Published points are compared with the curve, so the line is the curve's.
     let is_published = summary.answer.published.iter().any(|it| it.metric == metric.name);
     let theory = metric.id.and_then(theory_of).filter(|_| !is_published);
     let theory = theory.filter(|theory| numbers.is_some() && summary.has(*theory));
     let mut series: Vec<Series> = Vec::new();
+    let mut first_cells = Vec::new();
     let mut overlay = published::Overlay::new(summary, metric, axis);
     for cell in cells {
         let name = line_name(summary, cell, lines);
         // A rival keeps its colour in plots in which another has no figures.
         let index = series.iter().position(|series| series.name == name).unwrap_or_else(|| {
             series.push(Series { name, points: Vec::new(), line: Vec::new() });
+            first_cells.push(*cell);
             series.len() - 1
         });
         let position = axis.values.iter().position(|label| *label == cell.values[along]);
@@ -169,11 +179,11 @@ fn by_axis(
     } else if numbers.is_some() {
         series.iter_mut().for_each(connect);
     }
-    let lines = match (theory.is_some(), overlay.saturations.is_empty()) {
-        (true, _) => " (lines: theory)",
-        (false, false) => " (vertical: published saturation)",
-        (false, true) => "",
-    };
+    let (mut styles, groups) = styles::of_lines(summary, &first_cells, lines);
+    if numbers.is_none() && series.len() == 1 {
+        styles = styles::of_labels(&axis.values);
+    }
+    let lines = if theory.is_some() { " (lines: theory)" } else { "" };
     Plot {
         title: format!("{} by {}{lines}", capitalised(&title(metric)), axis.name.replace('-', " ")),
         x: axis_label(axis),
@@ -183,7 +193,10 @@ fn by_axis(
         categories: if numbers.is_some() { Vec::new() } else { axis.values.clone() },
         series,
         marks: overlay.saturations,
+        marks_name: "published saturation".to_owned(),
         published: overlay.markers,
+        styles,
+        groups,
     }
 }
 
@@ -218,29 +231,37 @@ fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<P
     let series: Vec<Series> = cells.iter().map(line).collect();
     let knee =
         |(index, cell): (usize, &&CellSummary)| Some((index, cell.figure(ChainMetric::Knee)?.mean));
+    let (styles, groups) = styles::of_lines(summary, cells, &Vec::from_iter(compared));
     let latency = ChainMetric::ClientLatencyP50.spec();
     series.iter().any(|series| !series.points.is_empty()).then(|| Plot {
-        title: format!("Latency by load{place}; a vertical line is a knee"),
-        x: with_unit("carried load", PAYMENTS_PER_SECOND),
+        title: format!("Latency by load{place}"),
+        x: with_unit("throughput", PAYMENTS_PER_SECOND),
         y: with_unit(latency.title, latency.unit.symbol()),
-        is_log_x: true,
+        is_log_x: ratio(series.iter().flat_map(|it| &it.points).map(|it| it.x)) > LOG_RATIO_MIN,
         is_log: is_log(&series),
         series,
         categories: Vec::new(),
         marks: cells.iter().enumerate().filter_map(knee).collect(),
+        marks_name: "capacity".to_owned(),
         published: Vec::new(),
+        styles,
+        groups,
     })
 }
 
 /// The points are in the order of the offered rates, so the curve of an engine that carries less
-/// under overload bends back. Results of early releases have only the offered rates.
+/// under overload bends back. It ends at the first rate above the capacity, because latency under
+/// overload only says how long the run was. Results of early releases have only the offered rates.
 fn latency_by_carried_rate(cell: &CellSummary) -> Vec<(f64, f64)> {
     let point = |(offered, latency): &(f64, Estimate)| {
         let carried = cell.carried.iter().find(|(rate, _)| rate == offered);
         (carried.map_or(*offered, |(_, carried)| carried.mean), latency.mean)
     };
-    // The axis is logarithmic.
-    cell.curve.iter().map(point).filter(|(carried, _)| *carried > 0.0).collect()
+    let capacity = cell.figure(ChainMetric::Knee).map_or(f64::INFINITY, |it| it.mean);
+    // The mean of equal rates may be rounded down.
+    let held = cell.curve.iter().take_while(|(offered, _)| *offered <= capacity * 1.001).count();
+    // The axis may be logarithmic.
+    cell.curve.iter().take(held + 1).map(point).filter(|(carried, _)| *carried > 0.0).collect()
 }
 
 pub(crate) fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -> String {
@@ -273,13 +294,14 @@ fn axis_label(axis: &Axis) -> String {
 }
 
 fn with_unit(name: &str, unit: &str) -> String {
+    let unit = if unit == PAYMENTS_PER_SECOND { "tx/s" } else { unit };
     if unit.is_empty() { name.to_owned() } else { format!("{name} [{unit}]") }
 }
 
 /// Whether the positive values need a logarithmic axis. Zeros then stand at its lower end.
 fn is_log(series: &[Series]) -> bool {
     ratio(series.iter().flat_map(|series| &series.points).map(|point| point.y).filter(|y| *y > 0.0))
-        > LOG_Y_RATIO_MIN
+        > LOG_RATIO_MIN
 }
 
 /// Whether the values of an axis span a wide range, and do not crowd its upper half as the loads
@@ -314,9 +336,7 @@ const fn theory_of(metric: MetricId) -> Option<MetricId> {
     })
 }
 
-/// A plot has this many colours.
-const LINES_MAX: usize = 7;
 /// The values of an axis with this ratio usually grow by factors, as 4, 8 and 16 do.
 const LOG_X_RATIO_MIN: f64 = 4.0;
-/// The vertical axis is logarithmic if the values differ by more than this factor.
-const LOG_Y_RATIO_MIN: f64 = 20.0;
+/// An axis of results is logarithmic if the values differ by more than this factor.
+const LOG_RATIO_MIN: f64 = 20.0;

@@ -329,7 +329,7 @@ fn row(cells: Vec<String>) -> String {
     format!("| {} |", cells.join(" | "))
 }
 
-fn csv(header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> String {
+pub(crate) fn csv(header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> String {
     let mut writer = csv::Writer::from_writer(Vec::new());
     for line in std::iter::once(header).chain(rows) {
         let cells = line.iter().map(|cell| escape::csv(cell).into_owned());

@@ -1,6 +1,8 @@
 """Tests reports in headless Chromium; `scripts/page-test` runs it. It uses the DevTools protocol over two pipes, so that it sees every
 exception, console error and request, can click like a user, and needs only Python's standard library. It also breaks a report in several
-ways, and fails if it does not find a fault then."""
+ways, and fails if it does not find a fault then.
+
+`page.py --labels CHROMIUM REPORT...` checks only the labels in the figures of any reports."""
 
 import base64
 import fcntl
@@ -17,6 +19,8 @@ import time
 WAIT_S_MAX = 60
 # The cells of the sample: five sizes, three gossip protocols and two loss rates.
 CELLS = 30
+# The browser rounds the height of a line of text to whole pixels.
+ROUNDING_PX = 1
 
 
 class Chromium:
@@ -149,6 +153,25 @@ class Chromium:
         self.profile.cleanup()
 
 
+def look_at_labels(browser):
+    """Yields the labels in the figures of the open report that overlap or are cut off."""
+    figures = browser.value(
+        "const edges = (element) => { const box = element.getBoundingClientRect(); return [box.left, box.top, box.right, box.bottom]; };"
+        "return [...document.querySelectorAll('figure svg')].map((svg) =>"
+        " [edges(svg), [...svg.querySelectorAll('text')].map((text) => [text.textContent.trim(), edges(text)])]);"
+    )
+    if not figures:
+        yield "there is no figure"
+    for number, (frame, labels) in enumerate(figures, 1):
+        for index, (text, box) in enumerate(labels):
+            if max(frame[0] - box[0], frame[1] - box[1], box[2] - frame[2], box[3] - frame[3]) > 0:
+                yield f"figure {number}: {text!r} is cut off"
+            for other_text, other in labels[:index]:
+                shared = [min(box[axis + 2], other[axis + 2]) - max(box[axis], other[axis]) for axis in [0, 1]]
+                if min(shared) > ROUNDING_PX:
+                    yield f"figure {number}: {text!r} overlaps {other_text!r}"
+
+
 def look(browser):
     """Tests the open report and yields its faults."""
     rows = "[...document.querySelectorAll('#means tbody tr')].filter((row) => !row.hidden)"
@@ -248,6 +271,7 @@ def faults(browser, path, scheme="light"):
     browser.open(path, scheme)
     found = []
     try:
+        found.extend(look_at_labels(browser))
         found.extend(look(browser))
     except RuntimeError as error:
         found.append(str(error))
@@ -258,6 +282,9 @@ def broken(text):
     """Broken versions of a report, each with a fault that must be found."""
     plot = re.search(r"<script>/\*.*?</script>", text, re.DOTALL).group()
     yield "a syntax error in its script", text.replace('"use strict";\n(() => {', '"use strict";\n(() => {{', 1)
+    label = re.search(r"<text .*?</text>", text, re.DOTALL).group()
+    yield "two labels in one place", text.replace(label, label * 2, 1)
+    yield "a label beyond the edge", text.replace(label, re.sub(r' x="\d+"', ' x="-40"', label), 1)
     yield "no uPlot", text.replace(plot, "")
     yield "a console error", text.replace('"use strict";\n(() => {', '"use strict";\nconsole.error("broken");\n(() => {', 1)
     yield "a picture that is not part of the page", text.replace("<main>", '<main><img src="missing.png">', 1)
@@ -292,5 +319,19 @@ def main(program, plain, hostile, pictures):
     return 1 if wrong else 0
 
 
+def check_labels(program, *reports):
+    browser = Chromium(program)
+    wrong = 0
+    try:
+        for path in reports:
+            browser.open(path, "light")
+            found = list(look_at_labels(browser))
+            print(f"{path}: {'; '.join(found) or 'no faults'}")
+            wrong += len(found)
+    finally:
+        browser.close()
+    return 1 if wrong else 0
+
+
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    sys.exit(check_labels(*sys.argv[2:]) if sys.argv[1] == "--labels" else main(*sys.argv[1:]))

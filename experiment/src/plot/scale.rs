@@ -1,56 +1,139 @@
-//! An axis of a plot: its range, and ticks at round numbers.
+//! An axis of a plot: its range, and ticks at round numbers whose labels have room.
 
-use std::ops::Range;
-
-use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, ValueFormatter};
-
-use crate::words::number;
+use super::drawing::GAP;
+use super::text::{self, LINE};
 
 /// A linear or logarithmic axis.
 pub(super) struct Scale {
     pub(super) low: f64,
     pub(super) high: f64,
     is_log: bool,
-    ticks: Vec<(f64, String)>,
+    /// Whether a logarithmic axis has a tick for 0 at its lower end.
+    pub(super) has_zero: bool,
+    /// The values that are the ticks if their labels have room.
+    preferred: Vec<f64>,
+}
+
+/// A label, and its distance from the lower end of the axis.
+pub(super) struct Tick {
+    pub(super) offset: i32,
+    pub(super) label: String,
 }
 
 impl Scale {
-    /// An axis with room on both sides. If it has only a few different values, these are its ticks.
-    pub(super) fn horizontal(values: &[f64], is_log: bool) -> Self {
-        let mut scale = Self::around(values, is_log);
-        let mut values: Vec<f64> = values
-            .iter()
-            .copied()
-            .filter(|value| (scale.low..=scale.high).contains(value))
-            .collect();
-        values.sort_by(f64::total_cmp);
-        values.dedup();
-        let is_apart = values
-            .windows(2)
-            .all(|pair| scale.position(pair[1]) - scale.position(pair[0]) >= TICK_DISTANCE_MIN);
-        if is_apart && !values.is_empty() {
-            scale.ticks = values.into_iter().map(|value| (value, number(value))).collect();
+    /// An axis for what was set, with room on both sides. If it has only a few different values,
+    /// these are its ticks. Values that are not round are taken to be results.
+    pub(super) fn of_settings(values: &[f64], is_log: bool) -> Self {
+        let scale = Self::around(values, is_log);
+        let mut preferred = values.to_vec();
+        preferred.retain(|value| (scale.low..=scale.high).contains(value));
+        preferred.sort_by(f64::total_cmp);
+        preferred.dedup();
+        let is_round = |value: &f64| label(*value, false).len() <= SETTING_LETTERS_MAX;
+        if !preferred.iter().all(is_round) {
+            return Self::of_results(values, is_log, false);
+        }
+        if preferred.len() > SETTINGS_MAX {
+            preferred.clear();
+        }
+        Self { preferred, ..scale }
+    }
+
+    /// An axis for what was measured. A linear one includes 0, and a logarithmic one sets 0 apart
+    /// if `has_zero` is true.
+    pub(super) fn of_results(values: &[f64], is_log: bool, has_zero: bool) -> Self {
+        let mut scale = Self::around(&[values, &[0.0]].concat(), is_log);
+        if is_log && has_zero {
+            scale.has_zero = true;
+            scale.low /= (scale.high / scale.low).powf(0.2);
+        } else if values.iter().all(|value| *value >= 0.0) {
+            scale.low = scale.low.max(0.0);
         }
         scale
     }
 
-    /// An axis with room above, and below unless it begins at 0.
-    pub(super) fn vertical(values: &[f64], is_log: bool) -> Self {
-        let scale = Self::around(values, is_log);
-        let low =
-            if values.iter().all(|value| *value >= 0.0) { scale.low.max(0.0) } else { scale.low };
-        Self { low, ..scale }
+    /// The distance of a value from the lower end, on an axis of this length.
+    pub(super) fn offset(&self, value: f64, length: i32) -> i32 {
+        let scaled =
+            |value: f64| if self.is_log { value.max(f64::MIN_POSITIVE).ln() } else { value };
+        let share = (scaled(value) - scaled(self.low)) / (scaled(self.high) - scaled(self.low));
+        (share.clamp(0.0, 1.0) * f64::from(length)).round() as i32
     }
 
-    /// An axis with a name at each of the positions 0, 1, 2 and so on.
-    pub(super) fn of_names(names: &[String]) -> Self {
-        let ticks =
-            names.iter().enumerate().map(|(index, name)| (index as f64, name.clone())).collect();
-        Self { low: -0.5, high: names.len() as f64 - 0.5, is_log: false, ticks }
+    pub(super) fn horizontal_ticks(&self, length: i32) -> Vec<Tick> {
+        self.ticks(length, |label| text::width(label) + 2 * GAP)
     }
 
-    pub(super) fn labels(&self) -> impl Iterator<Item = &str> {
-        self.ticks.iter().map(|(_, label)| label.as_str())
+    pub(super) fn vertical_ticks(&self, length: i32) -> Vec<Tick> {
+        self.ticks(length, |_| LINE + 2)
+    }
+
+    /// The offsets of the small ticks that show an axis to be logarithmic.
+    pub(super) fn minor_offsets(&self, length: i32) -> Vec<i32> {
+        let decades = (self.high / self.low).log10();
+        if !self.is_log || f64::from(length) < decades * DECADE_LENGTH_MIN {
+            return Vec::new();
+        }
+        let values = self.multiples(&[1, 2, 3, 4, 5, 6, 7, 8, 9], 1);
+        values.into_iter().map(|value| self.offset(value, length)).collect()
+    }
+
+    /// The finest ticks whose labels have room. `room` says how much of the axis a label takes.
+    fn ticks(&self, length: i32, room: impl Fn(&str) -> i32) -> Vec<Tick> {
+        let fit = |one: &Tick, next: &Tick| {
+            2 * (next.offset - one.offset) >= room(&one.label) + room(&next.label)
+        };
+        let mut ticks: Vec<Tick> = Vec::new();
+        for values in self.choices().into_iter().filter(|values| !values.is_empty()) {
+            let is_large = values.iter().any(|value| value.abs() >= PREFIX_MIN);
+            let values = self.has_zero.then_some(0.0).into_iter().chain(values);
+            let tick = |it| Tick { offset: self.offset(it, length), label: label(it, is_large) };
+            ticks = values.map(tick).collect();
+            if ticks.windows(2).all(|pair| fit(&pair[0], &pair[1])) {
+                break;
+            }
+        }
+        ticks.dedup_by(|next, one| !fit(one, next));
+        ticks
+    }
+
+    /// Sets of ticks, from the best to the sparsest.
+    fn choices(&self) -> Vec<Vec<f64>> {
+        let mut choices = Vec::new();
+        let decades = (self.high / self.low).log10();
+        if self.is_log && decades >= 0.8 {
+            if decades < 2.5 {
+                choices.push(self.multiples(&[1, 2, 5], 1));
+                choices.push(self.multiples(&[1, 3], 1));
+            }
+            choices.extend((1..=8).map(|stride| self.multiples(&[1], stride)));
+        } else {
+            choices.extend([7.0, 5.0, 3.5, 2.5].map(|count| self.steps(count)));
+        }
+        choices.retain(|values| (2..=TICKS_MAX).contains(&values.len()));
+        choices.insert(0, self.preferred.clone());
+        choices
+    }
+
+    /// At most about `count` multiples of 1, 2 or 5 times a power of ten.
+    fn steps(&self, count: f64) -> Vec<f64> {
+        let least = (self.high - self.low) / count;
+        let power = 10_f64.powf(least.log10().floor());
+        let step = [1.0, 2.0, 5.0].map(|it| it * power).into_iter().find(|step| *step >= least);
+        let step = step.unwrap_or(10.0 * power);
+        let counts = (self.low / step).ceil() as i64..=(self.high / step).floor() as i64;
+        counts.take(TICKS_MAX).map(|count| count as f64 * step).collect()
+    }
+
+    /// These multiples of every `stride`-th power of ten.
+    fn multiples(&self, factors: &[i32], stride: i32) -> Vec<f64> {
+        let [low, high] = [self.low, self.high].map(|end| end.log10().clamp(-300.0, 300.0));
+        // The lowest part belongs to the tick for 0.
+        let low = if self.has_zero { low + (high - low) / 6.0 } else { low };
+        let powers = (low.floor() as i32..=high.floor() as i32).filter(|it| it % stride == 0);
+        let values = powers
+            .flat_map(|power| factors.iter().map(move |it| f64::from(*it) * 10_f64.powi(power)));
+        values.filter(|value| (low..=high).contains(&value.log10())).collect()
     }
 
     fn around(values: &[f64], is_log: bool) -> Self {
@@ -65,87 +148,65 @@ impl Scale {
         } else {
             (if is_log { low.max(high - DECADES_MAX) } else { low }, high)
         };
-        let room = if high > low { (high - low) * 0.05 } else { high.abs().max(1.0) / 2.0 };
-        let low = low - room;
-        let high = high + room;
-        let ticks = if is_log { log_ticks(low, high) } else { linear_ticks(low, high) };
-        let [low, high] = [low, high].map(|end| if is_log { 10_f64.powf(end) } else { end });
-        Self {
-            low,
-            high,
-            is_log,
-            ticks: ticks.into_iter().map(|tick| (tick, number(tick))).collect(),
-        }
-    }
-
-    /// Where a value lies, from 0 to 1.
-    fn position(&self, value: f64) -> f64 {
-        let scaled =
-            |value: f64| if self.is_log { value.max(f64::MIN_POSITIVE).ln() } else { value };
-        ((scaled(value) - scaled(self.low)) / (scaled(self.high) - scaled(self.low)))
-            .clamp(0.0, 1.0)
+        let room = if high > low { (high - low) * 0.06 } else { high.abs().max(1.0) / 2.0 };
+        let [low, high] =
+            [low - room, high + room].map(|end| if is_log { 10_f64.powf(end) } else { end });
+        Self { low, high, is_log, has_zero: false, preferred: Vec::new() }
     }
 }
 
-/// The labels of two ticks need this share of an axis between them.
-const TICK_DISTANCE_MIN: f64 = 0.09;
 /// A logarithmic axis spans at most this many powers of ten.
 const DECADES_MAX: f64 = 16.0;
+/// A power of ten needs this length to have small ticks.
+const DECADE_LENGTH_MIN: f64 = 70.0;
+const TICKS_MAX: usize = 9;
+/// An axis with more values than this, or with longer ones, has round numbers as ticks.
+const SETTINGS_MAX: usize = 8;
+const SETTING_LETTERS_MAX: usize = 7;
+/// An axis that reaches this value counts in k, M and G.
+const PREFIX_MIN: f64 = 1e4;
 
-/// Three to seven multiples of 1, 2 or 5 times a power of ten.
-fn linear_ticks(low: f64, high: f64) -> Vec<f64> {
-    let power = 10_f64.powf(((high - low) / 7.0).log10().floor());
-    let step = [1.0, 2.0, 5.0]
-        .map(|factor| factor * power)
-        .into_iter()
-        .find(|step| (high - low) / step <= 7.0);
-    let step = step.unwrap_or(10.0 * power);
-    ((low / step).ceil() as i64..=(high / step).floor() as i64)
-        .map(|count| count as f64 * step)
-        .collect()
-}
-
-/// Powers of ten between two logarithms: with 2 and 5 times each if there are few, and not all if
-/// there are many.
-fn log_ticks(low: f64, high: f64) -> Vec<f64> {
-    if high - low < 0.8 {
-        return linear_ticks(10_f64.powf(low), 10_f64.powf(high));
-    }
-    let factors: &[f64] = if high - low < 2.5 { &[1.0, 2.0, 5.0] } else { &[1.0] };
-    let stride = ((high - low) / 7.0).ceil() as i32;
-    let powers = (low.floor() as i32..=high.floor() as i32).filter(|power| power % stride == 0);
-    let ticks =
-        powers.flat_map(|power| factors.iter().map(move |factor| factor * 10_f64.powi(power)));
-    ticks.filter(|tick| (low..=high).contains(&tick.log10())).collect()
-}
-
-impl Ranged for Scale {
-    type FormatOption = NoDefaultFormatting;
-    type ValueType = f64;
-
-    fn map(&self, value: &f64, (from, to): (i32, i32)) -> i32 {
-        from + (self.position(*value) * f64::from(to - from)).round() as i32
-    }
-
-    fn key_points<Hint: KeyPointHint>(&self, hint: Hint) -> Vec<f64> {
-        self.ticks
-            .iter()
-            .map(|(tick, _)| *tick)
-            .filter(|_| !hint.weight().allow_light_points())
-            .collect()
-    }
-
-    fn range(&self) -> Range<f64> {
-        self.low..self.high
+/// A number without the noise of arithmetic. With `has_prefix`, 20000 is `20k`.
+pub(super) fn label(value: f64, has_prefix: bool) -> String {
+    let rounded = |value: f64| format!("{value:.8e}").parse().unwrap_or(value);
+    let value: f64 = rounded(value);
+    let prefixes = [(1e9_f64, "G"), (1e6, "M"), (1e3, "k")];
+    let prefix = prefixes.into_iter().find(|(unit, _)| (*unit..unit * 1e3).contains(&value.abs()));
+    match prefix.filter(|_| has_prefix) {
+        Some((unit, prefix)) => format!("{}{prefix}", rounded(value / unit)),
+        None if value == 0.0 => "0".to_owned(),
+        None if (1e-4..1e7).contains(&value.abs()) => value.to_string(),
+        None => format!("{value:e}"),
     }
 }
 
-impl ValueFormatter<f64> for Scale {
-    fn format_ext(&self, value: &f64) -> String {
-        self.ticks
-            .iter()
-            .find(|(tick, _)| tick == value)
-            .map(|(_, label)| label.clone())
-            .unwrap_or_default()
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn labels(scale: &Scale, length: i32) -> String {
+        Vec::from_iter(scale.horizontal_ticks(length).into_iter().map(|it| it.label)).join(" ")
+    }
+
+    #[test]
+    fn a_short_axis_has_fewer_ticks() {
+        let scale = Scale::of_results(&[125_000.0], false, false);
+        assert_eq!(labels(&scale, 900), "0 20k 40k 60k 80k 100k 120k");
+        assert_eq!(labels(&scale, 300), "0 50k 100k");
+    }
+
+    #[test]
+    fn a_logarithmic_axis_says_that_its_end_is_zero() {
+        assert_eq!(labels(&Scale::of_results(&[1.0, 1e3], true, true), 900), "0 1 10 100 1000");
+    }
+
+    #[test]
+    fn ticks_are_round_numbers_at_any_magnitude() {
+        for (power, is_log) in (-12..22).flat_map(|power| [(power, false), (power, true)]) {
+            let values = [0.3, 700.0].map(|value| value * 10_f64.powi(power));
+            let ticks = Scale::of_results(&values, is_log, false).vertical_ticks(500);
+            let labels = Vec::from_iter(ticks.iter().map(|tick| &tick.label));
+            assert!(labels.len() >= 3 && labels.iter().all(|it| it.len() <= 7), "{labels:?}");
+        }
     }
 }

@@ -1,141 +1,122 @@
-//! How series are told apart, also in grey and where they coincide: by colour, marker and dashes,
-//! and by markers that step aside for each other.
+//! How series are told apart, also in grey and where they coincide: by colour, marker and dashes.
 
-use plotters::coord::Shift;
-use plotters::drawing::DrawingArea;
-use plotters::element::{Circle, DashedPathElement, PathElement, Polygon};
-use plotters::style::{BLACK, Color, RGBColor, ShapeStyle};
-use plotters_backend::{BackendCoord, DrawingBackend};
+use plotters::style::{BLACK, RGBColor};
 
-use super::Drawn;
-
-/// The colours of Okabe and Ito, which people with colour blindness can tell apart.
-const COLOURS: [RGBColor; 7] = [
+/// Those of Okabe and Ito come first, which people with colour blindness can tell apart. The light
+/// ones are darkened, because labels are written in them.
+const COLOURS: [RGBColor; 12] = [
     RGBColor(0, 114, 178),
     RGBColor(213, 94, 0),
-    RGBColor(0, 158, 115),
-    RGBColor(204, 121, 167),
-    RGBColor(230, 159, 0),
-    RGBColor(86, 180, 233),
+    RGBColor(0, 140, 100),
+    RGBColor(190, 90, 150),
+    RGBColor(175, 120, 0),
     RGBColor(0, 0, 0),
+    RGBColor(51, 34, 136),
+    RGBColor(30, 145, 205),
+    RGBColor(170, 30, 60),
+    RGBColor(130, 75, 20),
+    RGBColor(0, 125, 135),
+    RGBColor(135, 75, 205),
 ];
-/// The lengths of dashes and gaps after the first line, which is solid. Each has less ink than the
-/// one before, which therefore shows through.
-const DASHES: [(u32, u32); 6] = [(30, 12), (16, 12), (7, 9), (18, 30), (4, 12), (8, 36)];
-/// Markers that are closer than this hide each other.
-const MARKER_WIDTH: i32 = 20;
-/// The maximum distance between the outermost markers that have stepped aside.
-const DODGE_MAX: i32 = 70;
 
-/// The stroke of the series with this index.
-pub(super) fn stroke(series: usize) -> ShapeStyle {
-    COLOURS[series % COLOURS.len()].stroke_width(3)
-}
+/// The corners of the markers after the first, which is a disc: a square, a triangle, a diamond, a
+/// triangle on its tip, an hourglass, a star, a plus, two triangles that point sideways, a bow tie
+/// and a bar.
+#[rustfmt::skip]
+const SHAPES: [&[(i32, i32)]; 11] = [
+    &[(-8, -8), (8, -8), (8, 8), (-8, 8)],
+    &[(0, -12), (11, 8), (-11, 8)],
+    &[(0, -12), (11, 0), (0, 12), (-11, 0)],
+    &[(0, 12), (11, -8), (-11, -8)],
+    &[(-9, -10), (9, -10), (2, 0), (9, 10), (-9, 10), (-2, 0)],
+    &[(0, -14), (4, -5), (13, -4), (6, 2), (8, 11), (0, 6), (-8, 11), (-6, 2), (-13, -4), (-4, -5)],
+    &[(-3, -12), (3, -12), (3, -3), (12, -3), (12, 3), (3, 3),
+      (3, 12), (-3, 12), (-3, 3), (-12, 3), (-12, -3), (-3, -3)],
+    &[(12, 0), (-8, 11), (-8, -11)],
+    &[(-12, 0), (8, 11), (8, -11)],
+    &[(-11, -9), (0, -2), (11, -9), (11, 9), (0, 2), (-11, 9)],
+    &[(-4, -12), (4, -12), (4, 12), (-4, 12)],
+];
 
-/// The order in which the lines of `count` series are drawn: those with the most ink first.
-pub(super) fn drawing_order(count: usize) -> Vec<usize> {
-    let mut order: Vec<usize> = (0..count).collect();
-    order.sort_by_key(|series| dashes(*series).map(|_| series % (DASHES.len() + 1)));
-    order
-}
+/// The lengths of dashes and gaps. Each has less ink than the one before, which therefore shows
+/// through.
+const DASHES: [Option<(u32, u32)>; 6] =
+    [None, Some((30, 9)), Some((16, 8)), Some((8, 7)), Some((20, 20)), Some((4, 8))];
 
-/// Draws the line of a series.
-pub(super) fn draw_line<B: DrawingBackend>(
-    root: &DrawingArea<B, Shift>,
-    series: usize,
-    path: Vec<BackendCoord>,
-) -> Drawn<B> {
-    match dashes(series) {
-        _ if path.is_empty() => Ok(()),
-        Some((dash, gap)) => root.draw(&DashedPathElement::new(path, dash, gap, stroke(series))),
-        None => root.draw(&PathElement::new(path, stroke(series))),
+pub(super) const AXIS: Stroke = Stroke { colour: BLACK, width: 2, dashes: None };
+pub(super) const GRID: Stroke = Stroke { colour: RGBColor(228, 228, 228), ..AXIS };
+pub(super) const TAG: RGBColor = RGBColor(240, 240, 240);
+/// Leads from the end of a curve to its label.
+pub(super) const LEADER: Stroke = Stroke { colour: RGBColor(150, 150, 150), ..AXIS };
+
+/// The look of a series. The first twelve differ in both colour and marker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Style(pub(super) usize);
+
+impl Style {
+    pub(super) const fn colour(self) -> RGBColor {
+        // After the twelfth, markers come again in other colours.
+        let count = COLOURS.len();
+        COLOURS[(self.0 % count + self.0 / count) % count]
     }
-}
 
-/// Draws the marker of a series.
-pub(super) fn draw_marker<B: DrawingBackend>(
-    root: &DrawingArea<B, Shift>,
-    series: usize,
-    (x, y): BackendCoord,
-) -> Drawn<B> {
-    let fill = COLOURS[series % COLOURS.len()].filled();
-    let Some(corners) = corners(series) else { return root.draw(&Circle::new((x, y), 9, fill)) };
-    let corners: Vec<_> = corners.iter().map(|(right, down)| (x + right, y + down)).collect();
-    root.draw(&Polygon::new(corners, fill))
-}
+    /// Lines are drawn in this order: those with the most ink first.
+    pub(super) const fn layer(self) -> usize {
+        self.0 % DASHES.len()
+    }
 
-/// Draws the outline of a series' marker, large enough to hold the marker itself. Without a series,
-/// it is a black ring.
-pub(super) fn draw_hollow_marker<B: DrawingBackend>(
-    root: &DrawingArea<B, Shift>,
-    series: Option<usize>,
-    (x, y): BackendCoord,
-    is_crossed: bool,
-) -> Drawn<B> {
-    let stroke = series.map_or(BLACK.stroke_width(3), stroke);
-    if is_crossed {
-        for down in [-16, 16] {
-            root.draw(&PathElement::new([(x - 16, y - down), (x + 16, y + down)], stroke))?;
+    pub(super) const fn curve(self) -> Stroke {
+        Stroke { colour: self.colour(), width: 4, dashes: DASHES[self.layer()] }
+    }
+
+    pub(super) const fn interval(self) -> Stroke {
+        Stroke { colour: self.colour(), ..AXIS }
+    }
+
+    pub(super) const fn vertical(self) -> Stroke {
+        Stroke { dashes: Some((6, 6)), ..self.interval() }
+    }
+
+    pub(super) fn marker(self) -> Marker {
+        Marker {
+            colour: self.colour(),
+            corners: (self.0 % (SHAPES.len() + 1)).checked_sub(1).map(|shape| SHAPES[shape]),
+            size_percent: 100,
+            is_hollow: false,
+            is_crossed: false,
         }
     }
-    let Some(corners) = series.and_then(corners) else {
-        return root.draw(&Circle::new((x, y), 14, stroke));
-    };
-    let outline = corners.iter().chain(&corners[..1]);
-    let outline = outline.map(|(right, down)| (x + right * 8 / 5, y + down * 8 / 5));
-    root.draw(&PathElement::new(Vec::from_iter(outline), stroke))
-}
 
-/// A square, a triangle, a diamond, a triangle on its tip, or an hourglass. `None` is a disc.
-const fn corners(series: usize) -> Option<&'static [(i32, i32)]> {
-    Some(match series % 6 {
-        0 => return None,
-        1 => &[(-8, -8), (8, -8), (8, 8), (-8, 8)],
-        2 => &[(0, -12), (11, 8), (-11, 8)],
-        3 => &[(0, -12), (12, 0), (0, 12), (-12, 0)],
-        4 => &[(0, 12), (11, -8), (-11, -8)],
-        _ => &[(-10, -10), (10, -10), (2, 0), (10, 10), (-10, 10), (-2, 0)],
-    })
-}
-
-/// How far each marker steps to the right, so that those which would hide each other stand side by
-/// side in the order of their series. A marker is the index of its series and its position.
-pub(super) fn dodge(markers: &[(usize, BackendCoord)]) -> Vec<i32> {
-    let mut order: Vec<usize> = (0..markers.len()).collect();
-    order.sort_by_key(|marker| markers[*marker].1);
-    let overlap = |upper: &usize, lower: &usize| {
-        let [upper, lower] = [upper, lower].map(|marker| markers[*marker].1);
-        upper.0 == lower.0 && lower.1 - upper.1 < MARKER_WIDTH
-    };
-    let mut shifts = vec![0; markers.len()];
-    for group in order.chunk_by_mut(overlap).filter(|group| group.len() > 1) {
-        group.sort_by_key(|marker| markers[*marker].0);
-        let gaps = group.len() as i32 - 1;
-        let width = (gaps * MARKER_WIDTH).min(DODGE_MAX);
-        for (place, marker) in (0..).zip(&*group) {
-            shifts[*marker] = place * width / gaps - width / 2;
-        }
+    /// The outline of the marker, large enough to hold the marker itself.
+    pub(super) fn published(self, is_missed: bool) -> Marker {
+        Marker { size_percent: 160, is_hollow: true, is_crossed: is_missed, ..self.marker() }
     }
-    shifts
 }
 
-fn dashes(series: usize) -> Option<(u32, u32)> {
-    (series % (DASHES.len() + 1)).checked_sub(1).map(|pattern| DASHES[pattern])
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Stroke {
+    pub(super) colour: RGBColor,
+    pub(super) width: u32,
+    pub(super) dashes: Option<(u32, u32)>,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Marker {
+    pub(super) colour: RGBColor,
+    /// `None` is a disc.
+    pub(super) corners: Option<&'static [(i32, i32)]>,
+    pub(super) size_percent: i32,
+    pub(super) is_hollow: bool,
+    pub(super) is_crossed: bool,
+}
 
-    #[test]
-    fn only_markers_that_would_hide_each_other_step_aside() {
-        let markers =
-            [(0, (100, 55)), (1, (100, 50)), (2, (100, 50)), (3, (100, 90)), (0, (300, 50))];
-        assert_eq!(dodge(&markers), [-20, 0, 20, 0, 0]);
+impl Marker {
+    pub(super) const fn scaled(self, length: i32) -> i32 {
+        length * self.size_percent / 100
     }
 
-    #[test]
-    fn a_solid_line_is_never_drawn_over_a_dashed_one() {
-        assert_eq!(drawing_order(9), [0, 7, 1, 8, 2, 3, 4, 5, 6]);
+    /// How far it reaches from its centre.
+    pub(super) const fn reach(self) -> i32 {
+        self.scaled(12)
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{LINES_MAX, axis_index, by_axis, with_place};
+use super::{axis_index, by_axis, with_place};
 use crate::answer::{ComparedPoint, PointVerdict, Reproduction, with_label};
-use crate::plot::{Plot, Point, PublishedMarker};
+use crate::plot::{CURVES_MAX, Plot, Point, PublishedMarker};
 use crate::summary::{Axis, CellSummary, Metric, Summary};
 
 /// The plots that have all published points, each on its curve. A curve follows the axis of a
@@ -23,10 +23,10 @@ pub(super) fn figures(summary: &Summary) -> Vec<Plot> {
         let mut seen = BTreeSet::new();
         let mut curves = Vec::from_iter(summary.cells.iter().map(|cell| curve_of(&cell.values)));
         curves.retain(|curve| seen.insert(curve.clone()));
-        if curves.len() > LINES_MAX {
+        if curves.len() > CURVES_MAX {
             curves.retain(|curve| published.contains(curve));
         }
-        for curves in curves.chunks(LINES_MAX).take(FIGURES_MAX) {
+        for curves in curves.chunks(CURVES_MAX).take(FIGURES_MAX) {
             let cells = summary.cells.iter().filter(|it| curves.contains(&curve_of(&it.values)));
             let others = summary.varied_axes().into_iter().filter(|axis| *axis != along);
             let (fixed, lines): (Vec<usize>, Vec<usize>) =
