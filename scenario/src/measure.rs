@@ -36,6 +36,7 @@ pub(crate) use self::traffic::is_sent_per_transaction;
 pub use crate::compat::measure::*;
 use crate::energy::EnergyModel;
 use crate::metrics::{ChainMetric, Figures};
+use crate::overlay::compare::SearchMeter;
 use crate::reach::Reach;
 use crate::run::EVENTS_PER_REPORT;
 use crate::{Broken, ScenarioPlan, Trial, Watch, advance};
@@ -80,7 +81,8 @@ pub struct Measurement {
 
 impl Measurement {
     /// Runs a plan and measures its window. `watch` is called repeatedly with the completed share
-    /// of the run, from 0 to 1. Returns `None` if `watch` stopped the run.
+    /// of the run, from 0 to 1. Returns `None` if `watch` stopped the run. The plan's searches
+    /// count from the first to the last, wherever the window is.
     ///
     /// # Errors
     /// [`Broken`] if an invariant is violated.
@@ -92,6 +94,8 @@ impl Measurement {
     ) -> Result<Option<(Self, World<Trial>)>, Broken> {
         let has_payments = plan.load.rate > 0.0 || plan.load.clients.is_some();
         let end = plan.stop.time;
+        let has_chain = plan.has_chain();
+        let mut meter = SearchMeter::of(&plan);
         let mut world = Trial::world(plan);
         world.parts_mut().0.reach = Some(Reach::default());
         if has_payments {
@@ -103,15 +107,16 @@ impl Measurement {
         let mut cpu_times = Vec::new();
         let mut loads = Vec::new();
         for until in [params.from, params.until, end] {
-            loop {
-                let status = advance(&mut world, until, EVENTS_PER_REPORT)?;
-                if watch(world.net().now().0 as f64 / end.0.max(1) as f64) == Watch::Stop {
+            while let Some(meter) = &mut meter
+                && let Some(at) = meter.next_sample().filter(|at| *at <= until)
+            {
+                if run_until(&mut world, at, watch)? == Watch::Stop {
                     return Ok(None);
                 }
-                match status {
-                    RunStatus::Paused => {}
-                    RunStatus::Idle | RunStatus::Stopped | RunStatus::Until => break,
-                }
+                meter.sample(world.net());
+            }
+            if run_until(&mut world, until, watch)? == Watch::Stop {
+                return Ok(None);
             }
             samples.push(sent_so_far(&world));
             cpu_times.push(world.net().processor_time());
@@ -120,6 +125,9 @@ impl Measurement {
         let sent = sent_between(&samples[0], &samples[1]);
         let mut measurement = Self::new(&world, params, energy, sent, cpu_times[1] - cpu_times[0]);
         measurement.log.saturation = Some(Saturation::between(&world, &loads[0], &loads[1]));
+        if let Some(searches) = meter.and_then(|meter| meter.finish(&world)) {
+            measurement.figures.add_searches(&searches, has_chain);
+        }
         Ok(Some((measurement, world)))
     }
 
@@ -221,6 +229,25 @@ pub fn measure_so_far(world: &World<Trial>) -> Measured {
 pub(crate) fn log_so_far(world: &World<Trial>) -> RunLog {
     let params = MeasureParams::so_far(world);
     SimulatedRun::new(world, &params).log(&sent_so_far(world), world.net().processor_time())
+}
+
+/// Runs until a time, and tells `watch` which share of the whole run is done.
+fn run_until(
+    world: &mut World<Trial>,
+    until: Time,
+    watch: &mut dyn FnMut(f64) -> Watch,
+) -> Result<Watch, Broken> {
+    let end = world.experiment().scenario_plan().stop.time;
+    loop {
+        let status = advance(world, until, EVENTS_PER_REPORT)?;
+        if watch(world.net().now().0 as f64 / end.0.max(1) as f64) == Watch::Stop {
+            return Ok(Watch::Stop);
+        }
+        match status {
+            RunStatus::Paused => {}
+            RunStatus::Idle | RunStatus::Stopped | RunStatus::Until => return Ok(Watch::GoOn),
+        }
+    }
 }
 
 /// The message kinds of PBFT's three phases.

@@ -1,12 +1,30 @@
 //! The figures of simulated searches.
 
-use crate::metrics::{Figure, Figures, SearchMetric};
+use crate::metrics::{ChainMetric, Figure, Figures, SearchMetric};
 use crate::overlay::compare::Comparison;
 
 impl Figures {
     /// The figures of simulated searches.
     pub fn of_searches(comparison: &Comparison) -> Self {
-        SearchMetric::ALL.iter().map(|&metric| (metric, figure(metric, comparison))).collect()
+        let metrics = SearchMetric::ALL.iter().filter(|it| it.is_of_comparisons());
+        metrics.map(|&metric| (metric, figure(metric, comparison))).collect()
+    }
+
+    /// Adds the searches of a scenario to the figures of its chain. Of these, a network without a
+    /// chain keeps only its traffic.
+    pub(super) fn add_searches(&mut self, comparison: &Comparison, has_chain: bool) {
+        if !has_chain {
+            let traffic = ChainMetric::BytesPerPeerSecond;
+            *self = Self::from_iter([(traffic, self.get(traffic))]);
+        }
+        for &metric in SearchMetric::ALL.iter().filter(|it| it.is_of_scenarios()) {
+            self.set(metric, figure(metric, comparison));
+        }
+        if has_chain {
+            let reason = "the traffic of the chain is not told from that of the overlays";
+            self.set(SearchMetric::UpkeepMessagesPerPeerSecond, Err(reason));
+            self.set(SearchMetric::UpkeepBytesPerPeerSecond, Err(reason));
+        }
     }
 }
 
@@ -20,9 +38,9 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
         M::Asked => Ok(figures.asked as f64),
         M::Success => per_search(figures.success),
         M::Hops => figures.hops.ok_or(NONE_FOUND),
-        M::LatencyP50 => Ok(latency?.p50_ms / 1_000.0),
-        M::LatencyP95 => Ok(latency?.p95_ms / 1_000.0),
-        M::LatencyP99 => Ok(latency?.p99_ms / 1_000.0),
+        M::LatencyP50 | M::SearchLatencyP50 => Ok(latency?.p50_ms / 1_000.0),
+        M::LatencyP95 | M::SearchLatencyP95 => Ok(latency?.p95_ms / 1_000.0),
+        M::LatencyP99 | M::SearchLatencyP99 => Ok(latency?.p99_ms / 1_000.0),
         M::MessagesPerQuestion => per_search(figures.messages_per_question),
         M::BytesPerQuestion => per_search(figures.bytes_per_question),
         M::LoadMean => Ok(figures.load.mean),
@@ -46,3 +64,61 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
 
 const NONE_ASKED: &str = "no search was made";
 const NONE_FOUND: &str = "no search succeeded";
+
+#[cfg(test)]
+mod tests {
+    use synod_machine::Time;
+
+    use super::*;
+    use crate::energy::EnergyModel;
+    use crate::measure::{MeasureParams, Measurement};
+    use crate::overlay::compare::{self, ComparisonConfig, ComparisonSettings, Mode};
+    use crate::{Scenario, ScenarioPlan, Watch};
+
+    fn measure(plan: ScenarioPlan) -> Figures {
+        let params = MeasureParams {
+            from: Time::ZERO,
+            until: plan.stop.time,
+            attacker_share: 0.1,
+            risk: 0.001,
+            joules_per_hash: 0.0,
+        };
+        let run =
+            Measurement::of_window(plan, &params, &EnergyModel::default(), &mut |_| Watch::GoOn);
+        run.expect("no invariant is violated").expect("it is not stopped").0.figures
+    }
+
+    #[test]
+    fn a_comparison_has_the_figures_of_the_scenario_that_it_stands_for() {
+        let config = ComparisonConfig::new(Mode::Index, 10, 20, 1);
+        let settings = ComparisonSettings::default();
+        let comparison = compare::run(&config, settings, &|| false).expect("it is not stopped");
+        let figures = measure(compare::plan(&compare::scenario(&config, settings), None, false));
+        for &metric in SearchMetric::ALL.iter().filter(|it| it.is_of_scenarios()) {
+            assert_eq!(figures.get(metric), figure(metric, &comparison), "{metric:?}");
+        }
+        assert_eq!(figures.get(SearchMetric::Success), Ok(1.0));
+        assert!(figures.get(ChainMetric::PaymentsPerSecond).is_err());
+    }
+
+    #[test]
+    fn searches_in_two_overlays_are_measured_together_and_beside_the_chain() {
+        let scenario = Scenario::parse(
+            "name = 'both'
+            peers = 10
+            topology.kind = 'complete'
+            links.delay = '10 ms'
+            chain.block-time = '5 s'
+            overlays.kinds = ['flood', 'kademlia']
+            searches = { count = 20, from = '30 s' }
+            stop.time = '60 s'",
+        );
+        let plan = scenario.expect("it is valid").draw_in(1, ".".as_ref()).expect("it is valid");
+        let figures = measure(plan);
+        assert!(figures.get(SearchMetric::Asked).is_ok_and(|count| count > 10.0));
+        assert!(figures.get(SearchMetric::SearchLatencyP50).is_ok_and(|time| time >= 0.02));
+        assert!(figures.get(ChainMetric::BlocksFound).is_ok_and(|count| count > 0.0));
+        assert!(figures.get(SearchMetric::UpkeepBytesPerPeerSecond).is_err());
+        assert!(!figures.values().contains_key("latency_p50"), "there are no transactions");
+    }
+}

@@ -13,6 +13,7 @@ use synod_sim::{RunStatus, World};
 
 use super::MeasureParams;
 use super::simulated::payment_heights;
+use crate::ScenarioPlan;
 use crate::chain_experiment::Trial;
 use crate::observe::Found;
 use crate::run::{EVENTS_PER_REPORT, Watch, advance};
@@ -58,8 +59,7 @@ pub fn explain(
     watch: &mut dyn FnMut(f64) -> Watch,
 ) -> Vec<Explanation> {
     let trial = world.experiment();
-    if !trial.chain().about().is_final() || TraceFilter::default().check(world.net().len()).is_err()
-    {
+    if why_unexplained(trial.scenario_plan()).is_some() {
         return Vec::new();
     }
     let main = trial.observed().main_chain();
@@ -82,6 +82,27 @@ pub fn explain(
         Some(Explanation { rank: rank.to_owned(), waits: waits(&traced, journey)? })
     };
     RANKS.into_iter().filter_map(explain).collect()
+}
+
+/// Like [`explain`], for a run from its beginning until now. It needs [`Trial::keep_arrivals`].
+pub fn explain_so_far(
+    world: &World<Trial>,
+    watch: &mut dyn FnMut(f64) -> Watch,
+) -> Vec<Explanation> {
+    explain(world, &MeasureParams::so_far(world), watch)
+}
+
+/// Why the commits of a plan cannot be explained, if they cannot.
+pub fn why_unexplained(plan: &ScenarioPlan) -> Option<&'static str> {
+    if !plan.has_chain() {
+        Some("the scenario has no chain")
+    } else if !plan.chain.about().is_final() {
+        Some("it needs an engine whose blocks are final at once, such as pbft")
+    } else if TraceFilter::default().check(plan.graph.peer_count() as usize).is_err() {
+        Some("the scenario has more peers than a trace can have")
+    } else {
+        None
+    }
 }
 
 fn repeat_with_trace(

@@ -31,11 +31,25 @@ pub enum SearchMetric {
     SuperpeersTheory,
     LeavesMean,
     LeavesMax,
+    SearchLatencyP50,
+    SearchLatencyP95,
+    SearchLatencyP99,
 }
 
 impl SearchMetric {
     /// All of them, in the order of their columns.
     pub const ALL: &[Self] = Self::VARIANTS;
+
+    /// Whether the section `[search]` of an experiment has this metric.
+    pub const fn is_of_comparisons(self) -> bool {
+        !matches!(self, Self::SearchLatencyP50 | Self::SearchLatencyP95 | Self::SearchLatencyP99)
+    }
+
+    /// Whether the searches of a scenario have this metric. Their latencies have names of their
+    /// own, because the scenario may have transactions too.
+    pub const fn is_of_scenarios(self) -> bool {
+        !matches!(self, Self::LatencyP50 | Self::LatencyP95 | Self::LatencyP99)
+    }
 
     /// The metric's entry in the table.
     #[expect(clippy::too_many_lines, reason = "it is a table")]
@@ -103,7 +117,7 @@ impl SearchMetric {
                 title: "load mean",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "messages of all kinds that a peer receives within the hour, mean",
+                about: "messages of all kinds that a peer receives from the first search on, mean",
             },
             Self::LoadMaxOverMean => MetricSpec {
                 name: "load_max_over_mean",
@@ -195,6 +209,27 @@ impl SearchMetric {
                 unit: Unit::Number,
                 better: Better::Neither,
                 about: "the leaves of the fullest superpeer",
+            },
+            Self::SearchLatencyP50 => MetricSpec {
+                name: "search_latency_p50",
+                title: "median latency of searches",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "the median time from a search of a scenario until a holder has answered",
+            },
+            Self::SearchLatencyP95 => MetricSpec {
+                name: "search_latency_p95",
+                title: "latency of searches, 95th percentile",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "the time of a search of a scenario, 95th percentile",
+            },
+            Self::SearchLatencyP99 => MetricSpec {
+                name: "search_latency_p99",
+                title: "latency of searches, 99th percentile",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "the time of a search of a scenario, 99th percentile",
             },
         }
     }

@@ -7,21 +7,22 @@
 //! the servers of an index, which send no queries in any run. Before the queries begin, peers join,
 //! superpeers are elected, and holders publish their records (`scenario.rs`).
 
+mod meter;
 mod scenario;
 mod settings;
 
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_machine::{MessageCount, PeerId, Rng, Time};
+use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Churn, ModelError};
-use synod_sim::{NetOf, RunStatus, World};
+use synod_sim::{RunStatus, World};
 
+pub(crate) use self::meter::SearchMeter;
 pub(crate) use self::scenario::{plan, scenario};
 pub use self::settings::ComparisonSettings;
 pub use super::Overlay as Mode;
 use super::SearchResults;
-use super::host::online_count;
 pub use crate::compat::overlay_compare::*;
 use crate::config::{COPIES_MAX, PEERS_MAX, SEARCHES_MAX, SearchesConfig};
 use crate::run::EVENTS_PER_REPORT;
@@ -58,8 +59,6 @@ pub struct ComparisonConfig {
 pub const SPAN: Duration = Duration::from_secs(3_600);
 /// The minimum number of peers for a random graph of degree 4.
 pub const PEERS_MIN: u32 = 8;
-/// The number of times that the online peers are counted in [`SPAN`].
-const SAMPLES: u64 = 360;
 
 /// All results of a comparison run.
 #[derive(Clone, Debug, PartialEq)]
@@ -247,36 +246,13 @@ pub(crate) fn finish(
     world: &mut World<Trial>,
     is_stopped: &dyn Fn() -> bool,
 ) -> Option<Comparison> {
-    let start = world.net().now();
-    let span = world.experiment().plan.stop.time.since(start);
-    let before = Totals::of(world.net());
-    let mut online_secs = 0.0;
-    for sample in 1..=SAMPLES {
-        run_until(world, start + span.mul_f64(sample as f64 / SAMPLES as f64), is_stopped)?;
-        online_secs += f64::from(online_count(world.net())) * span.as_secs_f64() / SAMPLES as f64;
+    let mut meter = SearchMeter::new(world.net().now(), world.experiment().plan.stop.time);
+    meter.sample(world.net());
+    while let Some(at) = meter.next_sample() {
+        run_until(world, at, is_stopped)?;
+        meter.sample(world.net());
     }
-    let after = Totals::of(world.net());
-    let searches = world.experiment().search_results(world.net()).remove(0);
-    let asked = searches.asked as f64;
-    let sent = difference(after.sent, before.sent);
-    let upkeep =
-        |all: u64, per_search: f64| (all as f64 - (per_search * asked).round()) / online_secs;
-    let received = after.received.iter().zip(&before.received);
-    let figures = ComparisonFigures {
-        asked: searches.asked,
-        found: searches.found,
-        success: searches.found as f64 / asked.max(1.0),
-        hops: searches.hops,
-        latency: searches.latency,
-        messages_per_question: searches.messages,
-        bytes_per_question: searches.bytes,
-        load: MessageLoad::of(received.map(|(after, before)| after - before).collect()),
-        upkeep_messages_per_peer_s: upkeep(sent.messages, searches.messages),
-        upkeep_bytes_per_peer_s: upkeep(sent.bytes, searches.bytes),
-        publish_messages_per_copy: searches.publishing,
-        digest: world.net().digest(),
-    };
-    Some(Comparison { figures, searches })
+    meter.finish(world)
 }
 
 fn run_until(world: &mut World<Trial>, until: Time, is_stopped: &dyn Fn() -> bool) -> Option<()> {
@@ -286,28 +262,6 @@ fn run_until(world: &mut World<Trial>, until: Time, is_stopped: &dyn Fn() -> boo
         }
     }
     None
-}
-
-/// Message totals from the start of the network until one moment.
-struct Totals {
-    sent: MessageCount,
-    /// The number of received messages, by peer.
-    received: Vec<u64>,
-}
-
-impl Totals {
-    fn of(net: &NetOf<Trial>) -> Self {
-        let mut sent = MessageCount::default();
-        for traffic in net.counters().traffic.by_kind() {
-            sent.add(traffic.sent.messages, traffic.sent.bytes);
-        }
-        let received = net.peers().map(|peer| net.traffic(peer).received.messages).collect();
-        Self { sent, received }
-    }
-}
-
-const fn difference(total: MessageCount, part: MessageCount) -> MessageCount {
-    MessageCount { messages: total.messages - part.messages, bytes: total.bytes - part.bytes }
 }
 
 impl Latency {

@@ -58,7 +58,12 @@ impl OverlayHost {
     /// The results of the plan's searches so far, for each overlay.
     pub(crate) fn results(&self, net: &NetOf<Trial>) -> Vec<SearchResults> {
         let modes = self.plan.modes.iter().filter(|_| self.plan.searches.is_some());
-        modes.map(|mode| self.results_of(net, *mode)).collect()
+        modes.map(|mode| self.results_of(net, &[*mode])).collect()
+    }
+
+    /// The same for all overlays together.
+    pub(super) fn pooled_results(&self, net: &NetOf<Trial>) -> SearchResults {
+        self.results_of(net, &self.plan.modes)
     }
 
     pub(crate) fn superpeers(&self, net: &NetOf<Trial>) -> Superpeers {
@@ -73,31 +78,37 @@ impl OverlayHost {
         }
     }
 
-    fn results_of(&self, net: &NetOf<Trial>, mode: Overlay) -> SearchResults {
-        let of_mode = || self.searches.all.iter().filter(|search| search.mode == mode);
+    fn results_of(&self, net: &NetOf<Trial>, modes: &[Overlay]) -> SearchResults {
+        let only = modes.first().copied().filter(|_| modes.len() == 1);
+        let of_mode = || self.searches.all.iter().filter(|search| modes.contains(&search.mode));
         let planned: Vec<&Search> = of_mode().filter(|it| it.setting.is_some()).collect();
         let ends = || planned.iter().filter_map(|it| it.end.as_ref()).filter(|end| end.is_found);
         let mut millis: Vec<f64> = ends().map(|end| end.took.as_secs_f64() * 1_000.0).collect();
         millis.sort_unstable_by(f64::total_cmp);
         let found = millis.len();
         let hops: f64 = ends().map(|end| f64::from(end.hops)).sum();
-        let tally = self.attribution.tally(mode).cloned().unwrap_or_default();
+        let tallies = || modes.iter().filter_map(|mode| self.attribution.tally(*mode));
+        let load_of = |peer: usize| -> u64 {
+            tallies().filter_map(|it| it.load.get(peer)).map(|count| u64::from(*count)).sum()
+        };
+        let publishing: u64 = tallies().map(|it| it.publishing).sum();
         // The tally also has the searches of oracles and pages.
         let per_search = |count: u64| count as f64 / of_mode().count().max(1) as f64;
         let records = self.attribution.records;
         SearchResults {
-            overlay: mode.name(),
+            overlay: only.map_or("all", Overlay::name),
             asked: planned.len() as u64,
             found: found as u64,
             hops: (found > 0).then(|| hops / found as f64),
             latency: Latency::of(&millis),
-            messages: per_search(tally.searches.messages),
-            bytes: per_search(tally.searches.bytes),
-            busiest: per_search(tally.load.iter().copied().max().unwrap_or(0).into()),
-            publishing: (records > 0 && mode.table().is_some())
-                .then(|| tally.publishing as f64 / records as f64),
-            superpeers: (mode == Overlay::Superpeer).then(|| self.superpeers(net)),
-            theory: SearchTheory::of(&self.plan, mode, &planned, mean_degree(net)),
+            messages: per_search(tallies().map(|it| it.searches.messages).sum()),
+            bytes: per_search(tallies().map(|it| it.searches.bytes).sum()),
+            busiest: per_search((0..net.len()).map(load_of).max().unwrap_or(0)),
+            publishing: (records > 0 && modes.iter().any(|mode| mode.table().is_some()))
+                .then(|| publishing as f64 / records as f64),
+            superpeers: modes.contains(&Overlay::Superpeer).then(|| self.superpeers(net)),
+            theory: only
+                .and_then(|mode| SearchTheory::of(&self.plan, mode, &planned, mean_degree(net))),
         }
     }
 }
