@@ -24,6 +24,7 @@ pub(crate) use self::axis::{label, matches_rule, parse_label};
 pub use self::published::{Published, PublishedPoint};
 pub(crate) use self::size::{RUNS_MAX, check_path};
 use crate::ExperimentError;
+use crate::overrides::get;
 use crate::precision::{FIRST_STAGE_MIN, Precision};
 use crate::summary::Metric;
 
@@ -95,6 +96,9 @@ pub struct Experiment {
     /// first simulated run of each cell.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub explain: bool,
+    /// Whether the report shows throughput and latency second by second, with the faults marked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub timeline: bool,
     /// Values of metrics. The report says where along the last numeric axis each is crossed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub thresholds: BTreeMap<String, f64>,
@@ -236,6 +240,26 @@ impl Experiment {
         }
     }
 
+    /// Whether the scenario of any cell has searches.
+    pub(crate) fn has_searches(&self) -> bool {
+        let is_set = self.scenario.contains_key("searches") || self.is_varied("searches");
+        self.section() == Section::Scenario && is_set
+    }
+
+    /// Whether the scenario of any cell may have a chain.
+    pub(crate) fn has_chain(&self) -> bool {
+        let path = "chain.enabled";
+        get(&self.scenario, path) != Some(&Value::Boolean(false)) || self.is_varied(path)
+    }
+
+    /// Whether an axis sets the field at this path, or one within it.
+    fn is_varied(&self, path: &str) -> bool {
+        self.axes.iter().any(|axis| {
+            axis.fields.iter().any(|field| field.starts_with(path))
+                || axis.cases.iter().any(|case| get(&case.set, path).is_some())
+        })
+    }
+
     /// Checks that the metrics which the experiment names are among those that are measured.
     pub fn check_metrics(&self, measured: &[Metric]) -> Result<(), ExperimentError> {
         let names: Vec<&str> = measured.iter().map(|metric| metric.name.as_str()).collect();
@@ -298,6 +322,9 @@ impl Experiment {
             }
         } else if self.duration == Span::ZERO && self.blocks.is_none() {
             return invalid("duration", "more than 0", self.duration);
+        }
+        if self.timeline && !self.scenario.contains_key("load") && !self.is_varied("load") {
+            return invalid("timeline", "no such field without a [scenario.load]", "one");
         }
         if self.payments_max == Some(0) {
             return invalid("payments-max", "at least 1", 0);

@@ -98,7 +98,8 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
             loaded + START_SECONDS * f64::from(scenario.peers)
         }
         (Workload::Chain(scenario), Platform::Simulated) => {
-            messages_per_second(scenario) * loaded / MESSAGES_PER_SECOND
+            let of_chain = if scenario.chain.enabled { messages_per_second(scenario) } else { 0.0 };
+            (of_chain + overlay_messages_per_second(scenario)) * loaded / MESSAGES_PER_SECOND
         }
         (Workload::Search(search), Platform::Real) => 20.0 + f64::from(search.queries) / 20.0,
         (Workload::Search(search), Platform::Simulated) => {
@@ -139,6 +140,15 @@ fn messages_per_second(scenario: &Scenario) -> f64 {
     peers * (rate * (degree + 8.0) + (degree + BLOCK_MESSAGES) / scenario.chain.block_time.secs())
 }
 
+/// The messages with which overlays are maintained in a second of virtual time.
+fn overlay_messages_per_second(scenario: &Scenario) -> f64 {
+    let Some(overlays) = &scenario.overlays else { return 0.0 };
+    let members = f64::from(scenario.peers) * overlays.kinds.len() as f64;
+    members * ROUND_MESSAGES / overlays.round.secs()
+}
+
+/// A round of an overlay's maintenance costs a peer about as much as this many messages.
+const ROUND_MESSAGES: f64 = 30.0;
 /// What a core simulates.
 const MESSAGES_PER_SECOND: f64 = 1.5e6;
 /// Storing and connecting a block costs a peer as much as this many messages.

@@ -39,6 +39,7 @@ mod summarise;
 pub mod summary;
 mod summary_plots;
 pub mod table;
+pub mod timeline;
 pub mod uplot;
 pub mod words;
 

@@ -27,6 +27,9 @@ pub fn write_results(
     folder.write("records.jsonl", table::json_lines(&results).as_bytes())?;
     folder.write("traffic.csv", table::traffic(&results).as_bytes())?;
     folder.write("payments.csv", table::payments(&results).as_bytes())?;
+    if let Some(timelines) = crate::timeline::csv_of_cells(&summary) {
+        folder.write("timeline.csv", timelines.as_bytes())?;
+    }
     folder.write("costs.csv", table::costs(&results).as_bytes())?;
     folder.write(SUMMARY_FILE, to_json(&summary).as_bytes())?;
     folder.write("summary.md", table::markdown(&summary, &results.experiment.show).as_bytes())?;

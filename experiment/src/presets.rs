@@ -77,6 +77,13 @@ pub const SEARCH: Preset = Preset {
     ],
 };
 
+/// The success of searches against the share of Byzantine peers.
+pub const HOSTILE_PEERS: Preset = Preset {
+    name: "hostile-peers",
+    text: include_str!("../presets/hostile-peers.toml"),
+    small: &[],
+};
+
 /// The cost of gossip protocols.
 pub const GOSSIP: Preset = Preset {
     name: "gossip",
@@ -194,7 +201,7 @@ pub const GOSSIPSUB_LARGE: Preset = Preset {
 };
 
 /// The built-in experiments that need no added engine.
-pub const ALL: [Preset; 17] = [
+pub const ALL: [Preset; 18] = [
     ADVERSARIES,
     BITCOIN,
     CONSENSUS,
@@ -206,6 +213,7 @@ pub const ALL: [Preset; 17] = [
     GOSSIP,
     GOSSIP_REAL,
     GOSSIPSUB_LARGE,
+    HOSTILE_PEERS,
     LOAD,
     SEARCH,
     SEARCH_REAL,

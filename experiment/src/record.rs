@@ -19,6 +19,7 @@ use crate::config::Section;
 use crate::grid::{GridCell, Workload};
 use crate::knee::{Attempt, KneeSearch};
 use crate::summary::{Metric, Platform, RunFailure};
+use crate::timeline::Timeline;
 
 /// Above this [`ChainMetric::CoreWaitShare`], the times of a real run are not to be trusted.
 pub const CORE_WAIT_SHARE_MAX: f64 = CoreUse::WAIT_SHARE_MAX;
@@ -61,6 +62,9 @@ pub struct RunRecord {
     /// See [`Experiment::explain`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
+    /// See [`Experiment::timeline`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeline: Option<Timeline>,
     /// The digest of all that determines the run. A record gets it from the folder in which it is
     /// saved; those of early releases have none.
     #[serde(skip)]
@@ -164,10 +168,11 @@ impl Runner for SimulationRunner {
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         match experiment.section() {
             Section::Attack => AttackMetric::ALL.iter().copied().map(Metric::of).collect(),
-            Section::Search => SearchMetric::ALL.iter().copied().map(Metric::of).collect(),
-            Section::Scenario => {
-                chain_metrics(experiment).filter(|it| it.is_simulated()).map(Metric::of).collect()
+            Section::Search => {
+                let metrics = SearchMetric::ALL.iter().copied();
+                metrics.filter(|it| it.is_of_comparisons()).map(Metric::of).collect()
             }
+            Section::Scenario => scenario_metrics(experiment),
         }
     }
 
@@ -203,6 +208,20 @@ impl Runner for SimulationRunner {
 pub fn chain_metrics(experiment: &Experiment) -> impl Iterator<Item = ChainMetric> {
     let has_knee = experiment.knee.is_some();
     ChainMetric::ALL.iter().copied().filter(move |it| has_knee || *it != ChainMetric::Knee)
+}
+
+/// The simulated metrics of a scenario: those of its chain, and then those of its searches.
+fn scenario_metrics(experiment: &Experiment) -> Vec<Metric> {
+    let chains = chain_metrics(experiment).filter(|it| it.is_simulated()).map(Metric::of);
+    let searches = SearchMetric::ALL.iter().copied().filter(|it| it.is_of_scenarios());
+    let searches = searches.map(Metric::of);
+    if !experiment.has_searches() {
+        chains.collect()
+    } else if experiment.has_chain() {
+        chains.chain(searches).collect()
+    } else {
+        searches.chain([Metric::of(ChainMetric::BytesPerPeerSecond)]).collect()
+    }
 }
 
 /// Runs a cell in the simulator. If the experiment has a `knee`, first searches for it with the
@@ -250,6 +269,9 @@ fn measure_scenario(
     let mut record = RunRecord::new(&measurement.figures, &measurement.log.sent);
     record.saturation.clone_from(&measurement.log.saturation);
     record.payments = measurement.payments().iter().map(|it| (it.at, it.took)).collect();
+    let actions = &world.experiment().scenario_plan().actions;
+    record.timeline =
+        experiment.timeline.then(|| Timeline::of(&measurement.log).with_faults(actions));
     if let Some(knee) = knee {
         knee.add_to(&mut record);
     }
@@ -280,4 +302,54 @@ pub fn computer_name() -> String {
 /// The processor time that this thread has used.
 fn thread_cpu() -> Duration {
     clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{grid, presets};
+
+    /// The runner's metrics, and the first run of each cell.
+    fn run(experiment: &Experiment) -> (Vec<Metric>, Vec<RunRecord>) {
+        let record = |cell: &GridCell| {
+            let run = SimulationRunner.run(experiment, cell, 1, &AtomicBool::new(false));
+            run.expect("the run succeeds").expect("it is not stopped").0
+        };
+        let cells = grid::cells(experiment, "").expect("the cells are valid");
+        (SimulationRunner.metrics(experiment), cells.iter().map(record).collect())
+    }
+
+    fn restricted(text: &str, axes: &[(&str, &[&str])]) -> Experiment {
+        let mut experiment = Experiment::parse(text).expect("the preset is valid");
+        for (axis, labels) in axes {
+            let labels = Vec::from_iter(labels.iter().map(ToString::to_string));
+            experiment.restrict(axis, &labels).expect("the preset has these values");
+        }
+        experiment
+    }
+
+    #[test]
+    fn byzantine_peers_lower_the_success_of_searches_and_no_chain_is_reported() {
+        let experiment = restricted(
+            presets::HOSTILE_PEERS.text,
+            &[("overlay", &["chord"]), ("hostile-share", &["0.0", "0.5"]), ("peers", &["30"])],
+        );
+        let (metrics, records) = run(&experiment);
+        experiment.check_metrics(&metrics).expect("the preset's metrics are measured");
+        let success = |cell: usize| records[cell].figure(SearchMetric::Success).expect("searched");
+        assert!(success(0) > 0.95 && success(1) < 0.9, "{} and {}", success(0), success(1));
+        let has_column = |name: &String| metrics.iter().any(|metric| metric.name == *name);
+        assert!(records[0].figures.keys().all(has_column), "{:?}", records[0].figures);
+        assert_eq!(records[0].figure(ChainMetric::PaymentsPerSecond), None);
+    }
+
+    #[test]
+    fn the_timeline_of_a_run_has_its_window_and_its_faults() {
+        let axes: [(&str, &[&str]); 2] = [("engine", &["pbft"]), ("fault", &["leader"])];
+        let (_, records) = run(&restricted(presets::FAULTS_REAL.text, &axes));
+        let csv = records[0].timeline.as_ref().expect("the preset asks for it").csv();
+        let rows = Vec::from_iter(csv.lines().skip(1));
+        assert_eq!(rows.len(), 35);
+        assert!(rows[5].starts_with("10,1,") && rows[5].ends_with(",crash"), "{csv}");
+    }
 }

@@ -1,11 +1,15 @@
-//! The search workload: peers share items and search for them for an hour.
+//! The section `[search]`, which is short for a scenario in which peers share items and search for
+//! them for an hour.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
+use synod_scenario::Scenario;
 use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings, Mode};
 use synod_sim::model::{Churn, ModelError, Span};
+
+use crate::words;
 
 /// The section `[search]`. [`ComparisonSettings`] describes the fields from `timeout` on, and has
 /// their defaults.
@@ -95,6 +99,20 @@ impl SearchConfig {
         let comparison = compare::run(&config, settings, &|| stop.load(Ordering::Relaxed));
         Ok(comparison.as_ref().map(Figures::of_searches))
     }
+}
+
+/// The searches of a scenario in words, if it has any.
+pub(crate) fn describe(scenario: &Scenario) -> Option<String> {
+    let searches = scenario.searches.as_ref()?;
+    let overlays = match scenario.overlays.as_ref().map_or(&[][..], |it| &it.kinds) {
+        [] => String::new(),
+        [only] => format!(" in {only}"),
+        several => format!(" in {} by turns, measured together", words::list(several, "and")),
+    };
+    Some(format!(
+        "{} searches{overlays}, from {} on; all of them count",
+        searches.count, searches.from
+    ))
 }
 
 const fn default_popularity() -> f64 {

@@ -12,6 +12,7 @@ use crate::precision::two_stage_estimate;
 use crate::record::RunRecord;
 use crate::sample::{Sample, estimate};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
+use crate::timeline::Timeline;
 use crate::words::PAYMENTS_PER_SECOND;
 
 /// The records of each cell, by its labels and in the order of their seeds.
@@ -34,6 +35,7 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
             curve: by_rate(records.iter().flat_map(|record| &record.curve), experiment.doubt),
             carried: by_rate(records.iter().flat_map(|record| &record.carried), experiment.doubt),
             explanations: records.iter().flat_map(|record| record.explanations.clone()).collect(),
+            timeline: Timeline::mean_of(records.iter().filter_map(|it| it.timeline.as_ref())),
         }
     };
     let summaries: Vec<CellSummary> = cells.iter().map(summarise_cell).collect();

@@ -206,6 +206,9 @@ pub struct CellSummary {
     /// What a median and a slow commit of the first run have waited for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
+    /// The mean of the runs' timelines. Its numbers are in `timeline.csv`.
+    #[serde(skip)]
+    pub timeline: Option<crate::timeline::Timeline>,
 }
 
 impl CellSummary {

@@ -25,6 +25,7 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let published = published::figures(summary);
     let mut chosen = Vec::from_iter(summary.answer.plots.iter().filter_map(figure));
     chosen.retain(|plot| !published.contains(plot));
+    chosen.extend(crate::timeline::figures(summary));
     curves.next().into_iter().chain(published).chain(chosen).chain(curves).collect()
 }
 

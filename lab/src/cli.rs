@@ -32,6 +32,7 @@ mod spelling_tests;
 mod stake;
 mod status;
 mod swarm;
+mod timeline;
 mod tour;
 mod tx;
 mod up;

@@ -125,6 +125,18 @@ impl Network {
         }
     }
 
+    /// The actions that were executed since `start`, with their times counted from there.
+    pub fn actions_since(&self, start: SystemTime) -> Result<Vec<Action>, LocalnetError> {
+        let since_start = |entry| match entry {
+            Entry::Action { time_unix_ms, action } => {
+                let millis = time_unix_ms.checked_sub(unix_ms(start))?;
+                Some(action.with_time(Span::from_millis(millis)))
+            }
+            Entry::Connected { .. } | Entry::Running { .. } => None,
+        };
+        Ok(read_lines(&self.episode_path())?.into_iter().filter_map(since_start).collect())
+    }
+
     /// Forgets the last episode.
     pub(crate) fn begin_episode(&self) -> Result<(), LocalnetError> {
         for index in self.indices() {

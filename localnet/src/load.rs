@@ -77,6 +77,9 @@ pub struct LoadPlan {
     /// Whether a payment counts as confirmed only when it is final, if the engine makes blocks
     /// final.
     pub waits_for_finality: bool,
+    /// Whether the report has a timeline.
+    #[serde(default)]
+    pub has_timeline: bool,
 }
 
 impl LoadPlan {

@@ -192,6 +192,10 @@ fn of_chain(
         Topic::Measured,
         format!("{}, after a warm-up of {}", time(window.duration), time(window.warm_up)),
     ));
+    if !scenario.chain.enabled {
+        topics.retain(|(topic, _)| ![Topic::Blocks, Topic::Consensus, Topic::Load].contains(topic));
+    }
+    topics.extend(crate::search::describe(scenario).map(|text| (Topic::Searches, text)));
     topics
 }
 

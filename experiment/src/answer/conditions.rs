@@ -143,7 +143,8 @@ fn chain_facts(scenario: &Scenario) -> Vec<String> {
         links.regions.as_ref().map(|name| format!("the links of the regions `{name}`")),
         links.upload.map(|rate| format!("{} up", bandwidth(rate))),
         is_faultless.then(|| "no faults".to_owned()),
-        Some(super::assumptions::when_payments_count(scenario)),
+        scenario.chain.enabled.then(|| super::assumptions::when_payments_count(scenario)),
+        scenario.searches.as_ref().map(|it| format!("{} searches in each run", it.count)),
     ];
     facts.into_iter().flatten().collect()
 }

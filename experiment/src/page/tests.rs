@@ -56,6 +56,7 @@ fn with_suffix(suffix: &str) -> Summary {
                 curve: Vec::new(),
                 carried: Vec::new(),
                 explanations: Vec::new(),
+                timeline: None,
             });
         }
     }

@@ -175,6 +175,9 @@ enum Comparison {
     Gossip,
     /// The time until the last of 1,500 peers has a large message, beside Vac's figures
     GossipsubLarge,
+    /// The success of searches in Chord, Kademlia and superpeers against the share of Byzantine
+    /// peers
+    HostilePeers,
     /// Jolteon's latency against load, beside what its authors measured on AWS
     JolteonAws,
     /// The capacity of the consensus engines, and their latency at 70 % of it
@@ -305,6 +308,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
         (Comparison::Gossip, false) => presets::GOSSIP,
         (Comparison::Gossip, true) => presets::GOSSIP_REAL,
         (Comparison::GossipsubLarge, false) => presets::GOSSIPSUB_LARGE,
+        (Comparison::HostilePeers, false) => presets::HOSTILE_PEERS,
         (Comparison::JolteonAws, false) => presets::JOLTEON_AWS,
         (Comparison::Load, false) => presets::LOAD,
         (Comparison::MysticetiAws, false) => presets::MYSTICETI_AWS,

@@ -3,19 +3,22 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::sync::OnceLock;
+use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use synod_experiment::escape;
 use synod_ledger::Amount;
 use synod_localnet::load::{self, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Target};
 use synod_localnet::wallets::UnlockedWallet;
+use synod_scenario::config::Action;
 use synod_sim::model::ModelError;
 use tokio::sync::watch;
 
 use super::context::{Context, PeerArg};
 use super::machines::{clock_text, warn_of_silent};
 use super::signals::wait_for_signal;
+use super::timeline::TimelineFiles;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
@@ -28,6 +31,7 @@ use crate::units;
 Example:
   synod load --rate 50 --duration 60s
   synod load --rate max --duration 60s
+  synod load --rate 50 --duration 60s --timeline load
   synod load --rate 100 --duration 60s --transaction-bytes 512
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
 
@@ -68,6 +72,10 @@ pub(super) struct LoadArgs {
     /// Write every acknowledged payment to this file, one JSON object per line
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    /// Plot throughput and latency second by second, with the faults marked, in files whose names
+    /// begin with this one: SVG, PDF and CSV
+    #[arg(long, value_name = "NAME")]
+    timeline: Option<PathBuf>,
     #[command(flatten)]
     peer: PeerArg,
     #[command(flatten)]
@@ -108,7 +116,9 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         transaction_bytes: args.transaction_bytes,
         settle: args.settle,
         waits_for_finality: false,
+        has_timeline: args.timeline.is_some(),
     };
+    let timeline_files = args.timeline.as_deref().map(TimelineFiles::new).transpose()?;
     let mut file = args.out.as_deref().map(create).transpose()?;
     let out = file.as_mut().map(|file| file as &mut (dyn Write + Send));
     let (stop_sender, stop) = watch::channel(false);
@@ -116,9 +126,9 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let scheduled = plan.rate.map(|rate| load::Schedule::new(rate, plan.duration).count());
     let bar = context.shell.bar(scheduled.unwrap_or(plan.duration.as_secs()));
     bar.set_message("preparing coins and signatures");
-    let mut start = None;
+    let start = OnceLock::new();
     let on_progress = |progress: load::LoadProgress| {
-        let seconds = start.get_or_insert_with(Instant::now).elapsed().as_secs();
+        let seconds = start.get_or_init(SystemTime::now).elapsed().unwrap_or_default().as_secs();
         bar.set_position(scheduled.map_or(seconds, |_| progress.done));
         bar.set_message(format!(
             "{} accepted, {} confirmed",
@@ -137,12 +147,29 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     };
     bar.finish_and_clear();
     context.shell.result(&report, || text(context, &report));
+    if let Some((files, timeline)) = timeline_files.zip(report.timeline.clone()) {
+        let faults = faults_since(context, &args.peer, start.get().copied())?;
+        files.write(&timeline.with_faults(&faults))?;
+        files.announce(context.shell);
+    }
     let has_no_answer = report.accepted == 0 && report.refused.is_empty();
     Ok(match report.interrupted {
         true => Exit::Interrupted,
         false if has_no_answer => Exit::Network,
         false => Exit::Ok,
     })
+}
+
+/// The actions of the network's journal. A peer that is named by its address has none.
+fn faults_since(
+    context: &Context,
+    peer: &PeerArg,
+    start: Option<SystemTime>,
+) -> Result<Vec<Action>, CommandError> {
+    match start.filter(|_| context.by_name(peer).address().is_none()) {
+        Some(start) => Ok(context.network()?.actions_since(start)?),
+        None => Ok(Vec::new()),
+    }
 }
 
 fn targets(context: &Context, peer: &PeerArg) -> Result<Vec<Target>, CommandError> {

@@ -211,6 +211,7 @@ async fn pay(
         transaction_bytes: None,
         settle: CONFIRMATION_TIMEOUT,
         waits_for_finality: false,
+        has_timeline: false,
     };
     let peer = Target::of(&target.network, target.merchant_peer);
     let reservations = Reservations::of(target.network.dir());
@@ -237,6 +238,7 @@ async fn spend(
         transaction_bytes: None,
         settle: Duration::ZERO,
         waits_for_finality: false,
+        has_timeline: false,
     };
     let own_node = Target::at("the attacker's node", node.client().base());
     let wallet = target.attacker_wallet().clone();

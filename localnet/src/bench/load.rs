@@ -46,6 +46,7 @@ pub async fn load(
         transaction_bytes: None,
         settle: Duration::from_secs(30),
         waits_for_finality: false,
+        has_timeline: false,
     };
     let limit = SignatureLimit::measure();
     let (batches, megabytes) = run(&settings, plan(None, BATCH_MAX), program).await?;

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_experiment::timeline::Timeline;
 use synod_scenario::measure::LatencyHistogram;
 
 use super::{LoadPlan, LoadProgress};
@@ -56,6 +57,9 @@ pub struct LoadReport {
     /// The machines that sent the payments, if the network spans machines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub machines: Vec<MachineLoad>,
+    /// Throughput and latency second by second, if the plan asks for them.
+    #[serde(skip)]
+    pub timeline: Option<Timeline>,
 }
 
 /// A machine's part of a load.
@@ -89,6 +93,8 @@ pub(super) struct Counts {
     pub(super) acceptance: LatencyHistogram,
     pub(super) confirmation: LatencyHistogram,
     pub(super) interrupted: bool,
+    #[serde(default)]
+    pub(super) timeline: Option<Timeline>,
 }
 
 impl Counts {
@@ -123,6 +129,11 @@ impl Counts {
         self.acceptance += other.acceptance;
         self.confirmation += other.confirmation;
         self.interrupted |= other.interrupted;
+        match (&mut self.timeline, other.timeline) {
+            (Some(own), Some(other)) => own.add(&other),
+            (None, other) => self.timeline = other,
+            (Some(_), None) => {}
+        }
     }
 
     pub(super) fn report(self, plan: &LoadPlan) -> LoadReport {
@@ -149,6 +160,7 @@ impl Counts {
             unmeasured,
             interrupted: self.interrupted,
             machines: Vec::new(),
+            timeline: self.timeline,
         }
     }
 

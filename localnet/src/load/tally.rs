@@ -5,6 +5,7 @@ use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use synod_experiment::timeline::Timeline;
 use synod_ledger::{IdMap, IdSet, TxId};
 use synod_machine::Time;
 use synod_scenario::measure::{LoggedTx, RunLog, Throughput};
@@ -159,6 +160,13 @@ impl LoadTally {
         // The rate is that within the schedule. All else counts late acknowledgements, too.
         log.window = Time::ZERO..Time::ZERO + scheduled_for;
         let confirmed_rate = log.throughput_by(Throughput::InWindow);
+        let timeline = plan.has_timeline.then(|| {
+            // It includes the second of the last commit.
+            let commits = log.transactions.iter().flatten().filter_map(|tx| tx.committed);
+            let last = commits.max().map_or(Time::ZERO, |at| at + Duration::from_secs(1));
+            log.window.end = log.window.end.max(last);
+            Timeline::of(&log)
+        });
         log.window.end = Time::MAX;
         let scheduled = scheduled.unwrap_or(self.progress().done);
         let limit = if processor > elapsed.mul_f64(PROCESSOR_SHARE_MAX) {
@@ -184,6 +192,7 @@ impl LoadTally {
             confirmation: log.client_latencies(),
             refused: self.refused.clone(),
             interrupted: interrupted_after.is_some(),
+            timeline,
         }
     }
 
@@ -241,6 +250,7 @@ mod tests {
             transaction_bytes: None,
             settle,
             waits_for_finality: false,
+            has_timeline: false,
         }
     }
 

@@ -11,6 +11,7 @@ use synod_experiment::grid::{GridCell, Workload};
 use synod_experiment::knee::{Attempt, KneeSearch};
 use synod_experiment::record::{RunCost, RunRecord, Runner, computer_name};
 use synod_experiment::summary::{Metric, Platform};
+use synod_experiment::timeline::Timeline;
 use synod_machine::Time;
 use synod_scenario::config::Bundle;
 
@@ -77,6 +78,10 @@ impl Runner for RealPeers {
         record.cell.clone_from(&cell.values);
         record.seed = seed;
         record.saturation.clone_from(&log.saturation);
+        if experiment.timeline {
+            let actions = cell.scenario_for(seed)?.actions;
+            record.timeline = Some(Timeline::of(&log).with_faults(&actions));
+        }
         if let Some(knee) = knee {
             knee.add_to(&mut record);
         }

@@ -19,6 +19,7 @@ pub(super) fn of_searches() -> impl Iterator<Item = MetricId> {
     let searches = SearchMetric::ALL.iter().copied().filter(move |it| !unreported.contains(it));
     let processes =
         [ChainMetric::CpuCoresPerPeer, ChainMetric::MemoryPeak, ChainMetric::CoreWaitShare];
+    let searches = searches.filter(|it| it.is_of_comparisons());
     searches.map(MetricId::Search).chain(processes.map(MetricId::Chain))
 }
 

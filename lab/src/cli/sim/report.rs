@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::escape;
+use synod_scenario::measure::waits::Explanation;
 use synod_scenario::measure::{Measurement, Saturation};
 use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::SearchResults;
@@ -45,6 +46,9 @@ pub(super) struct RunReport {
     /// What the searches found and cost, for each overlay.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) searches: Vec<SearchResults>,
+    /// With `--explain`: what a median and a slow commit have waited for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) explanations: Option<Vec<Explanation>>,
     /// The metrics of experiments over the whole run, unless it has failed or has no chain.
     #[serde(flatten)]
     pub(super) figures: Option<Figures>,
@@ -96,6 +100,7 @@ impl RunReport {
             saturated: None,
             saturation: None,
             searches: Vec::new(),
+            explanations: None,
             figures: None,
             has_chain: file.scenario.chain.enabled,
         }
@@ -221,7 +226,26 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
     ]);
     let blocks = rate(cost.node_blocks, cost.node_blocks_per_second);
     lines.extend(run.has_chain.then(|| format!("blocks     {blocks} processed by all peers")));
+    lines.extend(run.explanations.iter().flat_map(|all| explanation_lines(all)));
     lines.join("\n")
+}
+
+/// The waits of each commit, one in a line.
+fn explanation_lines(explanations: &[Explanation]) -> Vec<String> {
+    if explanations.is_empty() {
+        return vec![
+            "\nNo commit can be explained: none was made, or its trace is too long.".into(),
+        ];
+    }
+    let mut lines = Vec::new();
+    for Explanation { rank, waits, .. } in explanations {
+        let total: f64 = waits.iter().map(|wait| wait.seconds).sum();
+        lines.push(format!("\nA {rank} commit took {:.1} ms. It waited", 1e3 * total));
+        for wait in waits {
+            lines.push(format!("{:>10.1} ms for {}", 1e3 * wait.seconds, escape::line(&wait.what)));
+        }
+    }
+    lines
 }
 
 /// What was saturated in a run and in those that are like it, and whether a bound was the limit.

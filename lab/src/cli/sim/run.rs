@@ -8,7 +8,10 @@ use std::time::Duration;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use synod_experiment::timeline::Timeline;
 use synod_scenario::checked_run::{RunOptions, TraceOptions, blocks_csv, examine_observed};
+use synod_scenario::measure::Measurement;
+use synod_scenario::measure::waits::{explain_so_far, why_unexplained};
 use synod_scenario::{Progress, Scenario, ScenarioPlan, Watch};
 use synod_view::{LiveRun, Recorder, Source};
 
@@ -20,6 +23,7 @@ use super::trace::{self, TraceArgs};
 use super::{Overrides, parse_seeds};
 use crate::cli::choices;
 use crate::cli::signals::workers;
+use crate::cli::timeline::TimelineFiles;
 use crate::cli::view::{self, PageArgs};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -35,6 +39,7 @@ Example:
   synod sim run forks --seed-range 1..=20 --json > forks.json
   synod sim run partition --view
   synod sim run pbft-faults --real
+  synod sim run pbft-faults --timeline faults --explain
   synod sim run my-scenario.toml --trace trace.json --out results
 
 Runs are deterministic: the same scenario, seed and program version give the same trace hash on
@@ -69,6 +74,13 @@ pub(in crate::cli) struct RunArgs {
     /// Write a picture of how a typical block spread, as SVG or PDF
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed_range", "real", "view"])]
     spread: Option<PathBuf>,
+    /// Plot throughput and latency second by second, with the faults marked, in files whose names
+    /// begin with this one: SVG, PDF and CSV
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["seed_range", "real", "view"])]
+    timeline: Option<PathBuf>,
+    /// Say which messages a median and a slow commit have waited for
+    #[arg(long, conflicts_with_all = ["seed_range", "real", "view"])]
+    explain: bool,
     #[command(flatten)]
     page: PageArgs,
     /// With --real: gossipsub, for libp2p's in place of the scenario's gossip
@@ -93,6 +105,7 @@ impl RunArgs {
 /// The result of a run, and whether its files were written.
 struct FinishedRun {
     report: RunReport,
+    timeline: Option<Timeline>,
     written: Result<(), CommandError>,
 }
 
@@ -138,6 +151,8 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
     }
     // Plan the first run early, to report errors in the scenario before any run starts.
     let first_plan = file.plan(*seeds.start())?;
+    check_load(&args, &file.scenario, &first_plan)?;
+    let timeline_files = args.timeline.as_deref().map(TimelineFiles::new).transpose()?;
     let recorder =
         args.record.is_some().then(|| Recorder::new(&file.scenario, &first_plan)).transpose()?;
     let run_count = (seeds.end() - seeds.start()).saturating_add(1);
@@ -162,6 +177,7 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
         }
     };
     let mut runs: Vec<RunReport> = Vec::new();
+    let mut timeline = None;
     let mut first_error: Option<CommandError> = None;
     let unfinished = batch(seeds, jobs, work, |seed, result| {
         if !is_single {
@@ -170,6 +186,7 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
         match result {
             Ok(Ok(run)) => {
                 runs.push(run.report);
+                timeline = run.timeline;
                 first_error = first_error.take().or(run.written.err());
             }
             Ok(Err(error)) => first_error = first_error.take().or(Some(error)),
@@ -186,11 +203,32 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
     if let Some((path, recorder)) = args.record.as_ref().zip(recorder) {
         view::save(shell, path, recorder.feed())?;
     }
+    if let Some((files, timeline)) = timeline_files.zip(timeline) {
+        files.write(&timeline)?;
+        files.announce(shell);
+    }
     match first_error {
         Some(error) => Err(error),
         None if runs.iter().any(|run| run.failed.is_some()) => Ok(Exit::Check),
         None if runs.iter().any(|run| run.interrupted) => Ok(Exit::Interrupted),
         None => Ok(Exit::Ok),
+    }
+}
+
+/// Refuses the options about transactions for a scenario in which they would have no effect.
+fn check_load(
+    args: &RunArgs,
+    scenario: &Scenario,
+    plan: &ScenarioPlan,
+) -> Result<(), CommandError> {
+    let no_load = scenario.load.is_none().then_some("the scenario has no load; set `load.rate`");
+    let obstacles = [
+        ("--explain", why_unexplained(plan).or(no_load).filter(|_| args.explain)),
+        ("--timeline", no_load.filter(|_| args.timeline.is_some())),
+    ];
+    match obstacles.into_iter().find_map(|(option, reason)| Some((option, reason?))) {
+        Some((option, reason)) => Err(CommandError::usage(format!("`{option}`: {reason}"))),
+        None => Ok(()),
     }
 }
 
@@ -217,7 +255,9 @@ fn run_one(
     let mut prepare = |world: &mut synod_sim::World<synod_scenario::Trial>| {
         let (trial, net) = world.parts_mut();
         recorder.iter().for_each(|recorder| recorder.attach(net));
-        args.spread.iter().for_each(|_| trial.keep_arrivals());
+        if args.spread.is_some() || args.explain {
+            trial.keep_arrivals();
+        }
     };
     let run = examine_observed(plan, options, &mut prepare, &mut watch);
     if let Some(recorder) = recorder {
@@ -230,8 +270,16 @@ fn run_one(
         report.stalled = run.world.experiment().stall(run.world.net());
         report.measure(&run.world);
     }
+    let is_measured = report.failed.is_none();
+    if args.explain && is_measured {
+        report.explanations = Some(explain_so_far(&run.world, &mut |_| workers::watch()));
+    }
+    let timeline = args.timeline.as_ref().filter(|_| is_measured).map(|_| {
+        let actions = &run.world.experiment().scenario_plan().actions;
+        Timeline::of(&Measurement::so_far(&run.world).log).with_faults(actions)
+    });
     let written = write_files(file, args, &report, &run.world);
-    FinishedRun { report, written }
+    FinishedRun { report, timeline, written }
 }
 
 /// Writes the selected outputs and the trace.

@@ -1,0 +1,139 @@
+//! The plots and the table of timelines.
+
+use std::collections::BTreeMap;
+
+use super::{Counts, Step, Timeline};
+use crate::plot::{Plot, Series};
+use crate::summary::{CellSummary, Summary};
+use crate::{table, words};
+
+/// A plot has at most this many points on a line, about three in two millimetres of a column.
+const POINTS_MAX: u64 = 120;
+/// A table has a row for each second of a day, and longer steps beyond that.
+const ROWS_MAX: u64 = 86_400;
+/// A title names at most this many faults.
+const FAULTS_NAMED_MAX: usize = 4;
+/// Latencies that span more than this factor get a logarithmic axis.
+const LINEAR_RATIO_MAX: f64 = 30.0;
+const COLUMNS: [&str; 8] = [
+    "time_s",
+    "step_s",
+    "sent_per_second",
+    "committed_per_second",
+    "never_committed_per_second",
+    "latency_mean_s",
+    "latency_max_s",
+    "faults",
+];
+
+impl Timeline {
+    /// The plots of throughput and of latency.
+    pub fn plots(&self) -> [Plot; 2] {
+        plots("", &[("", self)])
+    }
+
+    /// Its numbers as CSV, with a row for each second.
+    pub fn csv(&self) -> String {
+        table::csv(COLUMNS.map(str::to_owned).into(), self.rows())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = Vec<String>> {
+        self.steps(self.step_for(ROWS_MAX)).map(|step| {
+            let Counts { committed, sent, completed, latency_max, .. } = step.counts;
+            let rate = |count| step.rate(count).to_string();
+            let latency = |seconds: Option<f64>| {
+                seconds.map_or(String::new(), |it| ((it * 1e6).round() / 1e6).to_string())
+            };
+            let span = step.start as f64..step.start as f64 + step.length.as_secs_f64();
+            let faults = self.faults.iter().filter(|(at, _)| span.contains(at));
+            vec![
+                step.start.to_string(),
+                step.length.as_secs().to_string(),
+                rate(sent),
+                rate(committed),
+                rate(sent.saturating_sub(completed)),
+                latency(step.latency_mean()),
+                latency(step.latency_mean().map(|_| latency_max)),
+                Vec::from_iter(faults.map(|(_, kind)| kind.as_str())).join(" "),
+            ]
+        })
+    }
+}
+
+/// The timelines of an experiment: two plots for each setting, with a line for each rival.
+pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
+    let compared = summary.answer.compared.as_ref();
+    let rivals = summary.axes.iter().position(|axis| Some(&axis.name) == compared);
+    let mut others = summary.varied_axes();
+    others.retain(|axis| Some(*axis) != rivals);
+    let mut order = Vec::new();
+    let mut settings: BTreeMap<String, Vec<(&str, &Timeline)>> = BTreeMap::new();
+    for (cell, timeline) in timelines(summary) {
+        let setting = words::place(&summary.axes, &cell.values, &others);
+        if !settings.contains_key(&setting) {
+            order.push(setting.clone());
+        }
+        let name = rivals.map_or("", |axis| &cell.values[axis]);
+        settings.entry(setting).or_default().push((name, timeline));
+    }
+    order.iter().flat_map(|setting| plots(setting, &settings[setting])).collect()
+}
+
+/// The timelines of all cells as CSV, if the experiment has any.
+pub(crate) fn csv_of_cells(summary: &Summary) -> Option<String> {
+    timelines(summary).next()?;
+    let axes = summary.axes.iter().map(|axis| axis.name.clone());
+    let rows = timelines(summary).flat_map(|(cell, timeline)| {
+        timeline.rows().map(|row| [cell.values.clone(), row].concat())
+    });
+    Some(table::csv(axes.chain(COLUMNS.map(str::to_owned)).collect(), rows))
+}
+
+fn timelines(summary: &Summary) -> impl Iterator<Item = (&CellSummary, &Timeline)> {
+    let all = summary.cells.iter().filter_map(|cell| Some((cell, cell.timeline.as_ref()?)));
+    all.filter(|(_, timeline)| !timeline.is_empty())
+}
+
+fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
+    let length = timelines.iter().map(|(_, it)| it.step_for(POINTS_MAX)).max().unwrap_or(1);
+    let mut faults = Vec::from_iter(timelines.iter().flat_map(|(_, timeline)| &timeline.faults));
+    faults.sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
+    faults.dedup();
+    let plot = |what: &str, y: &str, value: fn(&Step) -> Option<f64>| {
+        let point =
+            |step: Step| Some((step.start as f64 + step.length.as_secs_f64() / 2.0, value(&step)?));
+        let series = |(name, timeline): &(&str, &Timeline)| Series {
+            name: (*name).to_owned(),
+            points: Vec::new(),
+            line: timeline.steps(length).filter_map(point).collect(),
+        };
+        Plot {
+            title: title(what, setting, &faults),
+            x: format!("time (s), in steps of {length} s"),
+            y: y.to_owned(),
+            series: timelines.iter().map(series).collect(),
+            marks: faults.iter().map(|(at, _)| (0, *at)).collect(),
+            ..Plot::default()
+        }
+    };
+    let throughput =
+        plot("Throughput", "committed (tx/s)", |step| Some(step.rate(step.counts.committed)));
+    let mut latency = plot("Latency by time of sending", "mean latency (s)", Step::latency_mean);
+    let values = || latency.series.iter().flat_map(|series| &series.line).map(|(_, y)| *y);
+    let least = values().fold(f64::INFINITY, f64::min);
+    latency.is_log = least > 0.0 && values().any(|value| value > LINEAR_RATIO_MAX * least);
+    [throughput, latency]
+}
+
+fn title(what: &str, setting: &str, faults: &[&(f64, String)]) -> String {
+    let mut title = [what, setting].join(" ").trim_end().to_owned();
+    let name = |(at, kind): &&(f64, String)| format!("{kind} at {} s", (at * 10.0).round() / 10.0);
+    let mut named = Vec::from_iter(faults.iter().take(FAULTS_NAMED_MAX).map(name));
+    if faults.len() > FAULTS_NAMED_MAX {
+        named.push(format!("{} more", faults.len() - FAULTS_NAMED_MAX));
+    }
+    if !named.is_empty() {
+        title += &format!("; marked: {}", words::list(&named, "and"));
+    }
+    title
+}
