@@ -57,7 +57,7 @@ impl Timeline {
             let counts = seconds.entry(second(sent_at)).or_default();
             counts.sent += size;
             if let Some(at) = tx.committed {
-                let latency = at.max(sent_at).since(sent_at).as_secs_f64();
+                let latency = at.since(sent_at).as_secs_f64();
                 counts.completed += size;
                 counts.latency_sum += latency * size as f64;
                 counts.latency_max = counts.latency_max.max(latency);
@@ -195,8 +195,8 @@ mod tests {
         let [throughput, latency] = timeline.plots();
         assert_eq!(throughput.series[0].line, [(1.5, 1.0), (2.5, 0.0), (3.5, 1.0)]);
         assert_eq!(latency.series[0].line, [(1.5, 2.5)]);
-        assert!(latency.title.contains("heal at 2.5 s"), "{}", latency.title);
-        assert_eq!(latency.marks, [(0, 2.5)]);
+        assert_eq!(latency.series[1].name, "heal");
+        assert_eq!(latency.marks, [(1, 2.5)]);
     }
 
     #[test]

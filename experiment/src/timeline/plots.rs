@@ -1,6 +1,6 @@
 //! The plots and the table of timelines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Counts, Step, Timeline};
 use crate::plot::{Plot, Series};
@@ -11,8 +11,6 @@ use crate::{table, words};
 const POINTS_MAX: u64 = 120;
 /// A table has a row for each second of a day, and longer steps beyond that.
 const ROWS_MAX: u64 = 86_400;
-/// A title names at most this many faults.
-const FAULTS_NAMED_MAX: usize = 4;
 /// Latencies that span more than this factor get a logarithmic axis.
 const LINEAR_RATIO_MAX: f64 = 30.0;
 const COLUMNS: [&str; 8] = [
@@ -99,6 +97,7 @@ fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
     let mut faults = Vec::from_iter(timelines.iter().flat_map(|(_, timeline)| &timeline.faults));
     faults.sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
     faults.dedup();
+    let kinds = BTreeSet::from_iter(faults.iter().map(|(_, kind)| kind.as_str()));
     let plot = |what: &str, y: &str, value: fn(&Step) -> Option<f64>| {
         let point =
             |step: Step| Some((step.start as f64 + step.length.as_secs_f64() / 2.0, value(&step)?));
@@ -107,12 +106,17 @@ fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
             points: Vec::new(),
             line: timeline.steps(length).filter_map(point).collect(),
         };
+        // A series without values names the vertical lines that belong to it.
+        let name = |kind: &&str| Series { name: (*kind).to_owned(), points: vec![], line: vec![] };
+        let mark = |(at, kind): &&(f64, String)| {
+            (timelines.len() + kinds.iter().take_while(|it| **it != kind.as_str()).count(), *at)
+        };
         Plot {
-            title: title(what, setting, &faults),
+            title: if setting.is_empty() { what.to_owned() } else { format!("{what}, {setting}") },
             x: format!("time (s), in steps of {length} s"),
             y: y.to_owned(),
-            series: timelines.iter().map(series).collect(),
-            marks: faults.iter().map(|(at, _)| (0, *at)).collect(),
+            series: timelines.iter().map(series).chain(kinds.iter().map(name)).collect(),
+            marks: faults.iter().map(mark).collect(),
             ..Plot::default()
         }
     };
@@ -125,15 +129,3 @@ fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
     [throughput, latency]
 }
 
-fn title(what: &str, setting: &str, faults: &[&(f64, String)]) -> String {
-    let mut title = [what, setting].join(" ").trim_end().to_owned();
-    let name = |(at, kind): &&(f64, String)| format!("{kind} at {} s", (at * 10.0).round() / 10.0);
-    let mut named = Vec::from_iter(faults.iter().take(FAULTS_NAMED_MAX).map(name));
-    if faults.len() > FAULTS_NAMED_MAX {
-        named.push(format!("{} more", faults.len() - FAULTS_NAMED_MAX));
-    }
-    if !named.is_empty() {
-        title += &format!("; marked: {}", words::list(&named, "and"));
-    }
-    title
-}
