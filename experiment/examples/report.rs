@@ -70,6 +70,7 @@ fn summary(place: Platform, suffix: &str) -> Summary {
                     curve: Vec::new(),
                     carried: Vec::new(),
                     explanations: Vec::new(),
+                    timeline: None,
                 });
             }
         }
