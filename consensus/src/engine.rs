@@ -13,6 +13,7 @@ mod about;
 pub(crate) mod built_in;
 mod context;
 mod description;
+mod profile;
 mod state;
 
 use alloc::boxed::Box;
@@ -32,6 +33,7 @@ pub use self::built_in::params_of;
 pub use self::context::Context;
 pub(crate) use self::context::Request;
 pub use self::description::{Description, Mark, VertexFacts, VoteCount};
+pub use self::profile::{BlockRoute, Family, Profile};
 pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 pub use crate::other::{
@@ -47,6 +49,8 @@ use crate::{Message, Solution, Timer};
 pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// The engine's name and what it assumes.
     const ABOUT: About;
+    /// Its family and the formula of its messages, for tables that compare engines.
+    const PROFILE: Profile = Profile::new(Family::Other, "");
     /// Whether each validator learns from the votes which block is final, and adds it itself. Such
     /// blocks are not gossiped: only the peers that do not vote get a copy.
     const VOTERS_DECIDE: bool = false;

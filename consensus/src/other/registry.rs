@@ -16,7 +16,7 @@ use super::message::SIGNAL_TAG;
 use super::{
     Addable, Config, ErasedRule, Oracle, OtherMessage, RuleOf, Stakes, SwarmSetting, adversary,
 };
-use crate::engine::{About, Faults, all};
+use crate::engine::{About, BlockRoute, Faults, Profile, all};
 
 /// Adds an engine to the program, and returns its entry. Adding it again has no effect.
 ///
@@ -63,6 +63,8 @@ pub enum EngineError {
 /// An engine that the program has added.
 pub struct EngineType {
     about: About,
+    pub(crate) profile: Profile,
+    pub(crate) block_route: BlockRoute,
     /// The kinds of its messages, by the first byte of their encoding.
     pub(super) kinds: &'static [&'static str],
     pub(super) message_kind: fn(&[u8]) -> Option<&'static str>,
@@ -85,6 +87,8 @@ impl EngineType {
     fn of<E: Addable>() -> Self {
         Self {
             about: E::ABOUT,
+            profile: E::PROFILE,
+            block_route: BlockRoute::of::<E>(),
             kinds: wire::variant_names::<E::Message>(),
             message_kind: E::message_kind,
             describe_message: |it| E::describe_message(&it.decode(tag_of(E::ABOUT.name)).ok()?),

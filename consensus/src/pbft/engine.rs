@@ -25,7 +25,8 @@ use super::{
     Agreement, Command, Decision, Event as Voted, Proposal, RequestId, ValidatorIdentity, View,
 };
 use crate::engine::{
-    About, ChainEvent, Context, Description, Engine, EngineState, Faults, HeaderProof, Role,
+    About, ChainEvent, Context, Description, Engine, EngineState, Family, Faults, HeaderProof,
+    Profile, Role,
 };
 use crate::store::check_size_and_root;
 use crate::{Event, HeaderError, Message, Params, Record, Replica, Timer, ValidatorTimer, pbft};
@@ -120,6 +121,7 @@ impl Engine for PbftEngine {
         // The request, and three phases.
         message_delays: Some(4),
     };
+    const PROFILE: Profile = Profile::new(Family::Classic, "2n(n − 1)");
     const VOTERS_DECIDE: bool = true;
 
     type Rule = PbftRule;

@@ -14,7 +14,7 @@ use synod_machine::{Bytes, Key, Reject, Time};
 use super::PosRule;
 use super::minting::Minting;
 use super::slashing::Slashing;
-use crate::engine::{About, ChainEvent, Context, Engine};
+use crate::engine::{About, ChainEvent, Context, Engine, Family, Profile};
 use crate::store::fits;
 use crate::{Event, HeaderError, Message, Params, Record, Timer};
 
@@ -35,6 +35,7 @@ impl Engine for PosEngine {
         summary: "Proof of stake: a wallet's chance to make the next block grows with its stake",
         ..About::named("pos")
     };
+    const PROFILE: Profile = Profile::new(Family::Lottery, "O(n), by gossip");
 
     type Rule = PosRule;
     type Message = Message;

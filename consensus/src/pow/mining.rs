@@ -10,7 +10,7 @@ use synod_machine::{Key, Reject, Time};
 
 use super::PowRule;
 use crate::block_template::BlockTemplate;
-use crate::engine::{About, ChainEvent, Context, Engine, HeaderProof};
+use crate::engine::{About, ChainEvent, Context, Engine, Family, HeaderProof, Profile};
 use crate::{Event, GossipItem, HeaderError, Message, Params, Record, Timer};
 
 /// How often the candidate is replaced, so that it has the current time and the latest payments.
@@ -60,6 +60,7 @@ impl Engine for PowEngine {
         proof: HeaderProof::Work,
         ..About::named("pow")
     };
+    const PROFILE: Profile = Profile::new(Family::Lottery, "O(n), by gossip");
 
     type Rule = PowRule;
     type Message = Message;

@@ -18,8 +18,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ordering::{
-    About, Ordering, Portrait, Quorum, Ref, RefMap, Reject, Shape, Tally, TimeoutParams, Validator,
-    ValidatorId, Vertex, Vote, about,
+    About, Family, Ordering, Portrait, Profile, Quorum, Ref, RefMap, Reject, Shape, Tally,
+    TimeoutParams, Validator, ValidatorId, Vertex, Vote, about,
 };
 
 type Cx<'a, 'b> = Validator<'a, 'b, Bullshark>;
@@ -75,6 +75,7 @@ impl Ordering for Bullshark {
         message_delays: Some(12),
         ..about("bullshark")
     };
+    const PROFILE: Profile = Profile::new(Family::Dag, "3n(n − 1) a round");
     const SHAPE: Shape = Shape::Dag;
     const WEIGHS_STAKES: bool = true;
     const IS_PACED: bool = true;

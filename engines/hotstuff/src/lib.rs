@@ -21,8 +21,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ordering::{
-    About, Mischief, Ordering, Portrait, Quorum, Reject, Shape, Tally, Validator, ValidatorId,
-    Vertex, Vote, about,
+    About, Family, Mischief, Ordering, Portrait, Profile, Quorum, Reject, Shape, Tally, Validator,
+    ValidatorId, Vertex, Vote, about,
 };
 
 use self::params::leader;
@@ -73,6 +73,7 @@ impl Ordering for HotStuff {
         message_delays: Some(8),
         ..about("hotstuff")
     };
+    const PROFILE: Profile = Profile::new(Family::Chained, "2(n − 1) a round");
     const SHAPE: Shape = Shape::Chain;
     const WEIGHS_STAKES: bool = true;
 

@@ -17,8 +17,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ordering::{
-    About, Mischief, Ordering, Portrait, Quorum, Reject, Shape, Statement, Tally, TimeoutParams,
-    Validator, ValidatorId, Vertex, Vote, about,
+    About, Family, Mischief, Ordering, Portrait, Profile, Quorum, Reject, Shape, Statement, Tally,
+    TimeoutParams, Validator, ValidatorId, Vertex, Vote, about,
 };
 
 type Cx<'a, 'b> = Validator<'a, 'b, Jolteon>;
@@ -81,6 +81,7 @@ impl Ordering for Jolteon {
         message_delays: Some(6),
         ..about("jolteon")
     };
+    const PROFILE: Profile = Profile::new(Family::Chained, "2(n − 1) a round");
     const SHAPE: Shape = Shape::Chain;
     const WEIGHS_STAKES: bool = true;
 

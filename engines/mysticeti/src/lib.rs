@@ -18,8 +18,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ordering::{
-    About, Ordering, Portrait, Ref, Reject, Shape, TimeoutParams, Validator, ValidatorId, Vertex,
-    about,
+    About, Family, Ordering, Portrait, Profile, Ref, Reject, Shape, TimeoutParams, Validator,
+    ValidatorId, Vertex, about,
 };
 
 use self::decide::{has_quorum, leaders};
@@ -50,6 +50,7 @@ impl Ordering for Mysticeti {
         message_delays: Some(5),
         ..about("mysticeti")
     };
+    const PROFILE: Profile = Profile::new(Family::Dag, "n(n − 1) a round");
     const SHAPE: Shape = Shape::Dag;
     const WEIGHS_STAKES: bool = true;
     const IS_PACED: bool = true;

@@ -10,8 +10,8 @@ use core::time::Duration;
 
 use synod_consensus::engine::{
     About, Adversary, Block, BlockTree, Certificate, ChainEvent, Config, Context, Description,
-    Engine, EngineFields, EngineState, EventOf, HeaderError, Height, Key, Oracle, Params, Reject,
-    Rng, SharedHeader, SharedParams, Time, ValidatorId, seal_of,
+    Engine, EngineFields, EngineState, EventOf, HeaderError, Height, Key, Oracle, Params, Profile,
+    Reject, Rng, SharedHeader, SharedParams, Time, ValidatorId, seal_of,
 };
 
 use crate::availability::{Incomplete, Item, Urgency, WANTED_MAX};
@@ -113,6 +113,7 @@ pub enum Timer {
 
 impl<P: Ordering> Engine for Ordered<P> {
     const ABOUT: About = P::ABOUT;
+    const PROFILE: Profile = P::PROFILE.probabilistic(P::IS_PROBABILISTIC);
     const VOTERS_DECIDE: bool = true;
     const SHARED_PARAMS: SharedParams = SharedParams::of::<Settings<P>>();
     /// Version 0 sent endorsements to all, and knew no collector.

@@ -45,7 +45,7 @@ use core::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use synod_consensus::engine::{
-    About, Parameters, Reject, Rng, Stakes, SwarmSetting, ValidatorId,
+    About, Family, Parameters, Profile, Reject, Rng, Stakes, SwarmSetting, ValidatorId,
 };
 use synod_consensus::engine::{Faults, HeaderProof};
 
@@ -63,6 +63,11 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
     const ABOUT: About;
     /// What its vertices form.
     const SHAPE: Shape;
+    /// Its family and the formula of its messages, for tables that compare engines.
+    const PROFILE: Profile = match Self::SHAPE {
+        Shape::Chain => Profile::new(Family::Chained, ""),
+        Shape::Dag => Profile::new(Family::Dag, ""),
+    };
     /// Whether honest validators may commit different vertices with a small probability. That is
     /// then counted as `conflicting commits`, and fails a run only if the chain cannot go on.
     const IS_PROBABILISTIC: bool = false;

@@ -35,8 +35,8 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     self, About, Block, BlockTree, ChainEvent, Config, Context, Description, Engine, EngineState,
-    EventOf, Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params, Rng,
-    SharedHeader, SwarmSetting, Time, ValidatorId, seal_of,
+    EventOf, Family, Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params,
+    Profile, Rng, SharedHeader, SwarmSetting, Time, ValidatorId, seal_of,
 };
 
 use self::log::{Entry, Log, Position};
@@ -173,6 +173,7 @@ impl Engine for Raft {
         // To the leader, to the followers, back, and the news of the commit.
         message_delays: Some(4),
     };
+    const PROFILE: Profile = Profile::new(Family::Classic, "2(n − 1)");
     const VOTERS_DECIDE: bool = true;
 
     type Rule = Config<RaftParams>;

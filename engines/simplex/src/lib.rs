@@ -17,8 +17,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ordering::{
-    About, Mischief, Ordering, Portrait, Quorum, Ref, Reject, Shape, Tally, TimeoutParams,
-    Validator, ValidatorId, Vertex, Vote, about,
+    About, Family, Mischief, Ordering, Portrait, Profile, Quorum, Ref, Reject, Shape, Tally,
+    TimeoutParams, Validator, ValidatorId, Vertex, Vote, about,
 };
 
 use self::certificates::{Ballot, Certificates};
@@ -72,6 +72,7 @@ impl Ordering for Simplex {
         message_delays: Some(4),
         ..about("simplex")
     };
+    const PROFILE: Profile = Profile::new(Family::Chained, "2n(n − 1) a round");
     const SHAPE: Shape = Shape::Chain;
     const WEIGHS_STAKES: bool = true;
 

@@ -30,8 +30,8 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     About, BlockId, BlockTree, ChainEvent, Config, Context, Description, Engine, EngineState,
-    EventOf, Faults, Header, HeaderError, Key, Oracle, Parameters, Params, Rng, SharedHeader,
-    Signature, SwarmSetting, Time, U256, ValidatorId, digest, seal_of,
+    EventOf, Family, Faults, Header, HeaderError, Key, Oracle, Parameters, Params, Profile, Rng,
+    SharedHeader, Signature, SwarmSetting, Time, U256, ValidatorId, digest, seal_of,
 };
 
 use self::checkpoints::{Link, Seal, checkpoint, seal_after};
@@ -117,6 +117,7 @@ impl Engine for Slots {
         votes_formula: "n(n − 1) an epoch, a vote of each to all (Buterin and Griffith 2017)",
         ..About::named("slots")
     };
+    const PROFILE: Profile = Profile::new(Family::Lottery, "n(n − 1) an epoch");
     /// It reads them from its own parameter, because the draw of leaders depends on their unit.
     const WEIGHS_STAKES: bool = true;
 

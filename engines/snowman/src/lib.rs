@@ -21,7 +21,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ordering::{
-    About, Ordering, Portrait, Ref, Reject, Shape, Validator, ValidatorId, Vertex, about,
+    About, Family, Ordering, Portrait, Profile, Ref, Reject, Shape, Validator, ValidatorId, Vertex,
+    about,
 };
 
 pub use self::params::SnowmanParams;
@@ -75,6 +76,7 @@ impl Ordering for Snowman {
         message_delays: Some(12),
         ..about("snowman")
     };
+    const PROFILE: Profile = Profile::new(Family::Sampling, "2kn a poll");
     const SHAPE: Shape = Shape::Chain;
     const IS_PROBABILISTIC: bool = true;
     const WAITS_FOR_DISCONNECTED: bool = false;

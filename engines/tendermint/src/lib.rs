@@ -30,8 +30,8 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     About, Adversary, Block, BlockId, BlockTree, ChainEvent, Config, Context, Description, Engine,
-    EngineState, EventOf, Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters,
-    Params, Rng, SharedHeader, SwarmSetting, Time, ValidatorId,
+    EngineState, EventOf, Family, Faults, HeaderError, HeaderProof, Height, Key, Oracle,
+    Parameters, Params, Profile, Rng, SharedHeader, SwarmSetting, Time, ValidatorId,
 };
 
 use self::votes::{Polka, Vote, Votes};
@@ -195,6 +195,7 @@ impl Engine for Tendermint {
         // The payment, the proposal, prevotes and precommits.
         message_delays: Some(4),
     };
+    const PROFILE: Profile = Profile::new(Family::Classic, "(n − 1)(2n + 1)");
     const VOTERS_DECIDE: bool = true;
     const WEIGHS_STAKES: bool = true;
 
