@@ -1,12 +1,17 @@
-//! The result of an experiment in words: who wins, when and by how much, and what was assumed.
+//! The result of an experiment as a reader gets it: tables, one sentence, and what was assumed.
 
 mod assumptions;
 mod conditions;
 mod contest;
+mod energy;
+mod engines;
 mod leaders;
+mod letters;
+mod lineup;
 mod opening;
 mod published;
 mod saturation;
+mod table;
 mod thresholds;
 mod unmeasured;
 
@@ -18,11 +23,13 @@ use synod_scenario::real::approximations;
 
 use self::assumptions::Topic;
 use self::contest::Contest;
+use self::lineup::Lineup;
 use self::opening::ContestOpening;
 pub use self::opening::{Opening, Ranking};
 pub use self::published::{
     ComparedPoint, PointVerdict, PublishedTable, Reproduction, published_tables,
 };
+pub use self::table::{Column, ColumnKind, Entry, Row, Table};
 use crate::Experiment;
 use crate::attack::{AttackKind, confirmations_needed};
 use crate::folder::{MODELS, Results};
@@ -45,12 +52,19 @@ pub struct Answer {
     pub headline: Vec<String>,
     /// The cell at whose labels sentences and plots hold the axes that they are not about.
     pub reference: Vec<String>,
-    /// The result, in a few sentences for each headline metric.
+    /// The result, in sentences: that of the opening, and those of thresholds and published points.
     pub verdict: Vec<String>,
     /// Further results, and reasons for caution.
     pub notes: Vec<String>,
     /// The differences between the competing values, in each headline metric and setting.
     pub differences: Vec<Difference>,
+    /// For each cell, its letters by headline metric. Two cells that differ only on the compared
+    /// axis share a letter unless their difference is significant.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub letters: Vec<BTreeMap<String, String>>,
+    /// Further tables about the reference setting: growth, and energy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tables: Vec<Table>,
     /// The published points of the chosen cells, beside our results.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub published: Vec<Reproduction>,
@@ -123,81 +137,96 @@ pub(crate) fn ascending(summary: &Summary, axis: usize) -> Option<Vec<(&String, 
     Some(labels)
 }
 
-/// Makes the answer of a summary that has none yet.
-pub(crate) fn answer(
-    summary: &Summary,
+/// Gives a summary its answer.
+pub(crate) fn answered(
+    mut summary: Summary,
     results: &Results,
     cells: &[GridCell],
     runs: &Runs<'_>,
-) -> Answer {
+) -> Summary {
     let Results { experiment, manifest, .. } = results;
     let names = headline(experiment, &manifest.metrics);
-    let headline: Vec<&Metric> = names.iter().filter_map(|name| summary.metric(name)).collect();
-    let compared = compared_axis(summary, experiment);
-    let reference = reference(summary, compared);
-    let contest = compared.map(|axis| Contest::new(summary, axis, &headline, runs));
-    let mut verdict = thresholds::crossings(summary, &experiment.thresholds);
-    verdict.extend(attack_advice(cells));
-    match &contest {
-        Some(contest) => {
-            verdict.extend(headline.iter().filter_map(|metric| contest.verdict(metric, &reference)))
-        }
-        None if verdict.is_empty() => {
-            verdict.extend(headline.iter().filter_map(|metric| range(summary, metric)))
-        }
-        None => {}
+    // The contest borrows a copy, because the tables take their letters from the summary.
+    let unanswered = summary.clone();
+    let headline: Vec<&Metric> = names.iter().filter_map(|name| unanswered.metric(name)).collect();
+    let mut measured = headline.clone();
+    measured.retain(|metric| words::assumption(metric).is_none());
+    let compared = compared_axis(&summary, experiment);
+    let reference = reference(&summary, compared);
+    let contest = compared.map(|axis| Contest::new(&unanswered, axis, measured.clone(), runs));
+    let letters = contest.as_ref().map(Contest::letters).unwrap_or_default();
+    summary.answer.letters.clone_from(&letters);
+
+    let lineup = Lineup::new(&summary, cells, compared, &reference);
+    let is_asked_for =
+        |it: &&Metric| names.contains(&it.name) || experiment.show.contains(&it.name);
+    let asked_for = Vec::from_iter(manifest.metrics.iter().filter(is_asked_for));
+    let energy = energy::table(&lineup, &experiment.energy)
+        .filter(|_| asked_for.iter().any(|metric| is_energy(metric)));
+    let mut of_contest = contest.as_ref().and_then(|contest| {
+        ContestOpening { summary: &summary, contest, lineup: &lineup, reference: &reference }
+            .tell(&headline, experiment)
+    });
+    if let Some(table) = of_contest.as_mut().and_then(|opening| opening.table.as_mut()) {
+        table.notes.extend(energy.as_ref().and_then(|_| energy::range(&lineup)));
     }
-    let published = published::compare(summary, experiment);
+
+    let mut verdict = thresholds::crossings(&summary, &experiment.thresholds);
+    verdict.extend(attack_advice(cells));
+    verdict.extend(of_contest.iter().flat_map(|opening| opening.sentences.clone()));
+    if verdict.is_empty() {
+        verdict.extend(headline.iter().filter_map(|metric| range(&summary, metric)));
+    }
+    let published = published::compare(&summary, experiment);
     verdict.splice(..0, published::tally(&published));
-    let mut cautions = cautions(summary, experiment, cells, &headline);
-    cautions.extend(capacity_caution(summary, experiment, runs));
-    cautions.extend(saturation::cautions(summary, runs));
-    let mut assumptions = assumptions::of(summary, experiment, cells);
+    let opening =
+        of_contest.unwrap_or_else(|| opening::of_findings(&summary, experiment, cells, &verdict));
+
+    let mut cautions = cautions(&summary, experiment, cells, &headline);
+    cautions.extend(capacity_caution(&summary, experiment, runs));
+    cautions.extend(saturation::cautions(&summary, runs));
     if manifest.origin.models != MODELS {
         let caution = "Another release began these runs, with other models of the network.";
         cautions.push(caution.to_owned());
     }
-    if manifest.origin.models == 0 {
-        assumptions.retain(|(topic, _)| !matches!(topic, Topic::Churn | Topic::Overlays));
-    }
-    let growths =
-        headline.iter().filter_map(|metric| growth(summary, metric, &reference, compared));
-    let is_asked_for =
-        |it: &&Metric| names.contains(&it.name) || experiment.show.contains(&it.name);
-    let unmeasured = unmeasured::notes(summary, manifest.metrics.iter().filter(is_asked_for));
-    let saturated = saturation::notes(summary, runs);
     let mut notes = cautions.clone();
     // Without faults, it is enough that the assumptions have these settings.
     if cells.iter().filter_map(GridCell::scenario).any(|it| assumptions::faults(it).is_some()) {
-        notes.extend(leaders::sentences(summary, cells));
+        notes.extend(leaders::sentences(&summary, cells));
     }
-    notes.extend(saturated.into_iter().chain(growths).chain(unmeasured));
-    let of_contest = contest.as_ref().zip(compared).and_then(|(contest, axis)| {
-        let lookup = Lookup::new(summary);
-        ContestOpening { summary, contest, lookup, axis, reference: &reference }
-            .tell(&headline, experiment, cells)
-    });
-    let opening =
-        of_contest.unwrap_or_else(|| opening::of_findings(summary, experiment, cells, &verdict));
+    notes.extend(saturation::notes(&summary, runs));
+    notes.extend(unmeasured::notes(&summary, asked_for.into_iter()));
     let command = Some(manifest.origin.command.clone()).filter(|command| !command.is_empty());
-    let real = if summary.place == crate::summary::Platform::Real { " --real" } else { "" };
-    Answer {
+    let real = if summary.place == Platform::Real { " --real" } else { "" };
+    let answer = Answer {
         opening: Opening { cautions, ..opening },
         compared: compared.map(|axis| summary.axes[axis].name.clone()),
-        plots: plots(summary, experiment, &headline, compared),
+        plots: plots(&summary, experiment, &headline, compared),
         headline: headline.iter().map(|metric| metric.name.clone()).collect(),
         reference,
         verdict,
         notes,
         differences: contest.map(Contest::into_differences).unwrap_or_default(),
+        letters,
+        tables: lineup.growth(&measured).into_iter().chain(energy).collect(),
         published,
-        assumptions: assumptions
-            .into_iter()
-            .map(|(topic, text)| (topic.to_string(), text))
-            .collect(),
+        assumptions: assumed(&summary, results, cells),
         left_out: manifest.origin.left_out.clone(),
         command: command.unwrap_or_else(|| format!("synod run experiment.toml{real}")),
+    };
+    Summary { answer, ..summary }
+}
+
+fn assumed(summary: &Summary, results: &Results, cells: &[GridCell]) -> Vec<(String, String)> {
+    let mut assumptions = assumptions::of(summary, &results.experiment, cells);
+    if results.manifest.origin.models == 0 {
+        assumptions.retain(|(topic, _)| !matches!(topic, Topic::Churn | Topic::Overlays));
     }
+    assumptions.into_iter().map(|(topic, text)| (topic.to_string(), text)).collect()
+}
+
+fn is_energy(metric: &Metric) -> bool {
+    metric.id == Some(ChainMetric::JoulesPerPayment.into())
 }
 
 fn compared_axis(summary: &Summary, experiment: &Experiment) -> Option<usize> {
@@ -212,8 +241,8 @@ fn compared_axis(summary: &Summary, experiment: &Experiment) -> Option<usize> {
         .filter(|axis| summary.axes[*axis].values.len() <= RIVALS_MAX)
 }
 
-/// All pairs of competing values are compared, and more would fill no sentence.
-const RIVALS_MAX: usize = 12;
+/// All pairs of competing values are compared, and each may need a letter of its own.
+const RIVALS_MAX: usize = 26;
 
 /// A cell in which as many values compete as in any. Among these, it has the most peers, a number
 /// from the middle of other numeric axes, and else the first label.
@@ -328,10 +357,8 @@ fn cautions(
     let is_single = summary.cells.iter().all(|cell| cell.runs < 2) && !headline.is_empty();
     let is_short =
         |at: usize| summary.cells[at].runs + summary.cells[at].failed < experiment.first_stage();
-    let is_mined = summary.has(ChainMetric::HashesPerPayment)
-        && summary.has(ChainMetric::CpuSecondsPerPayment)
-        && headline.iter().any(|metric| metric.id == Some(ChainMetric::JoulesPerPayment.into()));
-    let [(_, _, hash_rate, _), ..] = experiment.energy.assumptions();
+    let has_energy = summary.has(ChainMetric::CpuSecondsPerPayment)
+        && headline.iter().any(|metric| is_energy(metric));
     let starved = place_of(&|at| exceeds(at, ChainMetric::CoreWaitShare, CORE_WAIT_SHARE_MAX));
     let scenarios = cells.iter().filter_map(GridCell::scenario);
     let approximations: BTreeSet<&str> =
@@ -347,8 +374,9 @@ fn cautions(
             .map(|place| format!("Runs failed{place}. The figures leave them out.")),
         place_of(&is_short)
             .map(|place| format!("Runs are missing{place}; `synod run --resume` adds them.")),
-        is_mined
-            .then(|| format!("The energy of proof of work is assumed, not measured: {hash_rate}.")),
+        has_energy.then(|| {
+            format!("Energy is assumed, not measured: {}.", energy::prices(&experiment.energy))
+        }),
         overloaded.map(|place| {
             format!(
                 "More than 5 % of the payments were refused or never confirmed{place}. Latencies \
@@ -387,51 +415,6 @@ fn place_of(summary: &Summary, is_affected: &dyn Fn(usize) -> bool) -> Option<St
 
 /// A cell that loses a larger share of its payments has not carried its load.
 const LOSS_MAX: f64 = 0.05;
-
-/// How a metric grows with the number of peers.
-fn growth(
-    summary: &Summary,
-    metric: &Metric,
-    reference: &[String],
-    compared: Option<usize>,
-) -> Option<String> {
-    let axis = summary
-        .axes
-        .iter()
-        .position(|axis| axis.name == "peers")
-        .filter(|_| !words::is_share(metric))?;
-    let fits = summary
-        .growths
-        .iter()
-        .filter(|growth| growth.metric == metric.name && growth.axis == "peers");
-    let described = fits.filter_map(|growth| {
-        let mut labels = growth.at.clone();
-        labels.insert(axis, reference[axis].clone());
-        let mut rival = String::new();
-        if let Some(index) = compared {
-            rival = format!(" for {}", words::rivals(&summary.axes[index], &[&labels[index]]));
-            labels[index].clone_from(&reference[index]);
-        }
-        let half = (growth.high - growth.low) / 2.0;
-        let is_partial = growth.over.len() < summary.axes[axis].values.len();
-        let over = if is_partial {
-            format!(" ({} peers)", words::list(&growth.over, "and"))
-        } else {
-            String::new()
-        };
-        // Adding 0 turns a rounded −0 into 0.
-        let exponent = (growth.exponent * 100.0).round() / 100.0 + 0.0;
-        (labels == reference).then(|| format!("{exponent:.2} ± {half:.2}{rival}{over}"))
-    });
-    let described: Vec<String> = described.collect();
-    let list = words::list(&described, "and");
-    (!described.is_empty()).then(|| {
-        format!(
-            "{}: with n peers it grows as n to the power of {list}.",
-            capitalised(&title(metric))
-        )
-    })
-}
 
 /// The experiment's plots whose axes have several values, or else each headline metric along such
 /// axes.

@@ -94,6 +94,31 @@ pub fn markdown(text: &str) -> String {
     escaped
 }
 
+/// Escapes a text for a caption or a table cell of LaTeX. Line breaks become spaces. The signs of
+/// reports become commands; other letters beyond ASCII stay, and need a font that has them.
+pub fn latex(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for letter in lines(text).chars() {
+        match letter {
+            '#' | '$' | '%' | '&' | '_' | '{' | '}' => escaped.extend(['\\', letter]),
+            // At the start of a row, these would be arguments of the line break before it.
+            '[' | ']' | '*' => escaped.extend(['{', letter, '}']),
+            '\n' | '\t' => escaped.push(' '),
+            '\\' => escaped.push_str(r"\textbackslash{}"),
+            '^' => escaped.push_str(r"\textasciicircum{}"),
+            '~' => escaped.push_str(r"\textasciitilde{}"),
+            '<' | '>' | '|' => escaped.extend(['$', letter, '$']),
+            '-' if escaped.ends_with('-') => escaped.push_str("{}-"),
+            '±' => escaped.push_str(r"$\pm$"),
+            '−' => escaped.push_str("$-$"),
+            '–' => escaped.push_str(r"\textendash{}"),
+            'µ' => escaped.push_str(r"$\mu$"),
+            letter => escaped.push(letter),
+        }
+    }
+    escaped
+}
+
 /// Puts an apostrophe before a cell of CSV that a spreadsheet would take for a formula. Numbers
 /// stay as they are. A cell that begins with an apostrophe gets another, so a reader that removes
 /// one leading apostrophe from every cell has the original. Quoting is left to the CSV writer.
@@ -206,6 +231,19 @@ mod tests {
             ("\x1b", r"\\u001b"),
         ] {
             assert_eq!(markdown(text), escaped);
+        }
+    }
+
+    #[test]
+    fn latex_gets_no_command_comment_or_paragraph_from_a_text() {
+        for (text, escaped) in [
+            (r"\input{a}", r"\textbackslash{}input\{a\}"),
+            ("5 % & $_#", r"5 \% \& \$\_\#"),
+            ("^^5c ~", r"\textasciicircum{}\textasciicircum{}5c \textasciitilde{}"),
+            ("[1]*\n\n--a", "{[}1{]}{*}  -{}-a"),
+            ("< 2 ± 1 µs", r"$<$ 2 $\pm$ 1 $\mu$s"),
+        ] {
+            assert_eq!(latex(text), escaped);
         }
     }
 

@@ -20,6 +20,7 @@ pub mod folder;
 pub mod grid;
 pub mod inputs;
 pub mod knee;
+mod latex;
 pub mod memory;
 pub mod notebook;
 mod outputs;

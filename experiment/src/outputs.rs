@@ -1,5 +1,6 @@
 //! The files that are made from an experiment's results.
 
+use crate::answer::Table;
 use crate::folder::{ExperimentFolder, SUMMARY_FILE, to_json};
 use crate::grid::GridCell;
 use crate::notebook::render_notebook;
@@ -33,6 +34,10 @@ pub fn write_results(
     folder.write("costs.csv", table::costs(&results).as_bytes())?;
     folder.write(SUMMARY_FILE, to_json(&summary).as_bytes())?;
     folder.write("summary.md", table::markdown(&summary, &results.experiment.show).as_bytes())?;
+    folder.create_dir(TABLES)?;
+    for table in Table::all(&summary) {
+        folder.write(&table_file(&table), crate::latex::table(&table).as_bytes())?;
+    }
     let runs = recordable_runs(folder, cells)?;
     let links: Vec<_> = runs
         .iter()
@@ -54,6 +59,13 @@ pub fn write_results(
     }
     Ok(summary)
 }
+
+/// The LaTeX file of a table, relative to the folder.
+pub(crate) fn table_file(table: &Table) -> String {
+    format!("{TABLES}/{}.tex", table.name)
+}
+
+const TABLES: &str = "tables";
 
 /// The file name of the report.
 pub const REPORT_FILE: &str = "report.html";

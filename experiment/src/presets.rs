@@ -28,8 +28,36 @@ pub struct Preset {
 pub const CONSENSUS: Preset = Preset {
     name: "consensus",
     text: include_str!("../presets/consensus.toml"),
-    small: &[("peers", &["4", "8", "16"]), ("network", &["wan"])],
+    small: &[("peers", &["4", "8", "16", "32", "64"]), ("network", &["wan"])],
 };
+
+/// Thins out the default sizes of [`CONSENSUS`]. The large ones are there to show how the families
+/// grow, so they run for a few engines and at one load. Returns what it leaves out, in words.
+pub fn thin_out_large_sizes(experiment: &mut Experiment) -> Option<String> {
+    let axis = |name: &str| experiment.axes.iter().find(|axis| axis.name == name);
+    let mut engines = axis("engine")?.labels();
+    engines.retain(|engine| !ENGINES_AT_LARGE_SIZES.contains(&engine.as_str()));
+    let mut loads = axis("load")?.labels();
+    // The answer is about the load in the middle.
+    let rate = |label: &String| label.parse().unwrap_or(f64::INFINITY);
+    loads.sort_by(|one, other| rate(one).total_cmp(&rate(other)));
+    let load = loads.remove(loads.len().checked_sub(1)? / 2);
+    let large = format!("> {SMALL_PEERS_MAX}");
+    let rules_before = experiment.skip.len();
+    for (name, labels) in [("engine", engines), ("load", loads)] {
+        if !labels.is_empty() {
+            let labels = labels.into_iter().map(toml::Value::from).collect();
+            let peers = vec![large.as_str().into()];
+            experiment.skip.push([("peers".to_owned(), peers), (name.to_owned(), labels)].into());
+        }
+    }
+    let kept = crate::words::list(&ENGINES_AT_LARGE_SIZES, "and");
+    (experiment.skip.len() > rules_before)
+        .then(|| format!("above {SMALL_PEERS_MAX} peers, all but {kept} at load {load}"))
+}
+
+const ENGINES_AT_LARGE_SIZES: [&str; 4] = ["pow", "pos", "pbft", "jolteon"];
+const SMALL_PEERS_MAX: u32 = 16;
 
 /// The cost of consensus engines, at sizes that also run as real processes.
 pub const CONSENSUS_REAL: Preset = Preset {

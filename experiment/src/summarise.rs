@@ -60,7 +60,7 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
         failures: failures.clone(),
         answer: Answer::default(),
     };
-    Summary { answer: answer::answer(&summary, results, cells, &runs), ..summary }
+    answer::answered(summary, results, cells, &runs)
 }
 
 fn axis(config: &AxisConfig) -> Axis {

@@ -244,8 +244,8 @@ pub struct Growth {
     /// The labels on the other axes, in order. They are the same for all cells that the power law
     /// is fitted to.
     pub at: Vec<String>,
-    /// The labels on this axis that the power law is fitted to. Cells with another topology, or
-    /// whose floods end early, follow another law and are left out.
+    /// The labels on this axis that the power law is fitted to. Cells with another topology, whose
+    /// floods end early, or whose gossip mesh is not full follow another law and are left out.
     #[serde(default)]
     pub over: Vec<String>,
     /// The exponent of the power law.

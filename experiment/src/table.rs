@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use crate::answer::{Opening, published_tables};
+use crate::answer::{ColumnKind, Table, published_tables};
 use crate::config::AxisConfig;
 use crate::folder::Results;
 use crate::outputs::figure_file;
@@ -144,6 +144,10 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
     opening(summary).iter().for_each(|block| add(&format!("{block}\n")));
     published(summary).iter().for_each(|block| add(&format!("{block}\n")));
     add("## Details\n");
+    for table in &summary.answer.tables {
+        add(&format!("{}:\n", escape::markdown(&table.caption)));
+        answer_table(table).iter().for_each(|block| add(&format!("{block}\n")));
+    }
     for paragraph in summary.answer.details() {
         add(&format!("{}\n", escape::markdown(&paragraph)));
     }
@@ -224,35 +228,43 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
     text
 }
 
-/// The blocks of Markdown that a summary opens with: three sentences, and their figures.
+/// The blocks of Markdown that a summary opens with: one sentence, and its table.
 fn opening(summary: &Summary) -> Vec<String> {
     let opening = &summary.answer.opening;
     let mut blocks: Vec<String> = opening.sentences.iter().map(|it| escape::markdown(it)).collect();
-    let mut caption = escape::markdown(&opening.conditions);
-    if let Some(axis) = summary.answer.compared.as_ref().filter(|_| !opening.rankings.is_empty()) {
-        let metrics = opening.rankings.iter().filter_map(|it| summary.metric(&it.metric));
-        let header = [axis.clone()].into_iter().chain(metrics.map(words::title));
-        let header: Vec<String> = header.map(|name| escape::markdown(&name)).collect();
-        let mut lines =
-            vec![row(header), format!("| --- |{}", " ---: |".repeat(opening.rankings.len()))];
-        for (rival, figures) in opening.rows(summary) {
-            let figures = figures.iter().map(|(text, is_ahead)| match is_ahead {
-                true => format!("**{}**", escape::markdown(text)),
-                false => escape::markdown(text),
-            });
-            lines.push(row([escape::markdown(rival)].into_iter().chain(figures).collect()));
-        }
-        blocks.push(lines.join("\n"));
-        if opening.rankings.iter().any(|ranking| ranking.ahead > 0) {
-            caption += &format!(" Bold: {}.", Opening::AHEAD);
-        }
-    }
-    blocks.push(caption);
+    blocks.extend(opening.table.iter().flat_map(answer_table));
+    blocks.push(escape::markdown(&opening.conditions));
     blocks.extend(opening.cautions.iter().map(|caution| escape::markdown(caution)));
     if let Some(plot) = summary_plots::figures(summary).first() {
         blocks.push(format!("![{}]({})", escape::markdown(&plot.title), figure_file(0, "svg")));
     }
     blocks
+}
+
+/// The blocks of Markdown of a table and its notes.
+fn answer_table(table: &Table) -> Vec<String> {
+    let family = table.has_families().then_some("family");
+    let titles = family.into_iter().chain(table.columns.iter().map(|column| &*column.title));
+    let rule = |kind| if kind == ColumnKind::Figure { "---:" } else { "---" };
+    let rules = table.columns.iter().map(|column| rule(column.kind));
+    let rules = family.map(|_| "---").into_iter().chain(rules);
+    let mut lines =
+        vec![row(titles.map(escape::markdown).collect()), row(rules.map(str::to_owned).collect())];
+    for (index, of_row) in table.rows.iter().enumerate() {
+        let family =
+            family.map(|_| table.family_beginning_at(index).unwrap_or_default().to_owned());
+        let entries = of_row.entries.iter().map(|it| match it.letters.as_str() {
+            "" => it.text.clone(),
+            letters => format!("{} ({letters})", it.text),
+        });
+        lines.push(row(family
+            .into_iter()
+            .chain(entries)
+            .map(|it| escape::markdown(&it))
+            .collect()));
+    }
+    let notes = (!table.notes.is_empty()).then(|| escape::markdown(&table.notes.join(" ")));
+    [lines.join("\n")].into_iter().chain(notes).collect()
 }
 
 /// The blocks of Markdown that compare the results with published points.

@@ -2,15 +2,45 @@
 
 use std::time::Duration;
 
-use synod_scenario::metrics::Unit;
+use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
 
 use crate::duration::format_duration;
 use crate::summary::{Axis, Estimate, Metric, number_with_unit};
 
-/// What people call a metric.
+/// What people call a metric. If it follows from an assumption, the title says so.
 pub fn title(metric: &Metric) -> String {
-    metric.id.map_or_else(|| metric.name.replace('_', " "), |id| id.spec().title.to_owned())
+    let title =
+        metric.id.map_or_else(|| metric.name.replace('_', " "), |id| id.spec().title.to_owned());
+    match assumption(metric) {
+        Some(assumption) => format!("{title} ({assumption})"),
+        None => title,
+    }
 }
+
+/// What a metric rests on, if it is a product of an assumption. No rival wins by such a metric.
+pub(crate) fn assumption(metric: &Metric) -> Option<&'static str> {
+    match metric.id? {
+        MetricId::Chain(ChainMetric::HashesPerPayment) => Some("assumed rate"),
+        MetricId::Chain(ChainMetric::JoulesPerPayment) => Some("assumed prices"),
+        _ => None,
+    }
+}
+
+/// Breaks the heading of a column into short lines.
+pub fn heading_lines(heading: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in heading.split(' ') {
+        let fits = |line: &&mut String| line.len() + word.len() < HEADING_WIDTH;
+        match lines.last_mut().filter(fits) {
+            Some(line) => *line += &format!(" {word}"),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
+/// About the width of a mean with its unit.
+const HEADING_WIDTH: usize = 11;
 
 /// Whether a metric is a share, which is shown in per cent.
 pub(crate) fn is_share(metric: &Metric) -> bool {

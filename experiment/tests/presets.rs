@@ -92,8 +92,34 @@ fn the_preset_of_large_messages_has_the_network_of_the_shipped_scenario() {
     assert_eq!(cells[0].scenario().map(network), Some(network(&shipped)));
 }
 
-/// What a report assumes about leaders, before any run.
+#[test]
+fn large_sizes_of_the_default_comparison_have_four_engines_and_one_load() {
+    let (mut experiment, _) = chosen(presets::CONSENSUS, "peers=16,64 network=wan");
+    assert!(presets::thin_out_large_sizes(&mut experiment).is_some());
+    let text = experiment.to_toml();
+    let experiment = Experiment::parse(&text).expect("the rules are valid");
+    let cells = grid::cells(&experiment, &text).expect("the cells are valid");
+    let (small, large) = cells.split_at(12 * 4);
+    assert!(small.iter().all(|cell| cell.values[0] == "16"));
+    let expected = ["pow", "pos", "pbft", "jolteon"].map(|engine| format!("64 {engine} wan 5.0"));
+    assert_eq!(Vec::from_iter(large.iter().map(|cell| cell.values.join(" "))), expected);
+}
+
+#[test]
+fn a_report_takes_the_route_of_blocks_from_the_engine() {
+    let blocks = |engine: &str| {
+        assumed("Blocks", presets::CONSENSUS, &format!("peers=4 network=wan engine={engine}"))
+    };
+    assert!(blocks("pbft").contains("sent by the leader"));
+    assert!(blocks("bullshark").contains("derived by each validator"));
+}
+
 fn leaders(preset: Preset, only: &str) -> String {
+    assumed("Leaders", preset, only)
+}
+
+/// What a report assumes about a topic, before any run.
+fn assumed(wanted: &str, preset: Preset, only: &str) -> String {
     let (experiment, cells) = chosen(preset, only);
     let manifest = Manifest {
         version: String::new(),
@@ -109,7 +135,7 @@ fn leaders(preset: Preset, only: &str) -> String {
     let results =
         Results { experiment, manifest, records: vec![], costs: vec![], failures: vec![] };
     let mut assumptions = summarise(&results, &cells).answer.assumptions.into_iter();
-    assumptions.find(|(topic, _)| topic == "Leaders").expect("the topic is there").1
+    assumptions.find(|(topic, _)| topic == wanted).expect("the topic is there").1
 }
 
 #[test]

@@ -96,8 +96,9 @@ fn assert_answers_fit(engines: &[&str]) {
     };
     let said = compare("consensus", &[&["peers=10", "load=3"], engines].concat());
     assert!(
-        said.contains("Median client latency:")
-            && said.contains("pbft has 2")
+        said.contains("pow < 1/2 of work probabilistic")
+            && said.contains("pbft < 1/3 Byzantine immediate 2")
+            && said.contains("2n(n − 1)")
             && said.contains("network lan, world"),
         "{said}"
     );

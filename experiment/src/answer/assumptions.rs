@@ -4,13 +4,13 @@ use std::fmt;
 
 use serde_json::Value;
 use synod_consensus::PaymentRoute;
-use synod_consensus::engine::{Faults, Makers};
+use synod_consensus::engine::{BlockRoute, Faults, Makers};
 use synod_scenario::Scenario;
 use synod_scenario::config::{Arrivals, Certificates, GossipConfig, PeerSelection, Relay};
 use synod_scenario::metrics::ChainMetric;
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 
-use super::{conditions, leaders};
+use super::{conditions, engines, leaders};
 use crate::Experiment;
 use crate::attack::{AttackConfig, AttackKind};
 use crate::grid::{GridCell, Window, Workload};
@@ -233,8 +233,7 @@ pub(super) fn when_payments_count(scenario: &Scenario) -> String {
         return "blocks are final at once".to_owned();
     }
     let interval = time(scenario.chain.block_time);
-    let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
-    if has_validators && scenario.chain().is_ok_and(|chain| chain.has_finality()) {
+    if engines::has_delayed_finality(scenario) {
         return format!("a block every {interval}, and a payment counts when it is final");
     }
     let depth = scenario.confirmations;
@@ -290,9 +289,13 @@ fn route(scenario: &Scenario) -> &'static str {
     let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
     let chain = has_validators.then(|| scenario.chain().ok()).flatten();
     let route = chain.map(|chain| chain.payment_route());
+    let is_derived = scenario.chain.engine.about().block_route() == BlockRoute::Derived;
     match scenario.chain.payments.map(PaymentRoute::from).or(route) {
         _ if scenario.load.is_none() => "",
         Some(PaymentRoute::Batches) => "; they travel in batches",
+        Some(PaymentRoute::Leader) if is_derived => {
+            "; each validator sends those of its clients to the others"
+        }
         Some(PaymentRoute::Leader) => "; they are sent to the leader",
         _ => "; they are gossiped",
     }
@@ -304,13 +307,14 @@ fn blocks(scenario: &Scenario) -> String {
         0 => format!("at most {}", size(scenario.chain.block_bytes_max)),
         padded => format!("padded to {}", size(padded)),
     };
-    if scenario.chain.engine.validator_count(scenario.peers) >= scenario.peers
-        && scenario.chain.engine.about().is_final()
-    {
-        return format!(
-            "at most {}, sent by the leader to all validators",
-            size(scenario.chain.block_bytes_max)
-        );
+    let all_vote = scenario.chain.engine.validator_count(scenario.peers) >= scenario.peers;
+    let among_validators = match scenario.chain.engine.about().block_route() {
+        BlockRoute::Derived => Some("derived by each validator from the ordered transactions"),
+        BlockRoute::Leader => Some("sent by the leader to all validators"),
+        _ => None,
+    };
+    if let Some(route) = among_validators.filter(|_| all_vote) {
+        return format!("at most {}, {route}", size(scenario.chain.block_bytes_max));
     }
     let relay = match scenario.chain.relay {
         Relay::Announce => "announced by id and sent on request",

@@ -1,27 +1,27 @@
-//! What every report opens with: three sentences, and the figures on which they rest.
-//!
-//! Where values compete, the first sentence says who wins in the first headline metric, by how
-//! much and in which setting. The second does so for the other headline metrics, and the third says
-//! whether other settings have other winners.
-
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
+//! What every report opens with: one sentence, and the table on which it rests.
 
 use serde::{Deserialize, Serialize};
+use synod_consensus::engine::Makers;
 
-use super::contest::{Contest, all_settings, two_digits};
-use super::{Answer, Lookup, conditions, with_label};
+use super::contest::{Contest, Ranked};
+use super::lineup::{Lineup, Member};
+use super::table::{Column, Entry, Table};
+use super::thresholds::about_runs;
+use super::{Answer, conditions};
 use crate::Experiment;
 use crate::grid::GridCell;
 use crate::summary::{Better, Estimate, Metric, Summary};
-use crate::words::{self, capitalised, title};
+use crate::words::{self, title};
 
 /// The answer in short.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Opening {
-    /// At most three sentences.
+    /// One sentence about the competing values. Without these, at most three findings.
     pub sentences: Vec<String>,
+    /// The competing values in the reference setting. `None` if no values compete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<Table>,
     /// The order of the competing values in the reference setting, for each headline metric. Empty
     /// if no values compete.
     pub rankings: Vec<Ranking>,
@@ -41,28 +41,6 @@ pub struct Ranking {
     pub rivals: Vec<(String, Estimate)>,
     /// The number of rivals that come before the first one that is beaten. 0 if none is beaten.
     pub ahead: usize,
-}
-
-impl Opening {
-    /// How to read the mark of the rivals that are [`Ranking::ahead`].
-    pub const AHEAD: &str = "best, or not shown to be worse than the best";
-
-    /// The rankings as a table: each rival with its estimate of each metric in words, and whether
-    /// it is ahead there.
-    pub fn rows(&self, summary: &Summary) -> Vec<(&str, Vec<(String, bool)>)> {
-        let mut seen = BTreeSet::new();
-        let rivals = self.rankings.iter().flat_map(|ranking| &ranking.rivals);
-        let figure = |rival: &str, ranking: &Ranking| {
-            let rank = ranking.rivals.iter().position(|(label, _)| label == rival)?;
-            let text = words::estimate(summary.metric(&ranking.metric)?, &ranking.rivals[rank].1);
-            Some((text, rank < ranking.ahead))
-        };
-        let figures = |rival: &str| -> Vec<(String, bool)> {
-            let figures = self.rankings.iter().map(|ranking| figure(rival, ranking));
-            figures.map(|it| it.unwrap_or_else(|| ("-".to_owned(), false))).collect()
-        };
-        rivals.filter(|it| seen.insert(&it.0)).map(|it| (&*it.0, figures(&it.0))).collect()
-    }
 }
 
 impl Answer {
@@ -109,234 +87,167 @@ pub(super) fn of_findings(
 pub(super) struct ContestOpening<'a> {
     pub(super) summary: &'a Summary,
     pub(super) contest: &'a Contest<'a>,
-    pub(super) lookup: Lookup<'a>,
-    /// The compared axis.
-    pub(super) axis: usize,
+    pub(super) lineup: &'a Lineup<'a>,
     pub(super) reference: &'a [String],
-}
-
-/// A ranking, and the rivals about which the runs do not decide.
-struct Outcome<'a> {
-    metric: &'a Metric,
-    ranking: Ranking,
-    undecided: Vec<&'a String>,
-}
-
-impl Outcome<'_> {
-    fn ahead(&self) -> Vec<&String> {
-        self.ranking.rivals[..self.ranking.ahead].iter().map(|(rival, _)| rival).collect()
-    }
-
-    fn is_beaten(&self, rival: &String) -> bool {
-        let mut behind = self.ranking.rivals[self.ranking.ahead..].iter();
-        self.ranking.ahead > 0
-            && behind.any(|(label, _)| label == rival)
-            && !self.undecided.contains(&rival)
-    }
 }
 
 impl<'a> ContestOpening<'a> {
     /// The opening, or `None` if no two rivals have a metric in which one can be better.
-    pub(super) fn tell(
-        &self,
-        headline: &[&'a Metric],
-        experiment: &Experiment,
-        cells: &[GridCell],
-    ) -> Option<Opening> {
-        let metrics = headline.iter().filter(|metric| metric.better != Better::Neither);
-        let outcomes: Vec<Outcome<'a>> = metrics
-            .filter_map(|metric| self.outcome(metric, self.reference))
-            .take(METRICS_MAX)
-            .collect();
-        let (first, others) = outcomes.split_first()?;
-        let cells: Vec<&GridCell> =
-            cells.iter().filter(|cell| self.differing_axes(&cell.values).is_empty()).collect();
-        let setting = conditions::in_short(self.summary, experiment, &cells, self.axis);
-        let others: Vec<String> = others.iter().map(|outcome| self.clause(outcome)).collect();
-        let sentences = [
-            Some(match setting.is_empty() {
-                true => format!("In these runs, {}.", self.clause(first)),
-                false => format!("With {setting}, {}.", self.clause(first)),
-            }),
-            (!others.is_empty()).then(|| format!("In the same runs, {}.", others.join("; "))),
-            Some(self.elsewhere(&outcomes)),
-        ];
+    pub(super) fn tell(&self, headline: &[&Metric], experiment: &Experiment) -> Option<Opening> {
+        let mut metrics = self.contest.metrics.clone();
+        metrics.retain(|it| it.better != Better::Neither && self.ranked(it).len() > 1);
+        let first = *metrics.first()?;
+        let axis = self.contest.axis;
+        let cells = Vec::from_iter(self.lineup.members.iter().map(|member| member.cell));
+        let setting = match conditions::in_short(self.summary, experiment, &cells, axis) {
+            setting if setting.is_empty() => "In these runs".to_owned(),
+            setting => format!("With {setting}"),
+        };
+        let rivals = self.rivals(first);
+        let mut table = self.table(headline, setting.clone());
+        table.notes.extend(self.runs_needed(first, &rivals));
         Some(Opening {
-            sentences: sentences.into_iter().flatten().collect(),
-            rankings: outcomes.into_iter().map(|outcome| outcome.ranking).collect(),
-            conditions: conditions::in_full(self.summary, experiment, &cells, Some(self.axis)),
+            sentences: vec![format!("{setting}, {}.", self.finding(first, &rivals))],
+            table: Some(table),
+            rankings: metrics.iter().map(|metric| self.ranking(metric)).collect(),
+            conditions: conditions::in_full(self.summary, experiment, &cells, Some(axis)),
             cautions: Vec::new(),
         })
     }
 
-    /// `None` if fewer than two rivals have the metric in this setting.
-    fn outcome(&self, metric: &'a Metric, setting: &[String]) -> Option<Outcome<'a>> {
-        let standing = self.contest.standing(metric, setting);
-        let figure = |rival: &&String| {
-            let figure = self.lookup.get(&with_label(setting, self.axis, rival), &metric.name)?;
-            Some(((*rival).clone(), *figure))
+    fn table(&self, headline: &[&Metric], caption: String) -> Table {
+        let members = &self.lineup.members;
+        let mut columns = Vec::from_iter(headline.iter().map(|metric| Column::of_metric(metric)));
+        if members.iter().any(|member| member.engine.is_some()) {
+            columns.splice(..0, ["tolerates", "finality"].map(Column::text));
+            columns.push(Column::text("messages for a block"));
+        }
+        let mut table = self.lineup.table("answer", caption, columns, |member| {
+            let figures = headline.iter().map(|it| Entry::figure(self.summary, member.index, it));
+            let Some(engine) = &member.engine else { return figures.collect() };
+            let promise = [&*engine.promise.faults, engine.promise.finality].map(Entry::text);
+            promise.into_iter().chain(figures).chain([Entry::text(engine.messages)]).collect()
+        });
+        for (row, member) in table.rows.iter_mut().zip(members) {
+            row.family = member.engine.as_ref().map(|engine| engine.family.name().to_owned());
+        }
+        if table.has_letters() {
+            let note = "Figures of a column that share a letter do not differ significantly.";
+            table.notes.push(note.to_owned());
+        }
+        table.notes.extend(self.membership());
+        table
+    }
+
+    /// Who may make blocks, if the engines differ in that. It is what work and stake pay for.
+    fn membership(&self) -> Option<String> {
+        let makers = |member: &Member<'_>| member.engine.as_ref().map(|engine| engine.makers);
+        let members = &self.lineup.members;
+        let clause = |(open, who): (Makers, &str)| {
+            let engines = members.iter().filter(|member| makers(member) == Some(open));
+            let names = Vec::from_iter(engines.map(|member| member.label));
+            (!names.is_empty()).then(|| format!("with {}, {who}", words::list(&names, "and")))
         };
-        let rivals = standing.leaders.iter().chain(&standing.undecided).chain(&standing.beaten);
-        let mut rivals: Vec<(String, Estimate)> = rivals.filter_map(figure).collect();
-        let sign = if metric.better == Better::More { -1.0 } else { 1.0 };
-        rivals.sort_by(|one, other| (sign * one.1.mean).total_cmp(&(sign * other.1.mean)));
-        let ahead = rivals.iter().position(|(rival, _)| standing.beaten.contains(&rival));
-        (rivals.len() > 1).then(|| Outcome {
-            metric,
-            ranking: Ranking { metric: metric.name.clone(), rivals, ahead: ahead.unwrap_or(0) },
-            undecided: standing.undecided,
+        let open = [
+            (Makers::Miners, "anybody, without permission or coins"),
+            (Makers::Stakers, "any owner of stake"),
+        ];
+        let mut clauses = Vec::from_iter(open.into_iter().filter_map(clause));
+        if clauses.is_empty() {
+            return None;
+        }
+        if members.iter().any(|member| makers(member) == Some(Makers::Validators)) {
+            clauses.push("otherwise only validators that all know".to_owned());
+        }
+        Some(format!("Who may make blocks: {}.", clauses.join("; ")))
+    }
+
+    /// The largest group that promises the same, the best first. Of two such groups, it is the one
+    /// with the best mean.
+    fn rivals(&self, metric: &Metric) -> Vec<Ranked<'a>> {
+        let promise = |label: &str| {
+            let member = self.lineup.members.iter().find(|member| member.label == label)?;
+            member.engine.as_ref().map(|engine| &engine.promise)
+        };
+        let ranked = self.ranked(metric);
+        let group = |(one, _): &Ranked<'a>| -> Vec<Ranked<'a>> {
+            ranked.iter().copied().filter(|(other, _)| promise(one) == promise(other)).collect()
+        };
+        ranked.iter().rev().map(group).max_by_key(Vec::len).unwrap_or_default()
+    }
+
+    /// Which of the rivals is best, and from which the runs do not tell it.
+    fn finding(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> String {
+        let all = self.ranked(metric);
+        let title = title(metric);
+        let quantity = |(_, figure): Ranked<'_>| words::quantity(metric, figure.mean);
+        let best = rivals[0].0;
+        if rivals.len() == 1 {
+            let [first, last] = [all[0], all[all.len() - 1]]
+                .map(|it| format!("{} ({})", quantity(it), self.names(&[it.0])));
+            return format!(
+                "{title} ranges from {first} to {last}, but these engines promise different things"
+            );
+        }
+        let figure = quantity(rivals[0]);
+        let among = match rivals.len() {
+            count if count < all.len() => format!(" of the {count} engines that promise the same"),
+            _ => String::new(),
+        };
+        let ties = |rival: &&String| self.contest.tie(metric, self.reference, best, rival);
+        let (equal, open): (Vec<&String>, Vec<&String>) =
+            self.alike(metric, rivals).into_iter().partition(ties);
+        if equal.len() + 1 == all.len() {
+            return format!("{title} is {figure} for all");
+        }
+        let verb = if equal.is_empty() { "has" } else { "have" };
+        let leaders = self.names(&[&[best][..], &equal[..]].concat());
+        let end = if metric.better == Better::More { "highest" } else { "lowest" };
+        let doubt = match open.len() {
+            0 => String::new(),
+            1..=NAMED_MAX => format!(", but these runs do not tell it from {}", self.names(&open)),
+            count => format!(", but these runs do not tell it from {count} others"),
+        };
+        format!("{leaders} {verb} the {end} {title} ({figure}){among}{doubt}")
+    }
+
+    /// How many runs would tell the best rival from the first one that they leave open.
+    fn runs_needed(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> Option<String> {
+        let best = rivals[0].0;
+        self.alike(metric, rivals).into_iter().find_map(|rival| {
+            let runs = about_runs(self.contest.runs_needed(metric, self.reference, best, rival)?);
+            let [best, rival] = [best, rival].map(|label| self.names(&[label]));
+            Some(format!("To tell {best} from {rival} would take {runs} (--repetitions)."))
         })
     }
 
-    /// Who wins in a metric, and by how much.
-    fn clause(&self, outcome: &Outcome<'_>) -> String {
-        let Outcome { metric, ranking: Ranking { rivals, ahead, .. }, undecided } = outcome;
-        let quantity = |rank: usize| words::quantity(metric, rivals[rank].1.mean);
-        let of_rival =
-            |rank: usize| format!("{} for {}", quantity(rank), self.names(&[&rivals[rank].0]));
-        let last = rivals.len() - 1;
-        if *ahead == 0 {
-            let title = title(metric);
-            return match quantity(0) == quantity(last) {
-                true => format!("{title} is {} for all", quantity(0)),
-                false => format!("{title} is undecided ({} to {})", of_rival(0), of_rival(last)),
-            };
+    /// The other rivals that do not differ significantly from the first.
+    fn alike(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> Vec<&'a String> {
+        let others = rivals[1..].iter().map(|(label, _)| *label);
+        others.filter(|it| !self.contest.differ(metric, self.reference, rivals[0].0, it)).collect()
+    }
+
+    fn ranking(&self, metric: &Metric) -> Ranking {
+        let ranked = self.ranked(metric);
+        let is_beaten = |rank: &usize| {
+            let mut better = ranked[..*rank].iter();
+            better.any(|it| self.contest.differ(metric, self.reference, it.0, ranked[*rank].0))
+        };
+        Ranking {
+            metric: metric.name.clone(),
+            rivals: ranked.iter().map(|(label, figure)| ((*label).clone(), **figure)).collect(),
+            ahead: (0..ranked.len()).find(is_beaten).unwrap_or(0),
         }
-        let [best, worst] = [quantity(0), quantity(ahead - 1)];
-        let own = if best == worst { best } else { format!("{best} to {worst}") };
-        let means = [0, ahead - 1, *ahead].map(|rank| rivals[rank].1.mean);
-        let margin = margin(metric, means).map(|margin| format!(" ({margin})")).unwrap_or_default();
-        let ahead_of_all = outcome.ahead();
-        let (contenders, open): (Vec<&String>, Vec<&String>) =
-            undecided.iter().copied().partition(|rival| ahead_of_all.contains(rival));
-        let among = if contenders.is_empty() { "" } else { " (undecided among them)" };
-        let open = match open.is_empty() {
-            true => String::new(),
-            false => format!(", undecided against {}", self.names(&open)),
-        };
-        format!(
-            "{} with {own}{among}, ahead of {} at {}{margin}{open}",
-            self.winners(outcome),
-            self.names(&[&rivals[*ahead].0]),
-            quantity(*ahead)
-        )
     }
 
-    /// Who is ahead in a metric. Some rival must be.
-    fn winners(&self, outcome: &Outcome<'_>) -> String {
-        let verb = match (outcome.ranking.ahead, outcome.undecided.is_empty()) {
-            (1, true) => "wins",
-            (1, false) => "leads",
-            (_, true) => "share the win",
-            (_, false) => "lead together",
-        };
-        format!("{} {verb} on {}", self.names(&outcome.ahead()), title(outcome.metric))
-    }
-
-    /// Whether the other settings have other winners, with the clearest example.
-    fn elsewhere(&self, outcomes: &[Outcome<'a>]) -> String {
-        let settings = self.contest.settings();
-        if settings.len() < 2 {
-            return "No other setting was measured.".to_owned();
-        }
-        let is_contested = |setting: &&Vec<String>| {
-            outcomes.iter().any(|outcome| self.outcome(outcome.metric, setting).is_some())
-        };
-        let axes = self.summary.varied_axes().into_iter().filter(|axis| *axis != self.axis);
-        let spans: Vec<String> = axes.map(|axis| words::span(&self.summary.axes[axis])).collect();
-        let all = match settings.iter().filter(is_contested).count() {
-            ..2 => return "No other setting has runs to compare.".to_owned(),
-            count if count < settings.len() => {
-                format!("the {count} of {} settings that have runs to compare", settings.len())
-            }
-            count => format!("{} ({})", all_settings(count), spans.join(", ")),
-        };
-        let upsets: Vec<(&Vec<String>, Vec<Upset<'_>>)> = settings
-            .iter()
-            .map(|setting| {
-                (setting, outcomes.iter().filter_map(|it| self.upset(it, setting)).collect())
-            })
-            .collect();
-        let clearest = upsets.iter().filter(|(_, upsets)| !upsets.is_empty()).min_by_key(
-            |(setting, upsets)| {
-                let complete = upsets.iter().filter(|upset| upset.is_complete).count();
-                (
-                    complete == 0,
-                    self.differing_axes(setting).len(),
-                    Reverse((complete, upsets.len())),
-                )
-            },
-        );
-        let Some((setting, examples)) = clearest else {
-            return match outcomes.iter().any(|outcome| outcome.ranking.ahead > 0) {
-                true => format!("The leaders stay unbeaten in {all}."),
-                false => capitalised(&format!("{all} are without a winner.")),
-            };
-        };
-        let is_upset = |metric: &Metric| {
-            upsets.iter().flat_map(|it| &it.1).any(|it| it.outcome.metric.name == metric.name)
-        };
-        let steady = outcomes.iter().filter(|it| it.ranking.ahead > 0 && !is_upset(it.metric));
-        let steady: Vec<String> = steady.map(|outcome| title(outcome.metric)).collect();
-        let place = words::place(&self.summary.axes, setting, &self.differing_axes(setting));
-        let examples: Vec<String> = examples.iter().map(|it| self.winners(&it.outcome)).collect();
-        let example = format!("with {place}, {}", examples.join(", and "));
-        capitalised(&match steady.is_empty() {
-            true => format!("the result is not the same in {all}: {example}."),
-            false => format!(
-                "the leaders on {} stay unbeaten in {all}, but {example}.",
-                words::list(&steady, "and")
-            ),
-        })
-    }
-
-    /// The outcome in another setting, if it beats a rival that is ahead in the reference setting,
-    /// or has a winner where that has none.
-    fn upset(&self, here: &Outcome<'a>, setting: &[String]) -> Option<Upset<'a>> {
-        let outcome = self.outcome(here.metric, setting).filter(|it| it.ranking.ahead > 0)?;
-        let ahead = here.ahead();
-        let beaten = ahead.iter().filter(|rival| outcome.is_beaten(rival)).count();
-        let is_complete = beaten > 0 && beaten == ahead.len();
-        (beaten > 0 || ahead.is_empty()).then_some(Upset { outcome, is_complete })
-    }
-
-    /// The axes on which a setting differs from the reference.
-    fn differing_axes(&self, setting: &[String]) -> Vec<usize> {
-        let differs = |axis: &usize| *axis != self.axis && setting[*axis] != self.reference[*axis];
-        (0..setting.len()).filter(differs).collect()
+    fn ranked(&self, metric: &Metric) -> Vec<Ranked<'a>> {
+        self.contest.ranking(metric, self.reference)
     }
 
     fn names(&self, rivals: &[&String]) -> String {
-        words::rivals(&self.summary.axes[self.axis], rivals)
+        words::rivals(&self.summary.axes[self.contest.axis], rivals)
     }
 }
 
-/// The opening has no room for more headline metrics.
-const METRICS_MAX: usize = 4;
-
-/// An outcome that differs from that of the reference setting.
-struct Upset<'a> {
-    outcome: Outcome<'a>,
-    /// Whether all rivals are beaten that are ahead in the reference setting.
-    is_complete: bool,
-}
-
-/// How the next rival's mean compares with those of the last and the best that are ahead of it.
-/// `None` for shares, whose per cents would be mistaken, and if there is no ratio.
-fn margin(metric: &Metric, [best, last, next]: [f64; 3]) -> Option<String> {
-    if words::is_share(metric) || best.min(last).min(next) <= 0.0 {
-        return None;
-    }
-    let ratios = [next / last, next / best];
-    let (amounts, unit) = match ratios[0] {
-        2.0.. => (ratios, "times as much"),
-        1.0.. => (ratios.map(|ratio| (ratio - 1.0) * 100.0), "% more"),
-        _ => (ratios.map(|ratio| (1.0 - ratio) * 100.0), "% less"),
-    };
-    let [least, most] = amounts.map(two_digits);
-    Some(if least == most {
-        format!("{least} {unit}")
-    } else {
-        format!("{least} to {most} {unit}")
-    })
-}
+/// A sentence counts more rivals than these, and leaves their names to the table.
+const NAMED_MAX: usize = 3;

@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::contest::{about_runs, crossing, with_unit};
 use super::{Lookup, ascending, with_label};
 use crate::summary::{Estimate, Metric, Summary};
-use crate::words::{self, capitalised, title};
+use crate::words::{self, capitalised, number, title};
 
 /// A sentence for each threshold.
 pub(super) fn crossings(summary: &Summary, thresholds: &BTreeMap<String, f64>) -> Vec<String> {
@@ -81,3 +80,38 @@ fn undecided<'a>(
 
 /// Further lines are left to the tables.
 const LINES_MAX: usize = 12;
+
+/// An estimate of runs in words, rounded up to two digits: `about 40 runs`.
+pub(super) fn about_runs(runs: u64) -> String {
+    if runs > RUNS_NAMED_MAX {
+        return format!("more than {RUNS_NAMED_MAX} runs");
+    }
+    let step = 10_u64.pow(runs.max(10).ilog10() - 1);
+    format!("about {} runs", runs.next_multiple_of(step))
+}
+
+/// A greater estimate says only that the difference is tiny.
+const RUNS_NAMED_MAX: u64 = 100_000;
+
+/// Where the straight line between two points reaches `y`: on logarithmic axes, unless a coordinate
+/// has no logarithm.
+fn crossing(from: (f64, f64), to: (f64, f64), y: f64) -> Option<f64> {
+    let is_log = [from.0, from.1, to.0, to.1, y].iter().all(|value| *value > 0.0);
+    let scaled = |value: f64| if is_log { value.ln() } else { value };
+    let share = (scaled(y) - scaled(from.1)) / (scaled(to.1) - scaled(from.1));
+    let x = scaled(from.0) + share * (scaled(to.0) - scaled(from.0));
+    (0.0..=1.0).contains(&share).then(|| if is_log { x.exp() } else { x })
+}
+
+/// An interpolated value of an axis. Units that the sentence has named are left out.
+fn with_unit(value: f64, unit: &str) -> String {
+    match unit {
+        "" | words::PAYMENTS_PER_SECOND => two_digits(value),
+        unit => words::amount(two_digits(value).parse().unwrap_or(value), unit),
+    }
+}
+
+fn two_digits(value: f64) -> String {
+    let digits = if (0.8..1.25).contains(&value) { 2 } else { 1 };
+    number(format!("{value:.digits$e}").parse().unwrap_or(value))
+}

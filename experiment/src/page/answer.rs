@@ -5,12 +5,13 @@ use maud::{Markup, PreEscaped, html};
 
 use super::opening::opening;
 use super::published::published;
-use super::table::{dashes, headings};
+use super::table::answer_table;
+use crate::answer::Table;
 use crate::outputs::figure_file;
 use crate::plot::Plot;
 use crate::summary::{Metric, Summary};
 use crate::summary_plots;
-use crate::words::{self, capitalised, title};
+use crate::words::{capitalised, title};
 
 /// The answer of an execution, under its label if it has one. `has_files` says whether the plots'
 /// files lie beside the page.
@@ -20,14 +21,18 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
         answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
     let plots = summary_plots::figures(summary);
     let mut figures = plots.iter().enumerate().map(|(index, plot)| figure(index, plot, has_files));
-    let opening_figure = if answer.opening.rankings.is_empty() { figures.next() } else { None };
+    let opening_figure = if answer.opening.table.is_none() { figures.next() } else { None };
     html! {
         section {
             @if let Some(label) = label { h2 { "Result of " (label) } }
-            (opening(summary, opening_figure))
+            (opening(summary, opening_figure, has_files))
             (published(summary))
             h2 { "Details" }
             div class="figures" { @for figure in figures { (figure) } }
+            @for table in &answer.tables {
+                h3 { (table.caption) }
+                (answer_table(table, has_files))
+            }
             div class="verdict" { @for paragraph in answer.details() { p { (paragraph) } } }
             (explanations(summary))
             h2 { "What was assumed" }
@@ -40,7 +45,11 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
                 dt { "To make it again" }
                 dd { code { (answer.command) } }
             }
-            @if !headline.is_empty() { (headline_table(summary, &headline)) }
+            @if !headline.is_empty() {
+                @let table = Table::of_cells(summary);
+                h2 { (table.caption) }
+                (answer_table(&table, has_files))
+            }
         }
     }
 }
@@ -86,40 +95,6 @@ fn explanations(summary: &Summary) -> Markup {
                     ol {
                         @for wait in &explanation.waits {
                             li { (format!("{:.1} ms for {}", 1e3 * wait.seconds, wait.what)) }
-                        }
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// The headline metrics of all cells.
-fn headline_table(summary: &Summary, metrics: &[&Metric]) -> Markup {
-    let axes = summary.varied_axes();
-    html! {
-        h2 { "Headline figures" }
-        div class="wide" tabindex="0" {
-            table {
-                thead {
-                    tr {
-                        (headings(axes.iter().map(|&axis| &summary.axes[axis].name)))
-                        (headings(metrics.iter().map(|metric| title(metric))))
-                    }
-                }
-                tbody {
-                    @for cell in &summary.cells {
-                        tr {
-                            @for &axis in &axes { th scope="row" { (cell.values[axis]) } }
-                            @for metric in metrics {
-                                @if let Some(figure) = cell.figures.get(&metric.name) {
-                                    td class="left" data-value=(figure.mean) {
-                                        (words::estimate(metric, figure))
-                                    }
-                                } @else {
-                                    (dashes(1))
-                                }
-                            }
                         }
                     }
                 }

@@ -39,9 +39,9 @@ impl Page<'_> {
         let content = html! {
             p {
                 "The growth of a metric along an axis is described by a power law. Its exponent is "
-                "fitted by least squares on logarithms, over cells with the same topology and "
-                "complete floods. The exponent in theory is fitted to the values that theory "
-                "predicts."
+                "fitted by least squares on logarithms, over cells with the same topology, "
+                "complete floods and a full gossip mesh. The exponent in theory is fitted to the "
+                "values that theory predicts."
             }
             (sortable("growths", head, rows))
         };

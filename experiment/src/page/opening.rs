@@ -1,55 +1,24 @@
-//! The first screen of a report: three sentences and one figure.
+//! The first screen of a report: one sentence and one table.
 
 use maud::{Markup, html};
 
-use crate::answer::{Opening, Ranking};
-use crate::summary::{Better, Summary};
-use crate::words::{self, capitalised, title};
+use super::table::answer_table;
+use crate::answer::Opening;
+use crate::summary::Summary;
 
-/// The opening. Its figure has bars for the competing values, or else it is `plot`.
-pub(super) fn opening(summary: &Summary, plot: Option<Markup>) -> Markup {
-    let Opening { sentences, rankings, conditions, cautions } = &summary.answer.opening;
+/// The opening. Without competing values, it has `plot` in place of the table.
+pub(super) fn opening(summary: &Summary, plot: Option<Markup>, has_files: bool) -> Markup {
+    let Opening { sentences, table, conditions, cautions, .. } = &summary.answer.opening;
     html! {
         div class="opening" {
             div class="sentences" { @for sentence in sentences { p { (sentence) } } }
-            @if rankings.is_empty() {
-                (plot.unwrap_or_default())
-                p class="hint" { (conditions) }
+            @if let Some(table) = table {
+                (answer_table(table, has_files))
             } @else {
-                figure {
-                    div class="rankings" { @for ranking in rankings { (bars(summary, ranking)) } }
-                    figcaption {
-                        (conditions)
-                        @if rankings.iter().any(|ranking| ranking.ahead > 0) {
-                            " Bold: " (Opening::AHEAD) "."
-                        }
-                    }
-                }
+                (plot.unwrap_or_default())
             }
+            p class="hint" { (conditions) }
             @for caution in cautions { p class="note" { (caution) } }
-        }
-    }
-}
-
-/// A bar for each rival, from zero and in proportion to its mean.
-fn bars(summary: &Summary, ranking: &Ranking) -> Markup {
-    let Some(metric) = summary.metric(&ranking.metric) else { return Markup::default() };
-    let better = if metric.better == Better::More { "more" } else { "less" };
-    let means = ranking.rivals.iter().map(|(_, figure)| figure.mean);
-    let greatest = means.fold(f64::MIN_POSITIVE, f64::max);
-    html! {
-        div {
-            h3 { (capitalised(&title(metric))) " " small { (better) " is better" } }
-            ol {
-                @for (rank, (rival, figure)) in ranking.rivals.iter().enumerate() {
-                    @let percent = 100.0 * figure.mean.max(0.0) / greatest;
-                    li class=[(rank < ranking.ahead).then_some("ahead")] {
-                        span { (rival) } " "
-                        span class="bar" style=(format!("width: {percent:.1}%")) {} " "
-                        span { (words::estimate(metric, figure)) }
-                    }
-                }
-            }
         }
     }
 }

@@ -3,6 +3,47 @@
 use maud::{Markup, Render, html};
 
 use super::grid::{CellKey, ReportGrid};
+use crate::answer::{ColumnKind, Table};
+use crate::outputs::table_file;
+
+/// A table of the answer with its notes. `has_files` says whether its LaTeX lies beside the page.
+pub(super) fn answer_table(table: &Table, has_files: bool) -> Markup {
+    html! {
+        div class="wide answer" tabindex="0" {
+            table {
+                thead {
+                    tr {
+                        (headings(table.has_families().then_some("family")))
+                        (headings(table.columns.iter().map(|column| &column.title)))
+                    }
+                }
+                tbody {
+                    @for (index, row) in table.rows.iter().enumerate() {
+                        tr class=[table.family_beginning_at(index).map(|_| "first")] {
+                            @if let Some(family) = &row.family { td class="none" { (family) } }
+                            @for (column, entry) in table.columns.iter().zip(&row.entries) {
+                                @if column.kind == ColumnKind::Label {
+                                    th scope="row" { (entry.text) }
+                                } @else {
+                                    td class="left" data-value=[entry.mean] {
+                                        (entry.text)
+                                        @if !entry.letters.is_empty() {
+                                            " " sup { (entry.letters) }
+                                        }
+                                    }
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        p class="hint" {
+            (table.notes.join(" "))
+            @if has_files { " " a href=(table_file(table)) { "LaTeX" } }
+        }
+    }
+}
 
 /// A sortable table in a scrollable element. The heading of its section labels it.
 pub(super) fn sortable(id: &str, head: Markup, rows: Markup) -> Markup {

@@ -5,8 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::BlockRoute;
+use synod_scenario::config::GossipConfig;
 use synod_scenario::metrics::{ChainMetric, MetricId};
-use synod_scenario::{ScenarioPlan, stats};
+use synod_scenario::{Scenario, ScenarioPlan, stats};
+use synod_sim::model::Topology;
 
 use super::Runs;
 use crate::grid::{GridCell, Workload};
@@ -36,11 +40,15 @@ pub(super) fn growths(
         }
         let mut lines: Vec<_> =
             lines.into_iter().map(|(at, line)| (at, of_one_law(line))).collect();
-        lines.retain(|(_, line)| line.len() >= GROWTH_POINTS_MIN);
+        lines.retain(|(_, line)| !line.is_empty());
         lines.sort_by_key(|(_, line)| line[0].number);
         for (metric, (at, line)) in
             metrics.iter().flat_map(|metric| lines.iter().map(move |line| (metric, line)))
         {
+            let line = &with_full_meshes(line, metric);
+            if line.len() < GROWTH_POINTS_MIN {
+                continue;
+            }
             let x = |cell: &GridCell| x_of[&cell.values[index]];
             let Some(exponent) = exponent(&metric.name, line, runs, x, doubt) else { continue };
             let expected = |cell: &&GridCell| log_point(x(cell), predicted(metric.id?, cell)?);
@@ -76,6 +84,31 @@ fn of_one_law(mut line: Vec<&GridCell>) -> Vec<&GridCell> {
     let most_common = line.iter().copied().max_by_key(count).and_then(topology);
     line.retain(|cell| topology(cell) == most_common);
     line
+}
+
+/// The cells of a line along the peers in which the gossip mesh has reached its degree. In a
+/// smaller network the mesh links all peers, so its traffic grows as n², which says nothing about
+/// larger ones. Votes do not travel over the mesh.
+fn with_full_meshes<'a>(line: &[&'a GridCell], metric: &Metric) -> Vec<&'a GridCell> {
+    let peers = |cell: &GridCell| cell.scenario().map(|scenario| scenario.peers);
+    let mut cells = line.to_vec();
+    if line.iter().any(|cell| peers(cell) != peers(line[0]))
+        && metric.id != Some(ChainMetric::VotesPerBlock.into())
+    {
+        cells.retain(|cell| !cell.scenario().is_some_and(has_unfilled_mesh));
+    }
+    cells
+}
+
+fn has_unfilled_mesh(scenario: &Scenario) -> bool {
+    let GossipConfig::Mesh(mesh) = &scenario.gossip else { return false };
+    let chain = &scenario.chain;
+    let gossips = chain.engine.about().block_route() == BlockRoute::Gossip
+        || chain.payments.map(PaymentRoute::from) == Some(PaymentRoute::Gossip);
+    chain.enabled
+        && gossips
+        && matches!(scenario.topology, Topology::Complete {})
+        && scenario.peers as usize <= mesh.degree_high
 }
 
 /// The mean exponent of the seeds that have the metric in all cells of the line. `None` if there is

@@ -81,14 +81,29 @@ fn mining_takes_the_energy_of_a_real_network_and_votes_take_some() {
 }
 
 #[test]
-fn the_verdict_says_at_which_load_the_order_turns() {
-    let loads = "[[axes]]\nname = 'load'\nfields = ['load.rate']\nvalues = [1.0, 200.0]";
-    let text = format!("headline = ['messages_per_payment']\npayments-max = 500\n{SMALL}\n{loads}");
-    let text = text
-        .replace("values = [4, 8]", "values = [8]")
-        .replace("repetitions = 2", "repetitions = 4");
-    let said = said(&summary_of(&text, &SimulationRunner));
-    assert!(said.contains("The order turns: pbft overtakes pow between"), "{said}");
+fn energy_has_no_winner_and_its_table_names_the_assumed_prices() {
+    let text = format!("headline = ['joules_per_payment', 'bytes_per_payment']\n{SMALL}");
+    let answer = summary_of(&text.replace("[4, 8]", "[4]"), &SimulationRunner).answer;
+    assert!(!answer.verdict.concat().contains("energy"), "{:?}", answer.verdict);
+    assert!(answer.letters.iter().all(|it| it.keys().eq(["bytes_per_payment"])));
+    let [energy] = &answer.tables[..] else { panic!("{:?}", answer.tables) };
+    assert!(energy.columns.iter().any(|it| it.title == "energy per payment (assumed prices)"));
+    assert!(energy.notes[0].contains("0.06 kWh/GB"), "{:?}", energy.notes);
+    let largest = |row: usize| &energy.rows[row].entries[energy.columns.len() - 1].text;
+    assert_eq!(largest(0), "mining, 100 %");
+    assert!(largest(1).starts_with("traffic, "), "{}", largest(1));
+}
+
+#[test]
+fn growth_is_not_fitted_where_the_gossip_mesh_links_all_peers() {
+    let fitted = |sizes: &str| {
+        let text = SMALL.replace("[4, 8]", sizes);
+        let text = text.replace("[scenario]", "[scenario]\ngossip.kind = 'mesh'");
+        let growths = summary_of(&text, &Formula(|cell, _| 1.0 + cell.number as f64)).growths;
+        growths.into_iter().find(|growth| growth.at == ["pow"]).map(|growth| growth.over.join(" "))
+    };
+    assert_eq!(fitted("[4, 8, 16]"), None);
+    assert_eq!(fitted("[12, 13, 16, 32]").as_deref(), Some("13 16 32"));
 }
 
 #[test]
@@ -130,13 +145,15 @@ fn many_comparisons_of_equals_find_no_winner_and_pairs_find_a_small_difference()
     let equal = |cell: &GridCell, rng: &mut Rng| {
         (0..=cell.number).map(|_| 100.0 + noise(rng)).last().unwrap_or(0.0)
     };
-    let verdict = said(&summary_of(&text, &Formula(equal)));
-    assert!(verdict.contains("undecided in all 60 settings"), "{verdict}");
+    let letters = |formula: Formula| -> String {
+        let letters = summary_of(&text, &formula).answer.letters;
+        letters.iter().map(|of_cell| of_cell["time"].as_str()).collect()
+    };
+    assert_eq!(letters(Formula(equal)), "aa".repeat(60));
     // The luck of a seed is a hundred times the difference, but both engines have it.
     let paired =
         |cell: &GridCell, rng: &mut Rng| 100.0 + 10.0 * noise(rng) + 0.1 * (cell.number % 2) as f64;
-    let verdict = said(&summary_of(&text, &Formula(paired)));
-    assert!(verdict.contains("pow is best in all 60 settings"), "{verdict}");
+    assert_eq!(letters(Formula(paired)), "ab".repeat(60));
 }
 
 #[test]

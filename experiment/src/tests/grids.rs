@@ -183,7 +183,7 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
     }
     let written = experiment.to_toml();
     assert_eq!(Experiment::parse(&written).expect("a written experiment can be read"), experiment);
-    assert_eq!(grid::cells(&experiment, &written).expect("the cells are valid").len(), 36);
+    assert_eq!(grid::cells(&experiment, &written).expect("the cells are valid").len(), 60);
     experiment
         .restrict("peers", &["10".to_owned(), "200".to_owned()])
         .expect("any number of peers is a value");

@@ -35,105 +35,59 @@ fn sentences(peers: &str, rivals: &[&str], times: &[f64]) -> Vec<String> {
 }
 
 #[test]
-fn the_opening_says_what_won_by_how_much_and_with_how_many_peers() {
+fn the_opening_is_one_sentence_about_the_largest_network() {
     assert_eq!(
-        sentences("[8]", &["a", "b", "c"], &[30.0, 2.0, 9.0]),
-        [
-            "With 8 simulated peers, b wins on time with 2 s, ahead of c at 9 s (4.5 times as \
-             much).",
-            "No other setting was measured."
-        ]
-    );
-    assert_eq!(
-        sentences("[8, 16]", &["a", "b"], &[1.0, 3.0, 2.0, 3.0]),
-        [
-            "With 16 simulated peers, a wins on time with 2 s, ahead of b at 3 s (50 % more).",
-            "The leaders stay unbeaten in both settings (8 to 16 peers)."
-        ]
+        sentences("[8, 16]", &["a", "b"], &[1.0, 3.0, 9.0, 3.0]),
+        ["With 16 simulated peers, b has the lowest time (3 s)."]
     );
 }
 
 #[test]
-fn the_opening_names_a_setting_with_another_winner() {
-    assert_eq!(
-        sentences("[8, 16]", &["a", "b"], &[9.0, 3.0, 1.0, 3.0])[1],
-        "The result is not the same in both settings (8 to 16 peers): with 8 peers, b wins on \
-         time."
-    );
+fn the_opening_says_what_the_runs_do_not_tell_and_its_table_has_letters() {
+    let opening = summary_of("[8]", &["a", "b", "c"], &[2.0, 2.01, 20.1]).answer.opening;
+    let sentence = "With 8 simulated peers, a has the lowest time (2 s), but these runs do not \
+                    tell it from b.";
+    assert_eq!(opening.sentences, [sentence]);
+    assert_eq!(opening.rankings[0].ahead, 2);
+    let table = opening.table.expect("values compete");
+    assert!(table.rows.iter().map(|row| &row.entries[1].letters).eq(["a", "a", "b"]));
 }
 
 #[test]
-fn the_opening_names_no_winner_where_the_runs_do_not_decide() {
-    assert_eq!(
-        sentences("[8]", &["a", "b", "c"], &[2.0, 2.01, 20.1])[0],
-        "With 8 simulated peers, a and b lead together on time with 2 s to 2.01 s (undecided \
-         among them), ahead of c at 20.1 s (10 times as much)."
-    );
-    assert_eq!(
-        sentences("[8]", &["a", "b"], &[2.0, 2.01])[0],
-        "With 8 simulated peers, time is undecided (2 s for a to 2.01 s for b)."
-    );
-}
-
-#[test]
-fn the_margin_over_a_group_reaches_that_of_the_details() {
-    let answer = summary_of("[8]", &["a", "b", "c"], &[2.0, 2.02, 19.0]).answer;
-    assert!(answer.opening.sentences[0].ends_with("(9.4 to 9.5 times as much)."), "{answer:?}");
-    assert!(answer.verdict[0].contains("(9.5 times as much"), "{answer:?}");
-}
-
-#[test]
-fn the_details_name_a_leading_group_whichever_of_it_has_the_best_mean() {
-    let verdict = |rivals: &[&str], peers, times: &[f64]| {
-        summary_of(peers, rivals, times).answer.verdict.remove(0)
-    };
-    let said = verdict(&["a", "b", "c"], "[8, 16]", &[2.0, 2.01, 90.0, 2.01, 2.0, 90.0]);
-    assert!(
-        said.starts_with("Time: a and b lead (undecided among them) in both settings."),
-        "{said}"
-    );
-    let times = [
-        [2.0, 2.01, 90.0, 90.0, 90.0, 90.0],
-        [2.01, 2.0, 90.0, 90.0, 90.0, 90.0],
-        [90.0, 90.0, 2.0, 90.0, 90.0, 90.0],
-        [90.0, 90.0, 90.0, 2.0, 90.0, 90.0],
-    ];
-    let said = verdict(&["a", "b", "c", "d", "e", "f"], "[8, 16, 32, 64]", &times.concat());
-    let tally = "Time: a and b lead (undecided among them) in 2 of 4 settings; c is best in 1; d \
-                 is best in 1.";
-    assert!(said.starts_with(tally), "{said}");
+fn each_setting_has_its_own_letters() {
+    let letters = summary_of("[8, 16]", &["a", "b"], &[9.0, 3.0, 1.0, 3.0]).answer.letters;
+    assert!(letters.iter().map(|of_cell| &of_cell["time"]).eq(["b", "a", "a", "b"]));
 }
 
 #[test]
 fn the_opening_claims_nothing_about_cells_without_runs() {
-    let last_without = |peers: &str, rivals: &[&str], times: &[f64]| {
-        let mut results = results_of(peers, rivals, times);
+    let last_without = |rivals: &[&str], times: &[f64]| {
+        let mut results = results_of("[8, 32]", rivals, times);
         results.records.retain(|record| record.cell[0] != "32");
         summarised(&results).answer.opening.sentences.pop().expect("there are sentences")
     };
     assert_eq!(
-        last_without("[8, 16, 32]", &["a", "b"], &[1.0, 9.0].repeat(3)),
-        "The leaders stay unbeaten in the 2 of 3 settings that have runs to compare."
+        last_without(&["a", "b"], &[1.0, 9.0].repeat(2)),
+        "With 8 simulated peers, a has the lowest time (1 s)."
     );
-    assert_eq!(
-        last_without("[8, 32]", &["a", "b"], &[1.0, 9.0].repeat(2)),
-        "No other setting has runs to compare."
-    );
-    assert_eq!(
-        last_without("[8, 32]", &["a"], &[1.0, 9.0]),
-        "There are results for only 1 of the 2 cells."
-    );
+    assert_eq!(last_without(&["a"], &[1.0, 9.0]), "There are results for only 1 of the 2 cells.");
 }
 
 #[test]
 fn a_case_named_none_does_not_read_as_no_winner() {
-    let answer = summary_of("[8]", &["none", "some"], &[1.0, 5.0]).answer;
-    let said = [answer.opening.sentences, answer.verdict].concat().join(" ");
-    assert!(
-        said.contains("rival \"none\" wins") && said.contains("rival \"none\" is best"),
-        "{said}"
-    );
-    assert!(!said.contains("none "), "{said}");
+    let said = sentences("[8]", &["none", "some"], &[1.0, 5.0]).concat();
+    assert!(said.contains("rival \"none\" has the lowest"), "{said}");
+}
+
+#[test]
+fn a_summary_from_before_tables_and_letters_opens() {
+    let mut stored = serde_json::json!(summary_of("[8]", &["a", "b"], &[1.0, 5.0]));
+    for (parent, field) in [("/answer", "letters"), ("/answer/opening", "table")] {
+        let parent = stored.pointer_mut(parent).and_then(|it| it.as_object_mut());
+        assert!(parent.and_then(|it| it.remove(field)).is_some(), "{field}");
+    }
+    let summary: Summary = serde_json::from_value(stored).expect("it can be read");
+    assert!(crate::page(&[("old".to_owned(), summary)]).contains("Headline figures"));
 }
 
 #[test]
@@ -156,6 +110,9 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
                       a block every 5 s, and a payment counts when it is 2 deep. For pbft: blocks \
                       are final at once. Means of 2 runs, with 95 % intervals.";
     assert_eq!(opening.conditions, conditions);
+    assert!(opening.sentences[0].ends_with("(pow), but these engines promise different things."));
+    let latex = fs::read_to_string(folder.path().join("tables/answer.tex")).expect("it is written");
+    assert!(latex.contains("\nclassic & pbft & $<$ 1/3 Byzantine & immediate & "), "{latex}");
     for name in ["report.html", "summary.md"] {
         let report = fs::read_to_string(folder.path().join(name)).expect(name);
         let parts =

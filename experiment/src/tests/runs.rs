@@ -302,7 +302,7 @@ fn an_interrupted_experiment_can_be_resumed_with_the_same_results() {
 #[test]
 fn growth_is_fitted_along_numeric_axes() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
-    let text = with_eight_repetitions().replace("values = [4, 8]", "values = [4, 8, 16, 32]");
+    let text = with_eight_repetitions().replace("values = [4, 8]", "values = [16, 32, 64, 128]");
     let (_, _, summary) = run(runs.path(), &text, &FakeRunner::new(1.0));
     assert_eq!(summary.growths.len(), 2, "there must be one growth for each engine");
     for growth in &summary.growths {

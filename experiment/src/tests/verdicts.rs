@@ -1,4 +1,4 @@
-//! Verdicts on made-up records: who leads, who is beaten, and what stays undecided.
+//! Verdicts on made-up records: who is best, and what the runs do not tell.
 
 use std::sync::atomic::AtomicBool;
 
@@ -55,7 +55,8 @@ impl Runner for MadeUp<'_> {
     }
 }
 
-/// The verdict on rivals `a`, `b` and so on, from a row of values for each. A NaN is no value.
+/// The verdict on rivals `a`, `b` and so on, their letters, and the notes of their table. Each
+/// rival has a row of values, in which a NaN is no value.
 fn verdict(name: &'static str, asked: f64, rivals: &[&[f64]]) -> String {
     let cases = ('a'..).take(rivals.len()).map(|rival| format!("{{ name = '{rival}' }}"));
     let axis = format!("name = 'rival', cases = [{}]", cases.collect::<Vec<_>>().join(", "));
@@ -73,7 +74,11 @@ fn verdict_with(fields: &str, name: &'static str, asked: f64, rows: &[&[f64]]) -
         figures.into_iter().filter(|(_, value)| !value.is_nan()).collect()
     });
     let cells = grid::cells(&results.experiment, &text).expect("the grid is valid");
-    summarise(&results, &cells).answer.verdict.join("\n")
+    let answer = summarise(&results, &cells).answer;
+    let letters = answer.letters.iter().map(|it| it.get(name).map_or("-", String::as_str));
+    let letters = format!("[{}]", Vec::from_iter(letters).join(" "));
+    let notes = answer.opening.table.map(|table| table.notes).unwrap_or_default();
+    [answer.verdict, vec![letters], notes].concat().join("\n")
 }
 
 fn assert_says(verdict: &str, parts: &[&str]) {
@@ -85,25 +90,25 @@ fn assert_says(verdict: &str, parts: &[&str]) {
 #[test]
 fn a_noisy_rival_behind_a_beaten_one_is_undecided_and_never_a_leader() {
     let said = verdict("time", 0.0, &[&[1.0; 3], &[2.0; 3], &[1.5, 3.0, 9.0]]);
-    assert_says(&said, &["a is ahead but undecided against c", "about 8 runs against c"]);
-    assert!(!said.contains("share the lead") && !said.contains("is best"), "{said}");
+    let sentence = "a has the lowest time (1 s), but these runs do not tell it from c.";
+    assert_says(&said, &[sentence, "[a b ab]", "To tell a from c would take about 8 runs"]);
 }
 
 #[test]
 fn only_equal_rivals_share_the_lead() {
     assert_says(
         &verdict("time", 0.0, &[&[1.0; 2], &[1.0; 2], &[2.0; 2]]),
-        &["a and b share the lead"],
+        &["a and b have the lowest time (1 s).", "[a a b]"],
     );
-    assert_says(&verdict("time", 0.0, &[&[0.3; 2], &[0.1 + 0.2; 2]]), &["a and b are equal"]);
-    assert_says(&verdict("time", 0.0, &[&[1.0], &[2.0]]), &["undecided", "at least 2 runs"]);
+    assert_says(&verdict("time", 0.0, &[&[0.3; 2], &[0.1 + 0.2; 2]]), &["time is 300 ms for all."]);
+    assert_says(&verdict("time", 0.0, &[&[1.0], &[2.0]]), &["do not tell it from b", "[- -]"]);
 }
 
 #[test]
 fn a_share_wins_by_its_counts() {
     let rivals: [&[f64]; 2] = [&[0.9; 3], &[1.0; 3]];
-    assert_says(&verdict("success", 10.0, &rivals), &["undecided", "runs against a"]);
-    assert_says(&verdict("success", 1_000.0, &rivals), &["b is best"]);
+    assert_says(&verdict("success", 10.0, &rivals), &["do not tell it from a", "[a a]"]);
+    assert_says(&verdict("success", 1_000.0, &rivals), &["b has the highest", "[b a]"]);
 }
 
 #[test]
@@ -113,13 +118,13 @@ fn the_rival_with_the_best_mean_is_not_beaten_by_its_ratios() {
     let mut halved = [0.5; 30];
     usual[0] = 100.0;
     halved[0] = 200.0;
-    assert_says(&verdict("time", 0.0, &[&usual, &halved]), &["undecided"]);
+    assert_says(&verdict("time", 0.0, &[&usual, &halved]), &["[a a]"]);
 }
 
 #[test]
-fn a_rival_without_a_value_is_named() {
+fn a_rival_without_a_value_has_no_letter() {
     let said = verdict("time", 0.0, &[&[1.0; 2], &[2.0; 2], &[f64::NAN; 2]]);
-    assert_says(&said, &["a is best", "no run measured this: c."]);
+    assert_says(&said, &["a has the lowest time (1 s).", "[a b -]"]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod execution;
 mod progress;
 mod recordings;
+mod table;
 mod text;
 
 use std::fs;
@@ -359,6 +360,7 @@ fn choose_grid(
     }
     let (command, small) = preset.map(|preset| (preset.command, preset.small)).unwrap_or_default();
     let mut left_out = Vec::new();
+    let has_default_sizes = args.only.iter().all(|only| only.axis != "peers");
     for axis in experiment.axes.clone() {
         let is_named = args.only.iter().any(|only| axis.is_named(&only.axis));
         let Some((_, kept)) = small.iter().find(|(name, _)| *name == axis.name && !is_named) else {
@@ -371,6 +373,9 @@ fn choose_grid(
     }
     for AxisValues { axis, values } in &args.only {
         experiment.restrict(axis, values)?;
+    }
+    if has_default_sizes && small == presets::CONSENSUS.small {
+        left_out.extend(presets::thin_out_large_sizes(experiment));
     }
     experiment.repetitions = args.repetitions.unwrap_or(experiment.repetitions);
     experiment.precision = args.precision.or(experiment.precision);

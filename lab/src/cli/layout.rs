@@ -62,6 +62,11 @@ pub(super) fn wrap(shell: Shell, paragraph: &str) -> String {
     lines.join("\n")
 }
 
+/// The width of the terminal, or [`TEXT_COLUMNS`] in a file.
+pub(super) fn table_columns(shell: Shell) -> usize {
+    TerminalSize::of(shell).map_or(TEXT_COLUMNS, |size| size.columns)
+}
+
 fn text_columns(shell: Shell) -> usize {
     TerminalSize::of(shell).map_or(TEXT_COLUMNS, |size| size.columns.min(TEXT_COLUMNS))
 }

@@ -4,15 +4,14 @@ use std::path::PathBuf;
 
 use comfy_table::Cell;
 use serde::Serialize;
-use synod_experiment::answer::{Opening, PublishedTable, published_tables};
+use synod_experiment::answer::{PublishedTable, Table, published_tables};
 use synod_experiment::diff::Comparison;
 use synod_experiment::plot::figures_warning;
-use synod_experiment::summary::{CellSummary, Metric};
 use synod_experiment::table::format_number;
-use synod_experiment::words;
 use synod_experiment::{REPORT_FILE, Summary, escape};
 
 use super::super::layout;
+use super::table::table_text;
 use crate::shell::{Shell, path_text, render, write_remark};
 
 /// The results of an experiment, which may be incomplete.
@@ -54,27 +53,20 @@ pub(super) fn warn_of_letters(summary: &Summary) {
     figures_warning(summary).iter().for_each(|warning| write_remark("warning", warning));
 }
 
-/// Formats the answer: three sentences and their figures, and then the details.
+/// Formats the answer: one sentence and its table, and then the details.
 fn answer(shell: Shell, summary: &Summary) -> String {
     let opening = &summary.answer.opening;
     let wrap = |paragraph: &String| layout::wrap(shell, paragraph);
-    let mut blocks: Vec<String> = opening.sentences.iter().map(wrap).collect();
-    let mut details: Vec<String> = summary.answer.details().iter().map(wrap).collect();
-    let mut caption = opening.conditions.clone();
-    if opening.rankings.is_empty() {
-        blocks.push(cells_table(shell, summary));
-    } else {
-        blocks.push(rivals_table(shell, summary));
-        if opening.rankings.iter().any(|ranking| ranking.ahead > 0) {
-            caption += &format!(" *: {}.", Opening::AHEAD);
-        }
-        let has_more = summary.cells.len() > opening.rankings[0].rivals.len()
-            || summary.answer.headline.len() > opening.rankings.len();
-        if has_more && summary.cells.len() <= ROWS_MAX {
-            details.insert(0, cells_table(shell, summary));
-        }
+    let cells = Table::of_cells(summary);
+    let first = opening.table.as_ref().unwrap_or(&cells);
+    let has_more = (first.rows.len() + 1..=ROWS_MAX).contains(&cells.rows.len());
+    let mut details = Vec::new();
+    for table in has_more.then_some(&cells).into_iter().chain(&summary.answer.tables) {
+        details.extend([wrap(&format!("{}:", table.caption)), table_text(shell, table)]);
     }
-    blocks.push(wrap(&caption));
+    details.extend(summary.answer.details().iter().map(wrap));
+    let mut blocks: Vec<String> = opening.sentences.iter().map(wrap).collect();
+    blocks.extend([table_text(shell, first), wrap(&opening.conditions)]);
     blocks.extend(opening.cautions.iter().map(wrap));
     let published = published_tables(summary);
     blocks.extend((!published.is_empty()).then(|| "PUBLISHED POINTS".to_owned()));
@@ -98,69 +90,6 @@ fn published_table(shell: Shell, table: &PublishedTable) -> String {
 
 /// A longer table of all cells would push the answer off the screen. The report has it.
 const ROWS_MAX: usize = 24;
-
-/// Formats the headline metrics of the rivals in the reference setting.
-fn rivals_table(shell: Shell, summary: &Summary) -> String {
-    let opening = &summary.answer.opening;
-    let row = |(rival, figures): (&str, Vec<(String, bool)>)| {
-        let figures = figures.into_iter();
-        let figures =
-            figures.map(|(text, is_ahead)| if is_ahead { format!("* {text}") } else { text });
-        [rival.to_owned()].into_iter().chain(figures).map(Cell::new).collect()
-    };
-    let rows: Vec<Vec<Cell>> = opening.rows(summary).into_iter().map(row).collect();
-    let metrics: Vec<_> =
-        opening.rankings.iter().filter_map(|ranking| summary.metric(&ranking.metric)).collect();
-    metrics_table(shell, &Vec::from_iter(&summary.answer.compared), &metrics, &rows)
-}
-
-/// Formats the headline metrics of each cell in which a run has ended.
-fn cells_table(shell: Shell, summary: &Summary) -> String {
-    let metrics: Vec<_> =
-        summary.answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
-    let axes = summary.varied_axes();
-    let row = |cell: &CellSummary| {
-        let figure = |metric: &&Metric| {
-            cell.figures.get(&metric.name).map_or("-".to_owned(), |it| words::estimate(metric, it))
-        };
-        axes.iter()
-            .map(|&axis| cell.values[axis].clone())
-            .chain(metrics.iter().map(figure))
-            .map(Cell::new)
-            .collect()
-    };
-    let begun = summary.cells.iter().filter(|cell| cell.runs + cell.failed > 0);
-    let rows: Vec<Vec<Cell>> = begun.map(row).collect();
-    let names: Vec<&String> = axes.iter().map(|&axis| &summary.axes[axis].name).collect();
-    metrics_table(shell, &names, &metrics, &rows)
-}
-
-/// Formats rows that have labels on these axes, and then figures of these metrics.
-fn metrics_table(
-    shell: Shell,
-    axes: &[&String],
-    metrics: &[&Metric],
-    rows: &[Vec<Cell>],
-) -> String {
-    let heading =
-        |metric: &&Metric| format!("#{}", two_lines(&words::title(metric).to_uppercase()));
-    let header: Vec<String> =
-        axes.iter().map(|name| name.to_uppercase()).chain(metrics.iter().map(heading)).collect();
-    let header: Vec<&str> = header.iter().map(String::as_str).collect();
-    // The first metrics are the most important ones.
-    let optional =
-        header[axes.len()..].iter().skip(1).rev().map(|name| name.trim_start_matches('#'));
-    layout::narrow_table(shell, &header, rows, &optional.collect::<Vec<_>>())
-}
-
-/// Breaks a long heading at the space nearest to its middle.
-fn two_lines(heading: &str) -> String {
-    let spaces = heading.match_indices(' ').map(|(at, _)| at).filter(|_| heading.len() > 12);
-    match spaces.min_by_key(|at| at.abs_diff(heading.len() / 2)) {
-        Some(at) => format!("{}\n{}", &heading[..at], &heading[at + 1..]),
-        None => heading.to_owned(),
-    }
-}
 
 /// Formats the significant differences between the results in two folders.
 pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {

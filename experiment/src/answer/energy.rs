@@ -1,0 +1,85 @@
+//! Energy is what a run has counted, times assumed prices. A report shows both, and names no winner
+//! by it.
+
+use synod_scenario::energy::{EnergyModel, Usage};
+use synod_scenario::metrics::ChainMetric;
+
+use super::lineup::{Lineup, Member};
+use super::table::{Column, Entry, Table};
+use crate::summary::{Metric, Platform};
+use crate::words;
+
+/// What a transaction takes, and the energy that follows. `None` if no run has its energy.
+pub(super) fn table(lineup: &Lineup<'_>, model: &EnergyModel) -> Option<Table> {
+    let summary = lineup.summary;
+    lineup.members.iter().find_map(|member| mean(lineup, member, ChainMetric::JoulesPerPayment))?;
+    // Records without processor time are from a version without this model.
+    if !summary.has(ChainMetric::CpuSecondsPerPayment) {
+        return None;
+    }
+    let metrics = [
+        ChainMetric::BytesPerPayment,
+        ChainMetric::SignaturesCheckedPerPayment,
+        ChainMetric::CpuSecondsPerPayment,
+        ChainMetric::HashesPerPayment,
+        ChainMetric::JoulesPerPayment,
+    ];
+    let metrics: Vec<Metric> =
+        metrics.into_iter().filter(|id| summary.has(*id)).map(Metric::of).collect();
+    let mut columns = Vec::from_iter(metrics.iter().map(Column::of_metric));
+    columns.push(Column::text("largest part"));
+    let caption = format!("Energy at assumed prices{}", lineup.place(None));
+    let mut table = lineup.table("energy", caption, columns, |member| {
+        let figure = |metric: &Metric| Entry {
+            letters: String::new(),
+            ..Entry::figure(summary, member.index, metric)
+        };
+        let part = largest_part(lineup, member, model).unwrap_or_default();
+        metrics.iter().map(figure).chain([Entry::text(&part)]).collect()
+    });
+    table.notes.push(format!("Assumed: {}.", prices(model)));
+    if summary.place == Platform::Simulated {
+        let note = "Processor time is simulated, from assumed times for signatures and messages.";
+        table.notes.push(note.to_owned());
+    }
+    Some(table)
+}
+
+/// The assumed prices in words.
+pub(super) fn prices(model: &EnergyModel) -> String {
+    model.assumptions().map(|(_, _, words, _)| words).join("; ")
+}
+
+/// The least and the most energy of the members, in a sentence.
+pub(super) fn range(lineup: &Lineup<'_>) -> Option<String> {
+    let id = ChainMetric::JoulesPerPayment;
+    let mut joules: Vec<(&str, f64)> =
+        lineup.members.iter().filter_map(|it| Some((it.label, mean(lineup, it, id)?))).collect();
+    joules.sort_by(|one, other| one.1.total_cmp(&other.1));
+    let [(_, least), .., (label, most)] = joules[..] else { return None };
+    let [least, most] = [least, most].map(|joules| words::quantity(&Metric::of(id), joules));
+    Some(format!(
+        "Energy is not measured: at assumed prices, a payment takes from {least} up to {most} \
+         ({label})."
+    ))
+}
+
+/// What takes most of a member's energy: `traffic, 99 %`.
+fn largest_part(lineup: &Lineup<'_>, member: &Member<'_>, model: &EnergyModel) -> Option<String> {
+    let total = mean(lineup, member, ChainMetric::JoulesPerPayment).filter(|it| *it > 0.0)?;
+    let bytes = mean(lineup, member, ChainMetric::BytesPerPayment)?;
+    let cpu_seconds = mean(lineup, member, ChainMetric::CpuSecondsPerPayment)?;
+    let traffic = model.joules(Usage { bytes, ..Usage::default() });
+    let processors = model.joules(Usage { cpu_seconds, ..Usage::default() });
+    let parts = [
+        ("mining", total - traffic - processors),
+        ("processors", processors),
+        ("traffic", traffic),
+    ];
+    let (name, joules) = parts.into_iter().max_by(|one, other| one.1.total_cmp(&other.1))?;
+    Some(format!("{name}, {:.0} %", 100.0 * joules / total))
+}
+
+fn mean(lineup: &Lineup<'_>, member: &Member<'_>, metric: ChainMetric) -> Option<f64> {
+    lineup.summary.cells[member.index].figure(metric).map(|figure| figure.mean)
+}

@@ -1,0 +1,74 @@
+//! What an engine promises, in the words of a table. All of it comes from the engine.
+
+use synod_consensus::engine::{Family, Faults, Makers};
+use synod_scenario::Scenario;
+
+use crate::grid::GridCell;
+
+/// What a table says about the engine of a cell.
+pub(super) struct EngineFacts {
+    pub(super) family: Family,
+    pub(super) makers: Makers,
+    pub(super) promise: Promise,
+    /// The formula of its messages, if it has one.
+    pub(super) messages: &'static str,
+}
+
+/// Only engines with the same promise are rivals.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Promise {
+    /// The faults that it tolerates.
+    pub(super) faults: String,
+    pub(super) finality: &'static str,
+}
+
+/// The facts of each cell. Empty unless all cells have a chain, and their engines differ.
+pub(super) fn facts(cells: &[&GridCell]) -> Vec<EngineFacts> {
+    let scenarios = cells.iter().map(|cell| cell.scenario().filter(|it| it.chain.enabled));
+    let scenarios = scenarios.collect::<Option<Vec<_>>>().unwrap_or_default();
+    let name = |scenario: &Scenario| scenario.chain.engine.about().name;
+    if scenarios.iter().all(|scenario| name(scenario) == name(scenarios[0])) {
+        return Vec::new();
+    }
+    scenarios.into_iter().map(EngineFacts::of).collect()
+}
+
+/// Whether blocks become final later than they are made.
+pub(super) fn has_delayed_finality(scenario: &Scenario) -> bool {
+    let about = scenario.chain.engine.about();
+    // To build a chain derives a key for each stake, and only validators make blocks final.
+    !about.is_final()
+        && about.makers() == Makers::Validators
+        && scenario.chain().is_ok_and(|chain| chain.has_finality())
+}
+
+impl EngineFacts {
+    fn of(scenario: &Scenario) -> Self {
+        let about = scenario.chain.engine.about();
+        let profile = about.profile();
+        let percent_max = about.faulty_max(100);
+        let kind = if about.faults == Faults::Crashes { "crashed" } else { "Byzantine" };
+        let faults = match (about.makers(), about.faults) {
+            (_, faults) if percent_max < faults.faulty_max(100) => {
+                format!("{percent_max} % {kind}")
+            }
+            (Makers::Miners, _) => "< 1/2 of work".to_owned(),
+            (Makers::Stakers, _) => "< 1/2 of stake".to_owned(),
+            (_, Faults::Byzantine) => format!("< 1/3 {kind}"),
+            (_, Faults::Crashes | Faults::Minority) => format!("< 1/2 {kind}"),
+        };
+        let finality = if about.is_final() && !profile.is_probabilistic {
+            "immediate"
+        } else if has_delayed_finality(scenario) {
+            "delayed"
+        } else {
+            "probabilistic"
+        };
+        Self {
+            family: profile.family,
+            makers: about.makers(),
+            promise: Promise { faults, finality },
+            messages: profile.messages,
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! A table of a report, which the terminal, the page, Markdown and LaTeX all show.
+
+use serde::{Deserialize, Serialize};
+
+use super::published_tables;
+use crate::summary::{Metric, Summary};
+use crate::words;
+
+/// A table whose entries are already in words.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Table {
+    /// The name of its file, without the extension.
+    pub name: String,
+    /// What it shows.
+    pub caption: String,
+    /// Its columns.
+    pub columns: Vec<Column>,
+    /// Its rows. Those of a family follow each other.
+    pub rows: Vec<Row>,
+    /// Sentences that say how to read it.
+    pub notes: Vec<String>,
+}
+
+/// A column of a [`Table`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Column {
+    /// Its heading.
+    pub title: String,
+    /// What it holds.
+    pub kind: ColumnKind,
+}
+
+/// What a [`Column`] holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ColumnKind {
+    /// Numbers.
+    Figure,
+    /// Labels that name the rows. Such columns come first.
+    Label,
+    /// Other words.
+    Text,
+}
+
+/// A row of a [`Table`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Row {
+    /// The family of its engine, if the table is grouped by these.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub family: Option<String>,
+    /// An entry for each column.
+    pub entries: Vec<Entry>,
+}
+
+/// An entry of a [`Row`].
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Entry {
+    /// Its words, or a mean with its interval.
+    pub text: String,
+    /// The mean, in the unit of its metric.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mean: Option<f64>,
+    /// The mean without its interval, for narrow places.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub short: Option<String>,
+    /// The letters of its groups; see [`Answer::letters`](super::Answer::letters).
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub letters: String,
+}
+
+impl Table {
+    /// The headline metrics of each cell in which a run has ended.
+    pub fn of_cells(summary: &Summary) -> Self {
+        let metrics: Vec<&Metric> =
+            summary.answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
+        let axes = summary.varied_axes();
+        let labels = axes.iter().map(|axis| Column::label(&summary.axes[*axis].name));
+        let mut table = Self {
+            name: "cells".to_owned(),
+            caption: "Headline figures".to_owned(),
+            columns: labels.chain(metrics.iter().map(|it| Column::of_metric(it))).collect(),
+            ..Self::default()
+        };
+        for (at, cell) in summary.cells.iter().enumerate() {
+            if cell.runs + cell.failed > 0 {
+                let labels = axes.iter().map(|axis| Entry::text(&cell.values[*axis]));
+                let figures = metrics.iter().map(|metric| Entry::figure(summary, at, metric));
+                table.rows.push(Row { family: None, entries: labels.chain(figures).collect() });
+            }
+        }
+        if table.has_letters() && axes.len() > 1 {
+            let axis = summary.answer.compared.as_deref().unwrap_or_default();
+            table.notes.push(format!("Letters compare the rows that differ only in {axis}."));
+        }
+        table
+    }
+
+    /// All tables of a report, except that of all means.
+    pub fn all(summary: &Summary) -> Vec<Self> {
+        let answer = &summary.answer;
+        let mut tables = Vec::from_iter(answer.opening.table.iter().chain(&answer.tables).cloned());
+        tables.push(Self::of_cells(summary));
+        for (published, number) in published_tables(summary).into_iter().zip(1..) {
+            let labels = published.axes.iter().map(|name| Column::label(name));
+            let row = |texts: &Vec<String>| Row {
+                family: None,
+                entries: texts.iter().map(|text| Entry::text(text)).collect(),
+            };
+            tables.push(Self {
+                name: format!("published-{number}"),
+                columns: labels.chain(published.columns.map(Column::text)).collect(),
+                rows: published.rows.iter().map(row).collect(),
+                caption: published.caption,
+                notes: Vec::new(),
+            });
+        }
+        tables.retain(|table| !table.columns.is_empty());
+        tables
+    }
+
+    /// Whether its rows are grouped by family.
+    pub fn has_families(&self) -> bool {
+        self.rows.iter().any(|row| row.family.is_some())
+    }
+
+    /// The family that begins with this row.
+    pub fn family_beginning_at(&self, row: usize) -> Option<&str> {
+        let before = row.checked_sub(1).and_then(|before| self.rows[before].family.as_deref());
+        self.rows[row].family.as_deref().filter(|family| Some(*family) != before)
+    }
+
+    pub(super) fn has_letters(&self) -> bool {
+        self.rows.iter().flat_map(|row| &row.entries).any(|entry| !entry.letters.is_empty())
+    }
+}
+
+impl Column {
+    pub(super) fn label(title: &str) -> Self {
+        Self { title: title.to_owned(), kind: ColumnKind::Label }
+    }
+
+    pub(super) fn text(title: &str) -> Self {
+        Self { title: title.to_owned(), kind: ColumnKind::Text }
+    }
+
+    pub(super) fn of_metric(metric: &Metric) -> Self {
+        Self { title: words::title(metric), kind: ColumnKind::Figure }
+    }
+}
+
+impl Entry {
+    /// Words, or a dash if there are none.
+    pub(super) fn text(text: &str) -> Self {
+        Self { text: if text.is_empty() { "–" } else { text }.to_owned(), ..Self::default() }
+    }
+
+    /// The estimate of a metric in the cell with this index.
+    pub(super) fn figure(summary: &Summary, cell: usize, metric: &Metric) -> Self {
+        let Some(figure) = summary.cells[cell].figures.get(&metric.name) else {
+            return Self::text("");
+        };
+        let letters = summary.answer.letters.get(cell).and_then(|it| it.get(&metric.name));
+        Self {
+            text: words::estimate(metric, figure),
+            mean: Some(figure.mean),
+            short: Some(words::quantity(metric, figure.mean)),
+            letters: letters.cloned().unwrap_or_default(),
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! A table of a report in LaTeX. It needs the package `booktabs`.
+
+use crate::answer::{ColumnKind, Entry, Table};
+use crate::escape;
+use crate::words::capitalised;
+
+/// The table as a float over all columns of a page, with its notes in the caption.
+pub(crate) fn table(table: &Table) -> String {
+    let family = table.has_families().then_some("Family");
+    let alignment = |kind| if kind == ColumnKind::Figure { 'r' } else { 'l' };
+    let alignments = table.columns.iter().map(|column| alignment(column.kind));
+    let alignments: String = family.map(|_| 'l').into_iter().chain(alignments).collect();
+    let titles = table.columns.iter().map(|column| heading(&column.title, alignment(column.kind)));
+    let mut caption = vec![format!("{}.", table.caption.trim_end_matches('.'))];
+    caption.extend_from_slice(&table.notes);
+    let mut lines = vec![
+        r"% Needs \usepackage{booktabs}.".to_owned(),
+        r"\begin{table*}".to_owned(),
+        r"\centering\footnotesize\setlength{\tabcolsep}{4pt}".to_owned(),
+        format!(r"\caption{{{}}}", escape::latex(&caption.join(" "))),
+        format!(r"\begin{{tabular}}{{{alignments}}}"),
+        r"\toprule".to_owned(),
+        line(family.map(str::to_owned).into_iter().chain(titles)),
+    ];
+    for (index, row) in table.rows.iter().enumerate() {
+        let begins = table.family_beginning_at(index);
+        if index == 0 || begins.is_some() {
+            lines.push(r"\midrule".to_owned());
+        }
+        let family = family.map(|_| escape::latex(begins.unwrap_or_default()));
+        lines.push(line(family.into_iter().chain(row.entries.iter().map(entry))));
+    }
+    lines.extend([r"\bottomrule", r"\end{tabular}", r"\end{table*}"].map(str::to_owned));
+    lines.join("\n") + "\n"
+}
+
+/// A heading, in several lines if it is long.
+fn heading(title: &str, alignment: char) -> String {
+    let lines = crate::words::heading_lines(&capitalised(title));
+    let lines = Vec::from_iter(lines.iter().map(|line| escape::latex(line)));
+    format!(r"\shortstack[{alignment}]{{{}}}", lines.join(r"\\"))
+}
+
+fn entry(entry: &Entry) -> String {
+    let text = escape::latex(&entry.text);
+    if entry.letters.is_empty() {
+        return text;
+    }
+    format!(r"{text}\textsuperscript{{{}}}", escape::latex(&entry.letters))
+}
+
+fn line(cells: impl Iterator<Item = String>) -> String {
+    format!(r"{} \\", Vec::from_iter(cells).join(" & "))
+}
