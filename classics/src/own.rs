@@ -1,5 +1,5 @@
 //! What a classic of your own needs. `synod new classic` creates a crate with one, and
-//! `docs/your-own-classic.md` explains it.
+//! `docs/how-to/write-a-classic.md` explains it.
 //!
 //! A [`Process`] has the handlers of one node, and the judge of a whole run. [`Addable`] adds the
 //! [`Classic`], which names it and states its claim. [`election`] and [`exclusion`] have judges for

@@ -7,7 +7,7 @@
 //! knows which blocks are final, and carries payments, votes and blocks to those who need them.
 //!
 //! A program adds an engine of its own with [`register`]. This module exports all that such an
-//! engine needs, and `docs/your-own-engine.md` leads through one.
+//! engine needs, and `docs/how-to/write-an-engine.md` leads through one.
 
 mod about;
 pub(crate) mod built_in;

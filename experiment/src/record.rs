@@ -337,7 +337,12 @@ mod tests {
         let (metrics, records) = run(&experiment);
         experiment.check_metrics(&metrics).expect("the preset's metrics are measured");
         let success = |cell: usize| records[cell].figure(SearchMetric::Success).expect("searched");
-        assert!(success(0) > 0.95 && success(1) < success(0) - 0.05, "{} and {}", success(0), success(1));
+        assert!(
+            success(0) > 0.95 && success(1) < success(0) - 0.05,
+            "{} and {}",
+            success(0),
+            success(1)
+        );
         let has_column = |name: &String| metrics.iter().any(|metric| metric.name == *name);
         assert!(records[0].figures.keys().all(has_column), "{:?}", records[0].figures);
         assert_eq!(records[0].figure(ChainMetric::PaymentsPerSecond), None);

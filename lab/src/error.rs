@@ -139,13 +139,13 @@ impl CommandError {
                 ));
             }
             Self::Experiment { .. } => {
-                "`synod compare consensus --print` prints a valid experiment; docs/experiments.md \
+                "`synod compare consensus --print` prints a valid experiment; docs/how-to/run-experiments.md \
                  describes the fields"
             }
             Self::Localnet(error) => return hints::hint(error),
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
             Self::Scenario { source, .. } if source.to_string().contains("links.regions") => {
-                "docs/hosts.md has the formats of latencies, under \"Your own measurements\""
+                "docs/how-to/run-a-scenario-on-real-nodes.md has the formats of latencies, under \"Your own measurements\""
             }
             Self::Scenario { .. } => "`synod sim schema` describes the fields of a scenario",
             Self::ScenarioNotFound { .. } => {

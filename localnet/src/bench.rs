@@ -2,7 +2,7 @@
 //!
 //! The reference is a fixed limit or a second measurement in the same run. Ratios of two
 //! measurements vary less than the measurements themselves when the machine is noisy.
-//! `docs/benchmarks.md` has the results and the bounds.
+//! `docs/results.md` has the results and the bounds.
 
 mod chain_builder;
 mod connect;

@@ -158,7 +158,7 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// The exit code of this error (see `docs/cli.md`).
+    /// The exit code of this error (see `docs/reference/command-line.md`).
     pub const fn exit_code(&self) -> u8 {
         match self {
             Self::Adversary { .. }

@@ -1,7 +1,7 @@
 //! What can be seen of a peer from outside: its connections, messages, blocks, payments and timers.
 //!
 //! Real nodes and the simulator describe their peers by the same [`Observation`]s, so that one page
-//! shows both. `docs/api.md` has their JSON.
+//! shows both. `docs/how-to/use-the-http-api.md` has their JSON.
 
 use alloc::borrow::Cow;
 use alloc::format;

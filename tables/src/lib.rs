@@ -3,7 +3,8 @@
 //!
 //! One reader settles separators, titles, headers, gaps and numbers for all of them. It goes
 //! through a text row by row, and a kind of table keeps only what it needs. What can be read in two
-//! ways is an error, and what is left out is named in a warning. `docs/tables.md` has the rules.
+//! ways is an error, and what is left out is named in a warning.
+//! `docs/how-to/bring-your-own-data.md` has the rules.
 //!
 //! The texts come from `synod_machine::text::decode`, which settles encodings. This crate is a part
 //! of synod, and its names may change.

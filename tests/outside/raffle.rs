@@ -1,4 +1,4 @@
-//! The commands of `docs/your-own-engine.md`, in the crate of `synod new engine raffle`.
+//! The commands of `docs/how-to/write-an-engine.md`, in the crate of `synod new engine raffle`.
 
 mod support;
 

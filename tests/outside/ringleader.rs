@@ -1,4 +1,5 @@
-//! The commands of `docs/your-own-classic.md`, in the crate of `synod new classic ringleader`.
+//! The commands of `docs/how-to/write-a-classic.md`, in the crate of `synod new classic
+//! ringleader`.
 
 mod support;
 

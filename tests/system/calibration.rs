@@ -61,8 +61,8 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
 }
 
 /// Runs lookups with our Kademlia on sockets and in the simulator; the numbers of messages and hops
-/// must agree. The test also prints the costs of libp2p's Kademlia and of Chord. `docs/accuracy.md`
-/// has the results and explains why those of libp2p differ.
+/// must agree. The test also prints the costs of libp2p's Kademlia and of Chord.
+/// `docs/concepts/accuracy.md` has the results and explains why those of libp2p differ.
 #[tokio::test(flavor = "multi_thread")]
 async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
     const PEERS: usize = 20;

@@ -6,7 +6,7 @@ use synod_lab::check::conformance;
 
 use crate::support::{program, synod_in};
 
-const MANUAL: &str = include_str!("../../docs/engines.md");
+const MANUAL: &str = include_str!("../../docs/concepts/engines.md");
 
 #[test]
 fn proof_of_work_conforms() {

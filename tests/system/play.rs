@@ -269,7 +269,7 @@ async fn a_check_tells_what_is_wrong_with_a_payment_and_stores_nothing() {
 
 #[test]
 fn the_example_of_the_wallet_page_is_right() {
-    let page = include_str!("../../docs/wallet.md");
+    let page = include_str!("../../docs/how-to/write-a-wallet.md");
     let example =
         page.split("```json").nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
     let example: Value = serde_json::from_str(example).expect("valid JSON");

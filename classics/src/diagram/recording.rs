@@ -1,4 +1,5 @@
-//! A diagram as a recording for the live page. `docs/page.md` describes the records.
+//! A diagram as a recording for the live page. `docs/how-to/watch-a-network.md` describes the
+//! records.
 
 use std::collections::BTreeSet;
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { ApiError, Network, Node, Wallet, coins, decodeAddress, encodeAddress } from "../src/index.js";
 
 test("the example of the manual is reproduced", async () => {
-  const page = await readFile(new URL("../../../docs/wallet.md", import.meta.url), "utf8");
+  const page = await readFile(new URL("../../../docs/how-to/write-a-wallet.md", import.meta.url), "utf8");
   const example = JSON.parse(/```json\n(.*?)```/s.exec(page)[1]);
   const wallet = new Wallet(Buffer.from(example.secret, "hex"));
   assert.deepEqual([wallet.public.toString("hex"), wallet.address], [example.public, example.address]);

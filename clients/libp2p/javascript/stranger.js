@@ -1,6 +1,6 @@
 /**
  * Joins a synod network with js-libp2p, pays one coin, and prints blocks until one contains the payment.
- * The formats are those of docs/protocols.md.
+ * The formats are those of docs/how-to/join-with-libp2p.md.
  *
  * Usage: WALLET_SECRET=HEX npm start -- API RECEIVER
  */

@@ -1,6 +1,6 @@
 """Wallets, payments and test networks for synod, on the HTTP API of a node.
 
-The formats are those of docs/wallet.md.
+The formats are those of docs/how-to/write-a-wallet.md.
 """
 
 from .network import Network

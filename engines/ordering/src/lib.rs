@@ -10,7 +10,7 @@
 //! - It derives the same ledger blocks from each commit at every validator, and has them certified.
 //! - It lets a validator that was away resume from the last certified block.
 //!
-//! `docs/your-own-ordering.md` leads through a protocol.
+//! `docs/how-to/write-an-ordering-protocol.md` leads through a protocol.
 
 #![no_std]
 

@@ -34,7 +34,7 @@ pub(crate) enum Dissemination {
     InProposal,
 }
 
-/// What a user has set. docs/ordering.md explains each field.
+/// What a user has set. docs/concepts/ordering.md explains each field.
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(crate) struct Settings<P> {

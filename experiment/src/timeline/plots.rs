@@ -128,4 +128,3 @@ fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
     latency.is_log = least > 0.0 && values().any(|value| value > LINEAR_RATIO_MAX * least);
     [throughput, latency]
 }
-

@@ -25,8 +25,8 @@ use super::{Api, chain_events, observations};
 /// block that joins or leaves the main chain, in order. They have ids, so that a reader can go on
 /// where it was interrupted and misses none.
 ///
-/// With `kinds`, the events are observations, which `docs/api.md` describes. The first ones tell
-/// the present state.
+/// With `kinds`, the events are observations, which `docs/how-to/use-the-http-api.md` describes.
+/// The first ones tell the present state.
 #[utoipa::path(
     get,
     path = "/v1/events",

@@ -20,7 +20,7 @@ use super::{StoreError, StoreIdentity, storage};
 pub const FILE: &str = "store.redb";
 
 /// The size of redb's page cache. With redb's default of 1 GiB, an idle peer could use more than
-/// its 40 MB of memory (see `idle` in `docs/benchmarks.md`). A small cache suffices: blocks are
+/// its 40 MB of memory (see `idle` in `docs/results.md`). A small cache suffices: blocks are
 /// read rarely, and other records only at the start.
 const CACHE_BYTES_MAX: usize = 16 << 20;
 

@@ -224,7 +224,7 @@ fn push_gossip_reaches_all_peers_in_about_log2_n_plus_ln_n_rounds() {
 ///
 /// The entries are k, the residue and the messages per site. The paper's Table 1 (0.18, 0.037,
 /// 0.011) counts contacts differently from the equation and this implementation; see
-/// `docs/accuracy.md`.
+/// `docs/concepts/accuracy.md`.
 const RESIDUES: [(u32, f64, f64); 3] = [(1, 0.2032, 1.594), (2, 0.0595, 2.821), (3, 0.0198, 3.921)];
 
 #[test]

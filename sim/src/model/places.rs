@@ -22,7 +22,7 @@ pub struct Place {
 
 /// The processor of a peer, and the time that it needs for each kind of work. A peer handles one
 /// input at a time, and later inputs wait. The default times are for a core of an AMD EPYC; those
-/// without a source are estimates (docs/accuracy.md).
+/// without a source are estimates (docs/concepts/accuracy.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Processor {
@@ -36,7 +36,7 @@ pub struct Processor {
     pub verify: Span,
     /// To check an aggregate certificate, however many have signed it. Without effect unless
     /// `chain.certificates` is `aggregate`. The default is what the library blst takes for
-    /// BLS12-381 on an Intel Xeon (docs/scenarios.md).
+    /// BLS12-381 on an Intel Xeon (docs/how-to/simulate-a-network.md).
     pub verify_aggregate: Span,
     /// To make a signature.
     pub sign: Span,

@@ -1,4 +1,5 @@
-//! Results of the protocols' authors, with nothing fitted. docs/ordering.md has the sources.
+//! Results of the protocols' authors, with nothing fitted. docs/concepts/ordering.md has the
+//! sources.
 
 use crate::{figures, outcome, plan};
 

@@ -43,7 +43,7 @@ With proof of work, the attacker is an additional node. With stake or validators
 peers. A network with validators is copied for each attack, because a fork of final blocks halts it
 for good. Only the network in --dir is attacked, and all its peers must listen on loopback. The exit
 code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
-theory. docs/attacks.md describes the strategies.")]
+theory. docs/how-to/mount-attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
     /// The strategy of the attack [default: majority against work and stake, twins where blocks are
     /// final at once, and else partition]

@@ -9,7 +9,7 @@ use super::root;
 /// With `SYNOD_WRITE_METRICS=1`, this test writes the tables.
 #[test]
 fn the_manual_lists_the_metrics_of_the_table() {
-    let path = root().join("docs/metrics.md");
+    let path = root().join("docs/reference/metrics.md");
     let text = fs::read_to_string(&path).expect("the page can be read");
     let (introduction, written) = text.split_once(FIRST_HEADING).expect("the page has the heading");
     let chains = |has: fn(ChainMetric) -> bool| {

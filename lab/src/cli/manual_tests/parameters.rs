@@ -18,7 +18,7 @@ const HEADER: &str = "| Engine | Parameter | Default | Meaning |\n|---|---|---|-
 
 #[test]
 fn the_table_of_parameters_is_that_of_the_engines() {
-    let path = root().join("docs/cli.md");
+    let path = root().join("docs/reference/command-line.md");
     let manual = fs::read_to_string(&path).expect("the manual can be read");
     let (before, rest) = manual.split_once(HEADER).expect("the manual has the table");
     let (written, after) = rest.split_once("\n\n").expect("an empty line ends the table");
@@ -27,7 +27,10 @@ fn the_table_of_parameters_is_that_of_the_engines() {
         let manual = format!("{before}{HEADER}{rows}\n\n{after}");
         fs::write(&path, manual).expect("the manual can be written");
     } else {
-        assert!(written == rows, "run this test with {WRITE}=1, to write to docs/cli.md:\n{rows}");
+        assert!(
+            written == rows,
+            "run this test with {WRITE}=1, to write to docs/reference/command-line.md:\n{rows}"
+        );
     }
 }
 
