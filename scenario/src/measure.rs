@@ -1,13 +1,14 @@
-//! Measures a run within a time window: throughput, latency, traffic, and the time until payments
-//! are safe from an attacker.
+//! Measures a run within a time window: throughput, latency, traffic, and the time until
+//! transactions are safe from an attacker.
 //!
 //! The network warms up before the window. The run continues after the window, so that the window's
-//! payments can be committed; the traffic of that time is not counted. In an open loop, payments
-//! are made when they are due, whether or not earlier payments are committed. So a slow network
-//! does not reduce its own load, which would hide its latency ("coordinated omission": Tene, "How
-//! not to measure latency"). In a closed loop, a slow network does reduce its load.
+//! transactions can be committed; the traffic of that time is not counted. In an open loop,
+//! transactions are made when they are due, whether or not earlier transactions are committed. So a
+//! slow network does not reduce its own load, which would hide its latency ("coordinated omission":
+//! Tene, "How not to measure latency"). In a closed loop, a slow network does reduce its load.
 
 mod client;
+mod computed;
 mod formulas;
 mod latency;
 mod log;
@@ -25,6 +26,7 @@ use std::time::Duration;
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
+use self::computed::Computed;
 use self::formulas::Run;
 pub use self::latency::LatencyHistogram;
 pub use self::log::{LoggedBlock, LoggedTx, ProcessUsage, RunLog};
@@ -50,21 +52,22 @@ pub struct MeasureParams {
     pub until: Time,
     /// The attacker's assumed share of hash power, stake or validators.
     pub attacker_share: f64,
-    /// The accepted probability that a payment is reverted.
+    /// The accepted probability that a transaction is reverted.
     pub risk: f64,
     /// The assumed energy of a hash, in joules.
     pub joules_per_hash: f64,
 }
 
-/// A payment made within the window.
+/// A transaction made within the window.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct MeasuredPayment {
-    /// The time at which a peer acknowledged the payment, in seconds since the start of the run.
+    /// The time at which a peer acknowledged the transaction, in seconds since the start of the
+    /// run.
     pub at: f64,
-    /// The time from the acknowledgement until the payment was committed, in seconds; `None` if it
-    /// was not committed by the end of the run. A payment is committed when it is final at half of
-    /// the peers. If the engine makes no block final, they need the block that gives it the plan's
-    /// number of confirmations.
+    /// The time from the acknowledgement until the transaction was committed, in seconds; `None` if
+    /// it was not committed by the end of the run. A transaction is committed when it is final at
+    /// half of the peers. If the engine makes no block final, they need the block that gives it the
+    /// plan's number of confirmations.
     pub took: Option<f64>,
 }
 
@@ -104,7 +107,7 @@ impl Measurement {
             net.count_work();
         }
         let mut samples = Vec::new();
-        let mut cpu_times = Vec::new();
+        let mut computed = Vec::new();
         let mut loads = Vec::new();
         for until in [params.from, params.until, end] {
             while let Some(meter) = &mut meter
@@ -119,11 +122,12 @@ impl Measurement {
                 return Ok(None);
             }
             samples.push(sent_so_far(&world));
-            cpu_times.push(world.net().processor_time());
+            computed.push(Computed::so_far(&world));
             loads.push(Sample::of(&world));
         }
         let sent = sent_between(&samples[0], &samples[1]);
-        let mut measurement = Self::new(&world, params, energy, sent, cpu_times[1] - cpu_times[0]);
+        let computed = computed[1].since(computed[0]);
+        let mut measurement = Self::new(&world, params, energy, sent, computed);
         measurement.log.saturation = Some(Saturation::between(&world, &loads[0], &loads[1]));
         if let Some(searches) = meter.and_then(|meter| meter.finish(&world)) {
             measurement.figures.add_searches(&searches, has_chain);
@@ -134,15 +138,15 @@ impl Measurement {
     /// Measures a run from its beginning until now. The figures of clients need
     /// [`Trial::keep_arrivals`], and those of processors a scenario that has them.
     pub fn so_far(world: &World<Trial>) -> Self {
-        let cpu_time = world.net().processor_time();
+        let computed = Computed::so_far(world);
         let params = MeasureParams::so_far(world);
         let energy = EnergyModel::default();
-        let mut measurement = Self::new(world, &params, &energy, sent_so_far(world), cpu_time);
+        let mut measurement = Self::new(world, &params, &energy, sent_so_far(world), computed);
         measurement.log.saturation = Some(Saturation::so_far(world));
         measurement
     }
 
-    /// The window's payments, in order of time. A bundle is one of them.
+    /// The window's transactions, in order of time. A bundle is one of them.
     pub fn payments(&self) -> Vec<MeasuredPayment> {
         let mut accepted: Vec<&LoggedTx> = self.log.accepted().collect();
         accepted.sort_unstable_by_key(|tx| (tx.accepted, tx.committed));
@@ -153,18 +157,18 @@ impl Measurement {
         accepted.into_iter().filter_map(payment).collect()
     }
 
-    /// `sent` and `cpu_time` are those of the window.
+    /// `sent` and `computed` are those of the window.
     fn new(
         world: &World<Trial>,
         params: &MeasureParams,
         energy: &EnergyModel,
         sent: SentByKind,
-        cpu_time: Duration,
+        computed: Computed,
     ) -> Self {
         let simulated = SimulatedRun::new(world, params);
-        let log = simulated.log(&sent, cpu_time);
+        let log = simulated.log(&sent, computed.time);
         let run = Run::new(&log, world.experiment().scenario_plan(), energy);
-        let figures = Figures::of_simulated_run(&run, &simulated);
+        let figures = Figures::of_simulated_run(&run, &simulated, computed.signatures);
         Self { log, figures, sent }
     }
 }
@@ -177,7 +181,7 @@ pub struct Measured {
     pub figures: BTreeMap<&'static str, f64>,
     /// The messages and bytes sent within the window, by kind of message.
     pub sent: BTreeMap<&'static str, MessageCount>,
-    /// The window's payments, in order of time.
+    /// The window's transactions, in order of time.
     pub payments: Vec<MeasuredPayment>,
 }
 
@@ -185,7 +189,7 @@ impl From<Measurement> for Measured {
     fn from(measurement: Measurement) -> Self {
         let payments = measurement.payments();
         let mut figures = measurement.figures.values();
-        // Programs index this map, which has always had the key once a payment is committed.
+        // Programs index this map, which has always had the key once a transaction is committed.
         if measurement.log.committed_count() > 0 {
             figures.entry(ChainMetric::CpuSecondsPerPayment.spec().name).or_default();
         }
@@ -323,7 +327,7 @@ mod tests {
         }
     }
 
-    /// Payments are made for 1,300 seconds, and the run ends after 1,600.
+    /// Transactions are made for 1,300 seconds, and the run ends after 1,600.
     fn test_plan(seed: u64) -> ScenarioPlan {
         let mut plan = plan(seed, 8, u64::MAX);
         plan.load.until = Time::from_secs(1_300);
@@ -342,16 +346,16 @@ mod tests {
     fn the_figures_match_the_load_and_the_chain() {
         let measured = run(test_plan(1), &params(300, 1_300));
         let figure = |name: &str| measured.figures[name];
-        // The test plan has one payment per second, a block time of ten seconds, and link delays of
-        // 50 ms. Payments are committed after six confirmations.
+        // The test plan has one transaction per second, a block time of ten seconds, and link
+        // delays of 50 ms. Transactions are committed after six confirmations.
         assert!((figure("offered_per_second") - 1.0).abs() < 0.15, "{measured:?}");
         assert_eq!(
             measured.payments.len() as f64,
             (1_000.0 * figure("offered_per_second")).round()
         );
         assert_eq!(figure("unconfirmed_share"), 0.0);
-        // Payments made shortly before the window starts or ends are committed after it, so the two
-        // rates differ a little.
+        // Transactions made shortly before the window starts or ends are committed after it, so the
+        // two rates differ a little.
         assert!(
             (figure("payments_per_second") - figure("offered_per_second")).abs() < 0.1,
             "{measured:?}"
@@ -369,6 +373,11 @@ mod tests {
         assert!(
             (figure("joules_per_payment") / figure("hashes_per_payment") / 1e-6 - 1.0).abs() < 1e-9
         );
+        // Each of the eight nodes checks the one or two inputs of a transaction. Miners sign
+        // nothing.
+        let checked = figure("signatures_checked_per_payment");
+        assert!((7.9..16.0).contains(&checked), "{checked}");
+        assert_eq!(figure("signatures_made_per_payment"), 0.0);
         let sent: u64 = measured.sent.values().map(|count| count.messages).sum();
         assert!(
             (figure("messages_per_payment") * measured.payments.len() as f64 - sent as f64).abs()

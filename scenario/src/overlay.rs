@@ -2,8 +2,9 @@
 //! as real nodes wire them.
 //!
 //! A scenario's [`OverlayPlan`] says what runs. Its host introduces the peers to each other, sends
-//! the searches, and tells their messages from those of upkeep. [`SearchResults`] has the figures,
-//! each beside its formula. [`compare`] is the scenario by which experiments compare overlays.
+//! the searches, and tells their messages from those of maintenance. [`SearchResults`] has the
+//! figures, each beside its formula. [`compare`] is the scenario by which experiments compare
+//! overlays.
 
 mod attribution;
 pub mod compare;

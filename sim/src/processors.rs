@@ -24,13 +24,15 @@ use crate::peer_state::DelayedInput;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Work {
-    /// Signatures that are checked.
+    /// Signatures that are checked, at the price of one in a large batch.
     pub verified: u64,
+    /// What checks outside of a batch cost beyond that, in the same unit.
+    pub unbatched: u64,
     /// Aggregate signatures that are checked.
     pub aggregates: u64,
     /// Signatures that are made.
     pub signed: u64,
-    /// Payments that are executed.
+    /// Transactions that are executed.
     pub executed: u64,
     /// Requests of clients.
     pub requests: u64,
@@ -47,6 +49,7 @@ pub struct Work {
 impl AddAssign for Work {
     fn add_assign(&mut self, other: Self) {
         self.verified += other.verified;
+        self.unbatched += other.unbatched;
         self.aggregates += other.aggregates;
         self.signed += other.signed;
         self.executed += other.executed;
@@ -70,7 +73,7 @@ impl Work {
     }
 
     fn nanos(&self, processor: &Processor) -> Nanos {
-        let serial = self.verified * processor.verify.nanos()
+        let serial = (self.verified + self.unbatched) * processor.verify.nanos()
             + self.aggregates * processor.verify_aggregate.nanos()
             + self.signed * processor.sign.nanos()
             + self.executed * processor.execute.nanos()
@@ -97,6 +100,8 @@ pub(crate) struct Processors<P: Protocol> {
     machines: Vec<Machine>,
     /// The processor time of all steps so far.
     used: Duration,
+    /// The work of these steps.
+    done: Work,
 }
 
 /// The thread that runs a peer's protocol.
@@ -162,7 +167,7 @@ impl<P: Protocol> Processors<P> {
                 thread.machine = Some(machines.len() - 1);
             }
         }
-        Self { threads, machines, used: Duration::ZERO }
+        Self { threads, machines, used: Duration::ZERO, done: Work::default() }
     }
 
     /// Whether the steps of this peer take time.
@@ -222,6 +227,7 @@ impl<P: Protocol> Processors<P> {
         let Nanos { serial, parallel } = work.nanos(processor);
         let serial = serial + u64::from(*was_idle) * processor.wake.nanos();
         self.used += Duration::from_nanos(serial + parallel);
+        self.done += *work;
         // The other cores of a shared processor are there for the other peers.
         let cores = if processor.shared { 1 } else { u64::from(processor.cores) };
         Duration::from_nanos(serial.max((serial + parallel) / cores))
@@ -285,5 +291,10 @@ impl<P: Protocol, A> Net<P, A> {
     /// The processor time of all peers so far, as far as it is counted.
     pub fn processor_time(&self) -> Duration {
         self.processors.as_ref().map_or(Duration::ZERO, |processors| processors.used)
+    }
+
+    /// The work of all steps so far, as far as it is counted.
+    pub fn work_done(&self) -> Work {
+        self.processors.as_ref().map_or_else(Work::default, |processors| processors.done)
     }
 }

@@ -1,8 +1,8 @@
-//! What a peer computes in a step: the signatures that it checks and makes, and the payments that
+//! What a peer computes in a step: the signatures that it checks and makes, and the transactions that
 //! it executes.
 //!
 //! Simulated replicas share their verdicts, so they report the signatures that a real node would
-//! check. Here these get their prices, which are the same for all engines. A payment's signatures
+//! check. Here these get their prices, which are the same for all engines. A transaction's signatures
 //! are checked once: when it enters the mempool, or else in its block or proposal. A bundle costs
 //! as much as its transactions, with the messages and records that each of them would have had.
 
@@ -45,7 +45,8 @@ pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Wor
             EngineEvent::SignatureBatch(checked) => work.verified = checked.into(),
             EngineEvent::Signatures { made, checked } => {
                 work.signed = made.into();
-                work.verified = SINGLE_SIGNATURE * u64::from(checked);
+                work.verified = checked.into();
+                work.unbatched = (SINGLE_SIGNATURE - 1) * work.verified;
             }
             _ => {}
         },

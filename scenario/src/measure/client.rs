@@ -1,8 +1,8 @@
 //! Latency as a client has it, and the phases that it consists of.
 //!
-//! A client submits its payment to one peer, and waits until it is final there. If the engine makes
-//! no block final, it waits for the block that confirms the payment. A validator that commits by
-//! its protocol's own rule does not wait for the certificate that followers need.
+//! A client submits its transaction to one peer, and waits until it is final there. If the engine
+//! makes no block final, it waits for the block that confirms the transaction. A validator that
+//! commits by its protocol's own rule does not wait for the certificate that followers need.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use synod_machine::{PeerId, Time};
 use super::{LatencyHistogram, MeasureParams, ratio};
 use crate::{Acknowledged, Found, Trial};
 
-/// The phases of a payment's latency, in their order.
+/// The phases of a transaction's latency, in their order.
 #[derive(Clone, Copy)]
 pub(super) enum Phase {
     /// Until the client's peer has accepted it.
@@ -26,7 +26,7 @@ pub(super) enum Phase {
     Confirm,
 }
 
-/// The phases of the window's confirmed payments.
+/// The phases of the window's confirmed transactions.
 pub(super) struct Phases {
     /// The length of each [`Phase`].
     of_payments: BTreeMap<TxId, [Duration; 4]>,
@@ -36,7 +36,7 @@ pub(super) struct Phases {
 }
 
 impl Phases {
-    /// `heights` has the height of each payment on `main`.
+    /// `heights` has the height of each transaction on `main`.
     pub(super) fn of(
         trial: &Trial,
         params: &MeasureParams,
@@ -85,7 +85,7 @@ impl Phases {
         Self { of_payments, certificate_delays, first_latencies }
     }
 
-    /// The sum of a payment's phases.
+    /// The sum of a transaction's phases.
     pub(super) fn latency(&self, id: &TxId) -> Option<Duration> {
         self.of_payments.get(id).map(|phases| phases.iter().sum())
     }

@@ -4,6 +4,7 @@
 //! the plan holds for both backends.
 
 use synod_consensus::engine::Makers;
+use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
 
 use super::client::Phase;
@@ -20,6 +21,8 @@ enum Formula {
     Both(fn(&Run<'_>) -> Figure),
     /// By an experiment, from several runs.
     OfSeveralRuns,
+    /// A number of signatures for each transaction. Both backends count them.
+    OfSignatures(fn(SignatureCount) -> u64),
     /// With the usage of real processes.
     Real(fn(&Run<'_>, &ProcessUsage) -> Figure),
     /// With the simulator's view of all peers, or its models.
@@ -28,7 +31,7 @@ enum Formula {
 
 fn formula(metric: ChainMetric) -> Formula {
     use ChainMetric as M;
-    use Formula::{Both, OfSeveralRuns, Real, Simulated};
+    use Formula::{Both, OfSeveralRuns, OfSignatures, Real, Simulated};
     match metric {
         // Throughput.
         M::Knee => OfSeveralRuns,
@@ -85,10 +88,8 @@ fn formula(metric: ChainMetric) -> Formula {
         M::CpuSecondsPerPayment => Both(|run| Ok(run.cpu_seconds()? / run.committed()?)),
         M::JoulesPerPayment => Both(|run| Ok(run.joules() / run.committed()?)),
         M::HashesPerPayment => Simulated(|run, _| Ok(run.hashes()? / run.committed()?)),
-        M::SignaturesMadePerPayment => Real(|run, usage| run.per_commit(usage.signatures.made)),
-        M::SignaturesCheckedPerPayment => {
-            Real(|run, usage| run.per_commit(usage.signatures.checked))
-        }
+        M::SignaturesMadePerPayment => OfSignatures(|count| count.made),
+        M::SignaturesCheckedPerPayment => OfSignatures(|count| count.checked),
         M::CpuCoresPerPeer => Real(|_, usage| usage.cores_per_peer()),
         M::CoreWaitShare => Real(|_, usage| usage.core_wait_share()),
         M::MemoryPeak => Real(|_, usage| usage.memory_peak()),
@@ -133,15 +134,23 @@ impl Figures {
         let run = Run::new(log, plan, energy);
         let figure = |&metric: &ChainMetric| match formula(metric) {
             Formula::Both(formula) => Some((metric, formula(&run))),
+            Formula::OfSignatures(count) => Some((metric, run.per_commit(count(usage.signatures)))),
             Formula::Real(formula) => Some((metric, formula(&run, usage))),
             Formula::OfSeveralRuns | Formula::Simulated(_) => None,
         };
         ChainMetric::ALL.iter().filter_map(figure).collect()
     }
 
-    pub(super) fn of_simulated_run(run: &Run<'_>, simulated: &SimulatedRun<'_>) -> Self {
+    pub(super) fn of_simulated_run(
+        run: &Run<'_>,
+        simulated: &SimulatedRun<'_>,
+        signatures: SignatureCount,
+    ) -> Self {
         let figure = |&metric: &ChainMetric| match formula(metric) {
             Formula::Both(formula) => Some((metric, formula(run))),
+            Formula::OfSignatures(count) => {
+                Some((metric, run.cpu_seconds().and_then(|_| run.per_commit(count(signatures)))))
+            }
             Formula::Simulated(formula) => Some((metric, formula(run, simulated))),
             Formula::OfSeveralRuns | Formula::Real(_) => None,
         };
@@ -204,7 +213,7 @@ impl<'a> Run<'a> {
     fn refused_share(&self) -> Figure {
         let accepted = self.transactions()?.iter().filter(|tx| tx.accepted.is_some()).count();
         let answered = self.log.refused + self.log.bundling.transactions(accepted) as u64;
-        ratio(self.log.refused as f64, answered as f64).ok_or("no peer answered a transaction")
+        ratio(self.log.refused as f64, answered as f64).ok_or("no node answered a transaction")
     }
 
     /// A statistic of latencies, in seconds.
@@ -217,7 +226,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn why_no_latency(&self) -> &'static str {
-        self.committed().err().unwrap_or("the run did not follow commits at the clients' peers")
+        self.committed().err().unwrap_or("the run did not follow commits at the clients' nodes")
     }
 
     fn recovery_time(&self) -> Figure {
@@ -370,7 +379,7 @@ mod tests {
         let expected = [
             (
                 ChainMetric::ClientLatencyMean,
-                "the run did not follow commits at the clients' peers",
+                "the run did not follow commits at the clients' nodes",
             ),
             (ChainMetric::CpuSecondsPerPayment, "the run did not count processor time"),
             (ChainMetric::MemoryPeak, "the operating system does not report it"),

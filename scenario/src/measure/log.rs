@@ -193,5 +193,5 @@ impl ProcessUsage {
     }
 }
 
-const NO_PEER: &str = "no peer ran within the window";
+const NO_PEER: &str = "no node ran within the window";
 const NOT_REPORTED: &str = "the operating system does not report it";

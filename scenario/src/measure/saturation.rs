@@ -93,7 +93,7 @@ impl Saturation {
             Bound::Coins => "the users ran out of coins (raise `chain.coins`)",
             Bound::Mempool => "full mempools refused transactions (raise `limits.payments`)",
             Bound::Unconfirmed => {
-                "peers had too many unconfirmed transactions to take more (`too_many`)"
+                "nodes had too many unconfirmed transactions to take more (`too_many`)"
             }
         };
         Some(Vec::from_iter(self.bounds.iter().map(reason)).join(", and "))

@@ -23,7 +23,7 @@ pub(super) struct SimulatedRun<'a> {
     params: &'a MeasureParams,
     /// The main chain, from the genesis on.
     main: Vec<&'a Found>,
-    /// The height of each payment on the main chain.
+    /// The height of each transaction on the main chain.
     heights: BTreeMap<TxId, usize>,
     phases: Phases,
 }
@@ -138,7 +138,7 @@ impl<'a> SimulatedRun<'a> {
         self.time_until_safe(run, confirmations_against_pre_mining(attacker_share, risk))
     }
 
-    /// If blocks become final, a payment is safe when it is committed, provided that the engine
+    /// If blocks become final, a transaction is safe when it is committed, provided that the engine
     /// tolerates the attacker's share of Byzantine validators. Otherwise, it is safe after the
     /// confirmations that a formula requires. For proof of stake, the formulas assume that the
     /// attacker produces blocks like all other stakers.
@@ -188,7 +188,7 @@ impl<'a> SimulatedRun<'a> {
     }
 }
 
-/// The height of each payment on the chain.
+/// The height of each transaction on the chain.
 pub(super) fn payment_heights(world: &World<Trial>) -> BTreeMap<TxId, usize> {
     let mut heights = BTreeMap::new();
     for (height, block) in main_chain_blocks(world) {

@@ -1,4 +1,5 @@
-//! The messages that decide a block and the latency of a payment, as the engines' papers have them.
+//! The messages that decide a block and the latency of a transaction, as the engines' papers have
+//! them.
 
 use synod_dht::content_routing::Dht;
 use synod_machine::Rng;

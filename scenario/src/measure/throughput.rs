@@ -40,13 +40,13 @@ impl Throughput {
     }
 }
 
-/// The rate of confirmations in a window of `span` seconds, with `offered` payments per second.
+/// The rate of confirmations in a window of `span` seconds, with `offered` transactions per second.
 /// `confirmed` has their number each time that it grew, with the seconds since the window began.
 ///
-/// The rate is taken between two commits. Before the first commit, the window's payments are still
-/// on their way, and after the last they wait for a block. With crashed leaders, commits also come
-/// in bursts, and the window may end before a burst has cleared the backlog. So each end is the
-/// nearby commit that leaves the smallest backlog.
+/// The rate is taken between two commits. Before the first commit, the window's transactions are
+/// still on their way, and after the last they wait for a block. With crashed leaders, commits also
+/// come in bursts, and the window may end before a burst has cleared the backlog. So each end is
+/// the nearby commit that leaves the smallest backlog.
 pub fn carried_per_second(confirmed: &[(f64, u64)], offered: f64, span: f64) -> f64 {
     let (Some(&(first_at, _)), Some(&(last_at, total))) = (confirmed.first(), confirmed.last())
     else {

@@ -18,23 +18,24 @@ use crate::chain_experiment::Trial;
 use crate::observe::Found;
 use crate::run::{EVENTS_PER_REPORT, Watch, advance};
 
-/// The payments that are explained, by the share of those that were faster.
+/// The transactions that are explained, by the share of those that were faster.
 const RANKS: [(&str, f64); 2] = [("median", 0.5), ("slow", 0.99)];
-/// Of the payments whose latency differs from a rank's by at most this share, the first to be
+/// Of the transactions whose latency differs from a rank's by at most this share, the first to be
 /// committed is explained, because the run is repeated up to there.
 const LATENCY_TOLERANCE: f64 = 0.005;
 
-/// What one payment has waited for, from its submission until its client's peer has committed it.
+/// What one transaction has waited for, from its submission until its client's peer has committed
+/// it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Explanation {
     /// `median`, or `slow` for the 99th percentile.
     pub rank: String,
-    /// The waits in their order. They add up to the payment's latency.
+    /// The waits in their order. They add up to the transaction's latency.
     pub waits: Vec<Wait>,
 }
 
-/// A part of a payment's latency.
+/// A part of a transaction's latency.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Wait {
@@ -51,8 +52,8 @@ struct Journey<'a> {
     committed: Time,
 }
 
-/// Explains a median and a slow payment of a run that was [measured](super::measure). That needs
-/// blocks that are final at once, and no more peers and events than a trace can have.
+/// Explains a median and a slow transaction of a run that was [measured](super::measure). That
+/// needs blocks that are final at once, and no more peers and events than a trace can have.
 pub fn explain(
     world: &World<Trial>,
     params: &MeasureParams,

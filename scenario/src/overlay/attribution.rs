@@ -1,4 +1,4 @@
-//! Tells the messages of searches from those of upkeep, and counts them for each overlay.
+//! Tells the messages of searches from those of maintenance, and counts them for each overlay.
 //!
 //! In floods, at superpeers and at an index, the kind of a message says what it is for. A table
 //! sends the same kinds for everything, and all overlays ask holders in the same way. There, a
@@ -84,7 +84,7 @@ impl Attribution {
         drop_finished(requests);
     }
 
-    /// From now on, the publishing of records is upkeep.
+    /// From now on, the publishing of records is maintenance.
     pub(super) fn stop_counting_records(&mut self) {
         for requests in &mut self.open {
             requests.retain(|request| request.purpose != Purpose::Record);

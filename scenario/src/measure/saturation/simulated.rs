@@ -67,7 +67,7 @@ impl Saturation {
     }
 }
 
-/// Whether a block has no room for one more payment like its own.
+/// Whether a block has no room for one more transaction like its own.
 fn has_most_bytes(block: &Found, chain: &Chain) -> bool {
     let payments = (block.payments / chain.bundling().transactions(1)).max(1);
     block.bytes + block.bytes / payments > chain.rules().payload_bytes_max()
@@ -109,16 +109,16 @@ fn busiest(world: &World<Trial>, shares: &[BusyShare], leader: Option<PeerId>) -
     let place = if top.resource == Resource::SharedCores {
         format!("the {name}")
     } else if validators < net.len() && are_alike(net.len()) {
-        format!("all peers' {name}s")
+        format!("all nodes' {name}s")
     } else if are_alike(validators) {
         format!("all validators' {name}s")
     } else if let Some(of_leader) = leader.and_then(find).filter(|it| it.share >= top.share - TIE) {
         top = of_leader;
         format!("the leader's {name}")
     } else if alike.len() > 1 {
-        format!("the {name}s of peer {} and {} more", top.peer.0, alike.len() - 1)
+        format!("the {name}s of node {} and {} more", top.peer.0, alike.len() - 1)
     } else {
-        format!("the {name} of peer {}", top.peer.0)
+        format!("the {name} of node {}", top.peer.0)
     };
     Busiest { resource: top.resource, peer: top.peer.0, place, share: top.share }
 }

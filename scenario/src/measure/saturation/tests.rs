@@ -50,9 +50,9 @@ fn the_leader_of_pbft_sends_each_transaction_to_all_others() {
 #[test]
 fn peers_that_are_alike_are_named_together_and_a_slow_one_alone() {
     let slow = "processor = { cores = 1, execute = '20 ms' }";
-    assert_begins(&saturation(&format!("{POW}\n{slow}")), "all peers' protocol threads, ");
+    assert_begins(&saturation(&format!("{POW}\n{slow}")), "all nodes' protocol threads, ");
     let one = saturation(&format!("{PBFT}\n[[places]]\nname = 'slow'\npeers = [2]\n{slow}"));
-    assert_begins(&one, "the protocol thread of peer 2, ");
+    assert_begins(&one, "the protocol thread of node 2, ");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The scenario of a comparison. Only the pace of upkeep, and the time to form, depend on the
+//! The scenario of a comparison. Only the pace of maintenance, and the time to form, depend on the
 //! overlay.
 
 use std::time::Duration;
