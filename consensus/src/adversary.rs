@@ -55,13 +55,13 @@ pub trait Equivocable: Proposal {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Behaviour {
     /// Helps every proposal to a quorum. It answers each prepare with its own votes for the same
-    /// proposal. As the primary, it sends two proposals for each height, each to half of the peers.
+    /// proposal. As the primary, it sends two proposals for each height, each to half of its peers.
     ///
     /// With n validators and quorums of q votes, 2q − n colluders can make honest validators decide
     /// different blocks, but f colluders cannot. So the bound of section 3 in Castro and Liskov is
     /// tight.
     Colluder,
-    /// As the primary, sends two proposals for each height, each to half of the peers, and votes
+    /// As the primary, sends two proposals for each height, each to half of its peers, and votes
     /// for both (Twins, section 3).
     EquivocatingPrimary,
     /// Sends votes for the primary's proposal to half of the peers, and votes for a block that does
@@ -75,14 +75,14 @@ pub enum Behaviour {
     /// Follows the protocol.
     #[default]
     Honest,
-    /// Lies in view changes. It hides its prepared certificates from half of the peers, and starts
-    /// view changes without need. As the primary of a new view, it sends two different new-view
-    /// messages if it can (Castro and Liskov, MIT-LCS-TM-590).
+    /// Misbehaves in view changes. It hides its prepared certificates from half of the peers, and
+    /// starts view changes without need. As the primary of a new view, it sends two different
+    /// new-view messages if it can (Castro and Liskov, MIT-LCS-TM-590).
     LyingChanger,
     /// Votes honestly, but corrupts the decisions and proposals that it sends to validators that
     /// lack them (Castro and Liskov, TOCS 2002, section 5.3.2).
     LyingDonor,
-    /// The [`Adversary`](crate::engine::Adversary) of an added engine that has this name.
+    /// The [`Adversary`](crate::engine::Adversary) of a plugin engine that has this name.
     Other(&'static str),
     /// Repeats old messages, its own and those of others.
     Replayer,

@@ -43,7 +43,7 @@ impl BlockTemplate {
 }
 
 impl Context<'_> {
-    /// A template on the current tip, with the best payments of the mempool. The address `to`
+    /// A template on the current tip, with the best transactions of the mempool. The address `to`
     /// receives the reward.
     pub fn template(&self, time: Time, to: Address, seal: Seal) -> BlockTemplate {
         self.template_with_evidence(time, to, seal, (Vec::new(), Amount::ZERO))
@@ -79,7 +79,7 @@ impl Context<'_> {
         let rules = self.chain().rules();
         let height = parent.height.next();
         let income = payments.iter().fold(finder_reward, |sum, tx| {
-            let fee = self.mempool().fee(&tx.id()).expect("the payments come from the mempool");
+            let fee = self.mempool().fee(&tx.id()).expect("the transactions come from the mempool");
             sum.checked_add(fee).expect("fees and stakes are parts of a limited supply")
         });
         let coinbase = coinbase(rules, height, income, to, self.extra);

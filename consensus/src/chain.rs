@@ -34,7 +34,7 @@ pub struct Chain {
     selections: Arc<Selections>,
 }
 
-/// How payments reach those who make blocks. All peers of a network must use the same.
+/// How transactions reach those who make blocks. All peers of a network must use the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
@@ -57,7 +57,7 @@ impl PaymentRoute {
         }
     }
 
-    /// Whether all peers learn of a payment before it is in a block.
+    /// Whether all peers learn of a transaction before it is in a block.
     pub(crate) const fn reaches_all(self) -> bool {
         match self {
             Self::Batches | Self::Gossip => true,
@@ -66,9 +66,9 @@ impl PaymentRoute {
     }
 }
 
-/// Payments cannot go to the leader, because the engine has none.
+/// Transactions cannot go to the leader, because the engine has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{engine} has no leader that payments could be sent to; use `gossip`")]
+#[error("{engine} has no leader that transactions could be sent to; use `gossip`")]
 #[non_exhaustive]
 pub struct NoLeader {
     /// The engine's name.
@@ -80,8 +80,8 @@ pub struct NoLeader {
 pub struct BlockRelay {
     /// What a peer sends to its neighbours when it has a new block.
     pub mode: RelayMode,
-    /// Smaller blocks are padded to this many bytes on their way, as if they had payments that are
-    /// not simulated.
+    /// Smaller blocks are padded to this many bytes on their way, as if they had transactions that
+    /// are not simulated.
     pub bytes_min: u32,
 }
 
@@ -90,8 +90,8 @@ pub struct BlockRelay {
 pub enum RelayMode {
     /// Its id. A neighbour that lacks the block requests it.
     Announce,
-    /// Its header and short ids of its payments (BIP 152). A neighbour requests the payments that
-    /// it lacks.
+    /// Its header and short ids of its transactions (BIP 152). A neighbour requests the
+    /// transactions that it lacks.
     Compact,
     /// Its header (BIP 130). A neighbour requests the block unless its own chain is longer.
     Headers,
@@ -173,8 +173,8 @@ impl Chain {
         })
     }
 
-    /// The same chain for a network whose payments take this route. `None` keeps the route, which
-    /// is at first the engine's own.
+    /// The same chain for a network that disseminates its transactions in this way. `None` keeps
+    /// the way, which is at first the engine's own.
     pub fn with_payment_route(
         self: Arc<Self>,
         route: Option<PaymentRoute>,
@@ -190,7 +190,8 @@ impl Chain {
         }
     }
 
-    /// The same chain for a simulation in which payments stand for other transactions.
+    /// The same chain for a simulation in which each [`Tx`](synod_ledger::Tx) stands for
+    /// a bundle of transactions.
     ///
     /// # Panics
     ///
@@ -214,13 +215,13 @@ impl Chain {
         self.trusted_block
     }
 
-    /// How payments reach those who make blocks.
+    /// How transactions reach those who make blocks.
     pub const fn payment_route(&self) -> PaymentRoute {
         self.payment_route
     }
 
-    /// What each payment stands for. An engine that limits its proposals by a rule of its own asks
-    /// this for their lengths and their numbers of transactions.
+    /// What each transaction stands for. An engine that limits its proposals by a rule of its own
+    /// asks this for their lengths and their numbers of transactions.
     pub const fn bundling(&self) -> Bundling {
         self.bundling
     }
@@ -284,7 +285,7 @@ impl Chain {
         &self.genesis
     }
 
-    /// The ledger's rules for blocks and payments.
+    /// The ledger's rules for blocks and transactions.
     pub const fn rules(&self) -> &Rules {
         &self.rules
     }
@@ -309,7 +310,7 @@ impl Chain {
         &self.rule
     }
 
-    /// The clock with which the times of blocks are compared. A chain to play with has no blocks
+    /// The clock with which the times of blocks are compared. A devnet has no blocks
     /// from the future, because its time moves by them.
     pub(crate) const fn block_clock(&self, now: Time) -> Time {
         if self.genesis.is_play() { Time::MAX } else { now }

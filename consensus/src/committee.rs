@@ -2,7 +2,7 @@
 //!
 //! - [`links`] knows which validators it reaches, and [`relay`] carries votes to those that are no
 //!   neighbours.
-//! - [`forwarding`] brings payments to the leader, and sends them again if they wait too long.
+//! - [`forwarding`] brings transactions to the leader, and sends them again if they wait too long.
 //! - [`feed`] brings decided blocks to the peers that do not vote.
 
 pub(crate) mod feed;

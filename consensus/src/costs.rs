@@ -17,7 +17,7 @@ pub(crate) struct Costs {
     pub(crate) made: u32,
     /// Those that are checked one by one.
     pub(crate) checked: u32,
-    /// Those that are checked together but cannot be aggregated, such as a block's payments.
+    /// Those that are checked together but cannot be aggregated, such as a block's transactions.
     pub(crate) batched: u32,
     /// The certificates with several signatures that are checked.
     certificates: u32,
@@ -38,7 +38,8 @@ impl Costs {
         }
     }
 
-    /// Counts the check of a block or proposal. The payments in the mempool were checked before.
+    /// Counts the check of a block or proposal. The transactions in the mempool were checked
+    /// before.
     pub(crate) fn add_payments(&mut self, block: &Block, mempool: &Mempool) {
         let unchecked = block.payments().iter().filter(|tx| !mempool.contains(&tx.id()));
         let signatures = mempool.bundling().transactions(unchecked.map(|tx| tx.inputs.len()).sum());

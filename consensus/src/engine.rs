@@ -4,7 +4,7 @@
 //! peers of a process share it. The engine itself belongs to one replica and makes blocks, if that
 //! replica may. It sees the chain through a [`Context`], which also takes what it wants done.
 //! Everything else is the same for all engines: the replica stores blocks, follows the best chain,
-//! knows which blocks are final, and carries payments, votes and blocks to those who need them.
+//! knows which blocks are final, and carries transactions, votes and blocks to those who need them.
 //!
 //! A program adds an engine of its own with [`register`]. This module exports all that such an
 //! engine needs, and `docs/how-to/write-an-engine.md` leads through one.
@@ -56,8 +56,9 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     const VOTERS_DECIDE: bool = false;
     /// Whether it weighs validators by [`Config::stakes`]. Other engines refuse unequal stakes.
     const WEIGHS_STAKES: bool = false;
-    /// Whether each validator brings its own clients' transactions to the others itself. On the
-    /// route to the leader, a validator that is its own leader then keeps overdue transactions.
+    /// Whether each validator brings its own clients' transactions to the others itself. If
+    /// transactions go to the leader, a validator that is its own leader then keeps overdue
+    /// transactions.
     const SPREADS_PAYMENTS: bool = false;
     /// The parameters that it has in common with other engines ([`Config::shared`]).
     const SHARED_PARAMS: SharedParams = SharedParams::NONE;
@@ -65,7 +66,7 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// with different versions refuse each other.
     const MESSAGES_VERSION: u32 = 0;
 
-    /// The rule for headers, with the parameters of a chain. For an added engine, [`Config`] of its
+    /// The rule for headers, with the parameters of a chain. For a plugin engine, [`Config`] of its
     /// [`Parameters`].
     type Rule;
     /// What validators send to each other: an enum, whose variants name the kinds of messages. `()`
@@ -76,7 +77,7 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// What must survive a crash.
     type Record;
 
-    /// Checks what a header must show. Its parent is in the tree. For an added engine, the replica
+    /// Checks what a header must show. Its parent is in the tree. For a plugin engine, the replica
     /// has checked the chain, the height and the time.
     fn check_header(
         rule: &Self::Rule,
@@ -119,20 +120,20 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// Handles an event: an input that is for the engine, or a change of the replica.
     fn on_event(&mut self, event: EventOf<'_, Self>, cx: &mut Context<'_>);
 
-    /// How long a payment may wait for the leader ([`Context::set_leader`]) before it is sent
-    /// again. `None` if the engine has no leader, so that payments can only be gossiped.
+    /// How long a transaction may wait for the leader ([`Context::set_leader`]) before it is sent
+    /// again. `None` if the engine has no leader, so that transactions can only be gossiped.
     fn leader_timeout(rule: &Self::Rule) -> Option<Duration> {
         Self::request_interval(rule)
     }
 
-    /// The [`leader_timeout`](Self::leader_timeout) of an engine whose payments go to the leader
-    /// unless the network sets another [route](crate::PaymentRoute).
+    /// The [`leader_timeout`](Self::leader_timeout) of an engine whose transactions go to the
+    /// leader unless the network sets another [dissemination](crate::PaymentRoute).
     fn request_interval(_: &Self::Rule) -> Option<Duration> {
         None
     }
 
     /// If blocks become [final](Self::finalized) later than they are made: the mean time from a
-    /// payment until it is final in theory, if there are no faults.
+    /// transaction until it is final in theory, if there are no faults.
     fn time_to_finality(_: &Self::Rule) -> Option<Duration> {
         None
     }
@@ -204,7 +205,7 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// Ways for a validator to misbehave, by name, besides those that every added engine has.
+    /// Ways for a validator to misbehave, by name, besides those that every plugin engine has.
     fn adversaries() -> Vec<(&'static str, Box<dyn Adversary<Self>>)> {
         Vec::new()
     }
@@ -226,7 +227,7 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         true
     }
 
-    /// Checks what the rule cannot check in a new header, because it takes the coins below.
+    /// Checks what the rule cannot check in a new header, because it takes the UTXOs below.
     fn check_new_header(&mut self, _: &Header, _: &mut Context<'_>) -> Result<(), Reject> {
         Ok(())
     }
@@ -244,7 +245,7 @@ pub type EventOf<'a, E> = ChainEvent<'a, <E as Engine>::Message, <E as Engine>::
 /// What a replica tells its engine. An engine ignores the events that it has no use for, new ones
 /// too, so `_ => {}` is right here.
 ///
-/// An added engine gets `Start`, `Message`, `Timer`, `Tip` and `StepDone`, and only while the best
+/// A plugin engine gets `Start`, `Message`, `Timer`, `Tip` and `StepDone`, and only while the best
 /// chain is active: the replica keeps events back while it reorganises or reads its blocks after a
 /// restart.
 #[derive(Debug)]
@@ -256,31 +257,31 @@ pub enum ChainEvent<'a, M = Message, T = Timer> {
     Authenticated(PeerId, PublicKey),
     /// The host knows the new tip. The engine may make a block on it.
     Build,
-    /// A block was connected. The context has the coins after it.
+    /// A block was connected. The context has the UTXOs after it.
     Connected(&'a Block),
-    /// A block was disconnected. The context has the coins before it.
+    /// A block was disconnected. The context has the UTXOs before it.
     Disconnected(&'a Block),
     /// A neighbour has sent this message, which only engines send.
     Message(PeerId, M),
     /// The host has solved the mining job with this id.
     Mined(u64, Solution),
-    /// The replica is about to send waiting payments again ([`Engine::leader_timeout`]).
+    /// The replica is about to send waiting transactions again ([`Engine::leader_timeout`]).
     Offer,
     /// The connection to a neighbour closed.
     PeerDown(PeerId),
     /// A neighbour connected.
     PeerUp(PeerId),
-    /// A payment is new in the mempool: the user submitted it, or a neighbour requested it
+    /// A transaction is new in the mempool: the user submitted it, or a neighbour requested it
     /// ([`Context::add_payment`]). The replica then sends it on.
     Pooled(&'a Tx),
-    /// The coins after the tip are being written to disk. A restart begins with them, and with what
+    /// The UTXOs after the tip are being written to disk. A restart begins with them, and with what
     /// the engine writes now.
     Snapshot,
-    /// The replica starts, and has not read its blocks yet. The context has the coins with which it
+    /// The replica starts, and has not read its blocks yet. The context has the UTXOs with which it
     /// begins.
     Start,
     /// The replica has handled an input, and carried out the engine's last requests. It repeats
-    /// this event until there are no more. While coins are read from disk, it waits until all have
+    /// this event until there are no more. While UTXOs are read from disk, it waits until all have
     /// arrived.
     StepDone,
     /// The host suspends minting, or resumes it.

@@ -1,4 +1,4 @@
-//! The headers of a chain, as replicas and light peers store them.
+//! The headers of a chain, as replicas and light clients store them.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -18,8 +18,8 @@ use crate::{Chain, Record, StoredHeader};
 /// nothing (Castro and Liskov 1999, section 3). A peer that sees a violation keeps both headers and
 /// those that make them final, which are a proof for everybody who knows the genesis, and reports
 /// them to its host. From then on it accepts neither
-/// blocks nor payments, and does not vote. It still answers requests, so that its neighbours see
-/// the violation too. It stops again after each restart. The only remedy is a new chain with
+/// blocks nor transactions, and does not vote. It still answers requests, so that its neighbours
+/// see the violation too. It stops again after each restart. The only remedy is a new chain with
 /// another genesis.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SafetyViolation {
@@ -141,7 +141,7 @@ impl Headers {
         }
     }
 
-    /// Stops this peer if a new header makes a block final that conflicts with another final one.
+    /// Stops this node if a new header makes a block final that conflicts with another final one.
     /// Returns whether it does.
     pub(crate) fn halt_if_violated(&mut self, index: NodeIndex) -> bool {
         let Some(id) = self.finalized_by(index).filter(|_| !self.is_halted()) else { return false };

@@ -7,7 +7,7 @@
 //! [`Replica`] is a full node: a block tree, a mempool, synchronisation with other replicas, and
 //! the making of blocks. [`Light`] follows the same chain by its headers alone. Both are state
 //! machines without I/O ([`Protocol`](synod_machine::Protocol)). Their host connects to peers,
-//! gossips blocks and payments, and mines.
+//! gossips blocks and transactions, and mines.
 //!
 //! [`pbft`] is the protocol by which validators agree on blocks, and [`adversary`] has participants
 //! that break the rules.

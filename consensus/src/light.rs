@@ -1,18 +1,18 @@
-//! A light peer: it stores block headers only, and uses them to check which blocks and payments are
-//! in the chain (simplified payment verification; Nakamoto 2008, section 8).
+//! A light client: it stores block headers only, and uses them to check which blocks and
+//! transactions are in the chain (simplified transaction verification; Nakamoto 2008, section 8).
 //!
-//! A light peer follows the best chain of headers by the same rule and with the same messages as a
-//! replica, so replicas need no extra code for light peers. A light peer never claims a tip,
+//! A light client follows the best chain of headers by the same rule and with the same messages as
+//! a replica, so replicas need no extra code for light clients. A light client never claims a tip,
 //! because a claim says that its sender has the blocks. So no peer asks it for blocks, and its
-//! neighbours keep repeating their own claims to it. It does not forward blocks or payments,
-//! because it has no coins to validate them.
+//! neighbours keep repeating their own claims to it. It does not forward blocks or transactions,
+//! because it has no UTXOs to validate them.
 //!
-//! A light peer trusts the best headers: if a chain has the most work or the certificates of the
-//! validators, its payments count as valid. It cannot follow a proof-of-stake chain, whose headers
-//! prove nothing without the coins.
+//! A light client trusts the best headers: if a chain has the most work or the certificates of the
+//! validators, its transactions count as valid. It cannot follow a proof-of-stake chain, whose
+//! headers prove nothing without the UTXOs.
 //!
-//! The records on its disk are those of a replica without blocks. A light peer can start from the
-//! disk of a replica, and a replica from the disk of a light peer.
+//! The records on its disk are those of a replica without blocks. A light client can start from the
+//! disk of a replica, and a replica from the disk of a light client.
 
 mod proofs;
 #[cfg(test)]
@@ -42,13 +42,13 @@ use crate::{
     SubmitError,
 };
 
-/// Limits on the payments that a light peer sends to full peers.
+/// Limits on the transactions that a light client sends to full nodes.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// The number of full peers to which a payment is sent at the same time. If payments go to the
-    /// leader, at least f + 1 validators are used, even if this number is lower.
+    /// The number of full nodes to which a transaction is sent at the same time. If transactions go
+    /// to the leader, at least f + 1 validators are used, even if this number is lower.
     pub helpers: usize,
-    /// The maximum number of submitted payments that the light peer keeps and sends again.
+    /// The maximum number of submitted transactions that the light client keeps and sends again.
     pub payments_max: usize,
 }
 
@@ -57,30 +57,30 @@ impl Default for Limits {
         Self {
             // One of them may be faulty, and another may have just lost its connections.
             helpers: 3,
-            // Half of the ids that fit into one message. A wallet has few payments.
+            // Half of the ids that fit into one message. A wallet has few transactions.
             payments_max: INVENTORY_MAX / 2,
         }
     }
 }
 
-/// A light peer's parameters.
+/// A light client's parameters.
 #[derive(Clone, Debug)]
 pub struct Params {
     chain: Arc<Chain>,
     limits: Limits,
 }
 
-/// The error for a chain of proof of stake, which light peers cannot follow.
+/// The error for a chain of proof of stake, which light clients cannot follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a light peer cannot follow a proof-of-stake chain: a header proves nothing there without the \
-     coins"
+    "a light client cannot follow a proof-of-stake chain: a header proves nothing there without \
+     the UTXOs"
 )]
 pub struct LightUnsupported;
 
 impl Params {
     /// Parameters for a chain with miners or validators. `limits.payments_max` is reduced to
-    /// [`INVENTORY_MAX`], because one message names all payments.
+    /// [`INVENTORY_MAX`], because one message names all transactions.
     pub fn new(chain: Arc<Chain>, limits: Limits) -> Result<Self, LightUnsupported> {
         let limits = Limits { payments_max: limits.payments_max.min(INVENTORY_MAX), ..limits };
         let is_supported = chain.about().makers() != Makers::Stakers;
@@ -109,11 +109,11 @@ pub enum Command {
         /// The item.
         item: GossipItem,
     },
-    /// Submits a payment of this peer's user; answered by [`Event::Submitted`].
+    /// Submits a transaction of this node's user; answered by [`Event::Submitted`].
     Submit {
         /// A number that the answer repeats.
         ticket: u64,
-        /// The payment.
+        /// The transaction.
         tx: Tx,
     },
 }
@@ -121,13 +121,13 @@ pub enum Command {
 /// An event for the host.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// Answers [`Command::Submit`]. The form and signatures of an accepted payment are valid, and
-    /// it is sent to full peers for some minutes. It is not stored on disk, and the host has to
+    /// Answers [`Command::Submit`]. The form and signatures of an accepted transaction are valid,
+    /// and it is sent to full nodes for some minutes. It is not stored on disk, and the host has to
     /// find out whether it is confirmed.
     Submitted {
         /// The number given with the command.
         ticket: u64,
-        /// The payment's id, or why it was refused.
+        /// The transaction's id, or why it was refused.
         result: Result<TxId, SubmitError>,
     },
     /// There is a new best header. Emitted at the start too, unless only the genesis is known.
@@ -146,7 +146,7 @@ pub enum Event {
         /// What to do with the item.
         verdict: GossipVerdict,
     },
-    /// Two blocks of one height are final, so too many validators are faulty. This peer
+    /// Two blocks of one height are final, so too many validators are faulty. This node
     /// stops at that height. It emits the event again after each restart.
     Violation(Box<SafetyViolation>),
 }
@@ -163,16 +163,16 @@ impl From<Event> for crate::Event {
     }
 }
 
-/// A light peer's timers.
+/// A light client's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// Send the payments to full peers again.
+    /// Send the transactions to full nodes again.
     Offer,
     /// Retry the requests that were not answered in time.
     Sync,
 }
 
-/// A light peer.
+/// A light client.
 #[derive(Debug)]
 pub struct Light {
     headers: Headers,
@@ -236,7 +236,7 @@ impl Light {
             // Votes are for validators only, but earlier releases send `Hello` to all.
             Message::Agreement(_) => {}
             Message::Other(signal) if signal.is_signal() => {}
-            // A light peer never requests blocks or payments.
+            // A light client never requests blocks or transactions.
             Message::Batch(_) | Message::Block(_) | Message::Payments(_) => {
                 out.reject(from, Reject::Unsolicited)
             }
@@ -249,10 +249,10 @@ impl Light {
             Message::GetHeaders(_) => out.send(from, Message::Headers(Vec::new())),
             Message::GetPayments(ids) => send_payments(from, &ids, |id| self.tx_relay.get(id), out),
             Message::Headers(headers) => self.on_headers(now, from, headers, out),
-            // On sparse links, payments for the leader go to all neighbours.
+            // On sparse links, transactions for the leader go to all neighbours.
             Message::Missing(_) | Message::Pool(_) | Message::Request(_) => {}
-            // A light peer registers no keys. But a validator also replies to a repeated request if
-            // another client has registered the payment's key.
+            // A light client registers no keys. But a validator also replies to a repeated request
+            // if another client has registered the transaction's key.
             Message::Reply(_) if self.chain().pbft().is_some() => {}
             Message::Reply(_) => out.reject(from, Reject::Unsolicited),
             Message::Tip(claim) => self.on_tip(now, from, claim, out),
@@ -410,7 +410,7 @@ impl Protocol for Light {
 
     /// 1. The best header has been reported to the host.
     /// 2. If a header request is pending, the timer that retries it is set.
-    /// 3. The number of relayed payments is limited, and if there are any, the timer that sends
+    /// 3. The number of relayed transactions is limited, and if there are any, the timer that sends
     ///    them again is set.
     fn check(&self) {
         let best_header = self.tree().best_header().id();

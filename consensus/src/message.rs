@@ -1,4 +1,4 @@
-//! Direct messages between replicas. Blocks and payments are also spread by gossip.
+//! Direct messages between replicas. Blocks and transactions are also spread by gossip.
 //!
 //! With these messages a replica catches up: it requests headers first, and then bodies from
 //! several peers, as Bitcoin Core does since version 0.10.
@@ -24,9 +24,9 @@ pub const BLOCKS_MAX: usize = 16;
 /// distances between its blocks double after the first ten
 /// ([`BlockTree::locator`](synod_ledger::BlockTree::locator)).
 pub const LOCATOR_MAX: usize = 80;
-/// The maximum number of payments in one `Pool` or `GetPayments` message.
+/// The maximum number of transactions in one `Pool` or `GetPayments` message.
 pub const INVENTORY_MAX: usize = 2_000;
-/// The maximum number of bytes of payments in one `Payments` or `Batch` message.
+/// The maximum number of bytes of transactions in one `Payments` or `Batch` message.
 pub const PAYMENTS_BYTES_MAX: usize = 512 * 1024;
 
 /// The tip of a peer's best chain, as the peer announces it.
@@ -40,13 +40,13 @@ pub struct ChainTip {
     pub work: Bytes<32>,
 }
 
-/// Payments that a peer passes on together.
+/// Transactions that a peer passes on together.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Batch {
-    /// The payments, each after its parents.
+    /// The transactions, each after its parents.
     pub payments: Vec<Tx>,
-    /// The beginnings of the keys of the sender's neighbours. These have the payments, too.
+    /// The beginnings of the keys of the sender's neighbours. These have the transactions, too.
     pub(crate) served: Vec<KeyBeginning>,
 }
 
@@ -66,7 +66,7 @@ pub enum Message {
     /// Requests the headers after the first of these ids that is on the receiver's chain. The ids
     /// are a locator.
     GetHeaders(Vec<BlockId>),
-    /// Requests payments from the receiver's mempool.
+    /// Requests transactions from the receiver's mempool.
     GetPayments(Vec<TxId>),
     /// The response to `GetHeaders`: at most [`HEADERS_MAX`] headers in chain order.
     Headers(Vec<SharedHeader>),
@@ -74,30 +74,30 @@ pub enum Message {
     Missing(Vec<BlockId>),
     /// The response to `GetPayments`.
     Payments(Vec<Tx>),
-    /// The payments in the sender's mempool. Sent on a new connection, and again for the sender's
-    /// own payments.
+    /// The transactions in the sender's mempool. Sent on a new connection, and again for the
+    /// sender's own transactions.
     Pool(Vec<TxId>),
     /// The sender's best chain. Sent on a new connection and after a change.
     Tip(ChainTip),
     /// A PBFT message between validators.
     Agreement(pbft::Message<Block>),
-    /// A client's payment, sent to a validator to be included in a block.
+    /// A client's transaction, sent to a validator to be included in a block.
     Request(Tx),
     /// Proof that the owner of a stake signed two conflicting blocks.
     Evidence(Box<Evidence>),
-    /// The sender signs payments with this key, and wants a `Reply` from the validator when they
-    /// are executed.
+    /// The sender signs transactions with this key, and wants a `Reply` from the validator when
+    /// they are executed.
     Client(PublicKey),
-    /// A validator has executed payments of the receiver.
+    /// A validator has executed transactions of the receiver.
     Reply(Signed<Reply>),
-    /// A message between the validators of an added engine.
+    /// A message between the validators of a plugin engine.
     Other(OtherMessage),
-    /// Payments that are new in the sender's mempool, on the route `batches`.
+    /// Transactions that are new in the sender's mempool, with the dissemination `batches`.
     Batch(Box<Batch>),
 }
 
 impl Message {
-    /// The payments that the receiver is to add to its mempool.
+    /// The transactions that the receiver is to add to its mempool.
     pub fn payments(&self) -> &[Tx] {
         match self {
             Self::Batch(batch) => &batch.payments,
@@ -107,7 +107,7 @@ impl Message {
         }
     }
 
-    /// All payments and ids of payments in the message, also those in blocks and proposals.
+    /// All transactions and ids of transactions in the message, also those in blocks and proposals.
     #[doc(hidden)]
     pub fn payload(&self) -> Payload {
         if let Self::Other(message) = self { message.payload() } else { Payload::of(self) }

@@ -53,7 +53,7 @@ use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, Valid
 use crate::rule::{FUTURE_MIN, check_successor};
 use crate::{HeaderError, Params, Record};
 
-/// The longest seal of an added engine, with its signatures.
+/// The longest seal of a plugin engine, with its signatures.
 pub const SEAL_BYTES_MAX: usize = Seal::OTHER_BYTES_MAX;
 
 /// An engine that a program can add. Every engine whose types fit is one.
@@ -79,14 +79,14 @@ where
     type Params = P;
 }
 
-/// What an added engine has put into a header ([`Context::propose`]). `None` for the genesis, and
+/// What a plugin engine has put into a header ([`Context::propose`]). `None` for the genesis, and
 /// for another type.
 pub fn seal_of<S: Serialize + DeserializeOwned>(header: &Header) -> Option<S> {
     let Seal::Other { data, .. } = &header.seal else { return None };
     wire::decode_value(data).ok()
 }
 
-/// The rule of an added engine, with the parameters of a chain.
+/// The rule of a plugin engine, with the parameters of a chain.
 #[derive(Clone, Debug)]
 pub struct OtherRule {
     engine: &'static EngineType,
@@ -136,7 +136,7 @@ impl OtherRule {
         (!self.engine.about().is_final()).then_some(self.early_max)
     }
 
-    /// Checks what all added engines require of a header, and then what this one does.
+    /// Checks what all plugin engines require of a header, and then what this one does.
     pub(crate) fn check(
         &self,
         tree: &BlockTree,

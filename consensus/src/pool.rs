@@ -1,8 +1,8 @@
-//! The pool of payments: those that wait for a block, and those of this peer's user.
+//! The pool of transactions: those that wait for a block, and those of this node's user.
 //!
-//! An accepted payment must survive a crash, and it must reach other peers although gossip may lose
-//! it. So it is on disk before it is acknowledged, and it is offered to the neighbours again until
-//! it is confirmed or conflicts with a confirmed payment.
+//! An accepted transaction must survive a crash, and it must reach other peers although gossip may
+//! lose it. So it is on disk before it is acknowledged, and it is offered to the neighbours again
+//! until it is confirmed or conflicts with a confirmed transaction.
 
 mod arrivals;
 mod batches;
@@ -28,57 +28,58 @@ use crate::engine::HeaderProof;
 use crate::store::ChainStore;
 use crate::{Event, Record, Replica, SubmitError, Timer};
 
-/// The maximum number of accepted payments that are not in a block. Further payments are refused.
+/// The maximum number of accepted transactions that are not in a block. Further transactions are
+/// refused.
 const UNCONFIRMED_MAX: usize = 100_000;
-/// The maximum number of confirmed payments that are kept. If there are more, the oldest go before
-/// they are [deep enough](FINAL_DEPTH), and a reorganisation stores them again.
+/// The maximum number of confirmed transactions that are kept. If there are more, the oldest go
+/// before they are [deep enough](FINAL_DEPTH), and a reorganisation stores them again.
 const CONFIRMED_MAX: usize = if cfg!(test) { 30 } else { 10_000 };
 // The status of all of them fits into one record.
 const _: () =
     assert!(45 * (UNCONFIRMED_MAX + CONFIRMED_MAX) < <Record as synod_machine::Wire>::BYTES_MAX);
-/// A payment is removed from disk when the block that confirms it, or conflicts with it, lies this
-/// deep below the tip. A deeper reorganisation stores a confirmed payment again. It does not bring
-/// back a conflicting one: the user was told of the conflict, and may have paid again.
+/// A transaction is removed from disk when the block that confirms it, or conflicts with it, lies
+/// this deep below the tip. A deeper reorganisation stores a confirmed transaction again. It does
+/// not bring back a conflicting one: the user was told of the conflict, and may have paid again.
 const FINAL_DEPTH: u64 = 100;
-/// The same where blocks are final at once. The payment stays for some blocks, because the user may
-/// ask for its status.
+/// The same where blocks are final at once. The transaction stays for some blocks, because the user
+/// may ask for its status.
 const FINAL_DEPTH_CERTIFIED: u64 = 10;
-/// How often pending payments are offered to the neighbours again.
+/// How often pending transactions are offered to the neighbours again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(15);
-/// The time between the messages of one offer, if it has more payments than fit into one. The
+/// The time between the messages of one offer, if it has more transactions than fit into one. The
 /// neighbours fetch those that they lack meanwhile.
 const OFFER_PART_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The payments that a replica knows.
+/// The transactions that a replica knows.
 #[derive(Debug)]
 pub(crate) struct PaymentPool {
     mempool: Mempool,
     local: LocalTxs,
-    /// Whether the mempool is known to contain all open payments of `local`. Then a new tip need
-    /// not look at them.
+    /// Whether the mempool is known to contain all open transactions of `local`. Then a new tip
+    /// need not look at them.
     has_all_open: bool,
-    /// Whether confirmed payments may have left `local` before they were deep enough.
+    /// Whether confirmed transactions may have left `local` before they were deep enough.
     has_forgotten: bool,
     /// Empty unless the chain has validators, because only they propose in order of arrival.
     arrivals: Arrivals,
-    /// The payments of disconnected blocks, the last of the chain first. They return to the
+    /// The transactions of disconnected blocks, the last of the chain first. They return to the
     /// mempool.
     disconnected: Vec<Tx>,
-    /// Empty unless payments travel in batches.
+    /// Empty unless transactions travel in batches.
     batches: Batches,
-    /// When the payments of this peer's user are offered again.
+    /// When the transactions of this node's user are offered again.
     offer_at: Option<Time>,
     /// The deadline of [`Timer::Offer`]: the next offer or the next batch.
     timer_at: Option<Time>,
-    /// The payments that the current offer has yet to name, the last one first.
+    /// The transactions that the current offer has yet to name, the last one first.
     unoffered: Vec<TxId>,
-    /// While the payments of this peer's user are held back ([`play`](crate::play)): all others.
-    /// The engine sees only these.
+    /// While the transactions of this node's user are held back ([`play`](crate::play)): all
+    /// others. The engine sees only these.
     released: Option<Box<Mempool>>,
 }
 
 impl PaymentPool {
-    /// A pool with the payments of this peer's user, which are not in the mempool yet.
+    /// A pool with the transactions of this node's user, which are not in the mempool yet.
     pub(crate) fn restore(mempool: Mempool, local: LocalTxs) -> Self {
         Self {
             mempool,
@@ -99,14 +100,14 @@ impl PaymentPool {
         self.released.is_some()
     }
 
-    /// Holds the payments of this peer's user, or releases and returns them.
+    /// Holds the transactions of this node's user, or releases and returns them.
     pub(crate) fn hold(&mut self, is_holding: bool) -> Vec<Tx> {
         self.released = is_holding.then(|| Box::new(Mempool::new(MempoolLimits::default())));
         if is_holding {
             return Vec::new();
         }
         let open = self.local.open().filter(|tx| self.mempool.contains(&tx.id()));
-        // A payment is requested after those that it depends on.
+        // A transaction is requested after those that it depends on.
         let ids = self.with_parents(open, usize::MAX);
         ids.iter().for_each(|id| self.arrivals.insert(*id));
         ids.iter().filter_map(|id| self.mempool.get(id).cloned()).collect()
@@ -116,17 +117,17 @@ impl PaymentPool {
         &self.mempool
     }
 
-    /// The payments that are not held back.
+    /// The transactions that are not held back.
     pub(crate) const fn released(&self) -> &Mempool {
         if let Some(released) = &self.released { released } else { &self.mempool }
     }
 
-    /// The payments of this peer's user.
+    /// The transactions of this node's user.
     pub(crate) const fn local(&self) -> &LocalTxs {
         &self.local
     }
 
-    /// The payments in the mempool in the order of their arrival.
+    /// The transactions in the mempool in the order of their arrival.
     pub(crate) fn oldest_first(&self) -> impl Iterator<Item = &Tx> {
         self.arrivals.oldest_first().filter_map(|id| self.mempool.get(id))
     }
@@ -136,7 +137,7 @@ impl PaymentPool {
         self.arrivals.since(cursor).filter_map(|id| self.mempool.get(id))
     }
 
-    /// All but the payments at the beginning that are also at the beginning of `skipped`.
+    /// All but the transactions at the beginning that are also at the beginning of `skipped`.
     /// These are not looked up.
     pub(crate) fn oldest_after<'a>(
         &self,
@@ -151,14 +152,14 @@ impl PaymentPool {
         self.arrivals.oldest_first().skip(count).filter_map(|id| self.mempool.get(id))
     }
 
-    /// The number of payments whose order of arrival is known. Some may have left the mempool
+    /// The number of transactions whose order of arrival is known. Some may have left the mempool
     /// since.
     pub(crate) fn arrivals_count(&self) -> usize {
         self.arrivals.len()
     }
 
     /// Prepares what the engine sees: forgets the oldest arrivals that are no longer in the
-    /// mempool, and updates the released payments.
+    /// mempool, and updates the released transactions.
     pub(crate) fn refresh(&mut self, store: &ChainStore) {
         self.arrivals.trim(|id| self.mempool.contains(id));
         let Some(released) = &self.released else { return };
@@ -167,16 +168,16 @@ impl PaymentPool {
         if !is_current {
             let mut released = Mempool::new(MempoolLimits::default());
             for tx in self.oldest_first() {
-                // A payment that depends on a held one waits for it.
+                // A transaction that depends on a held one waits for it.
                 let _ = released.insert(store.state(), store.rules(), tx.clone(), true);
             }
             self.released = Some(Box::new(released));
         }
     }
 
-    /// Adds a payment to the mempool, and reports the conflict if it is a double spend. A `pinned`
-    /// payment is never dropped to make room. If the mempool already contains the payment, this can
-    /// only pin it.
+    /// Adds a transaction to the mempool, and reports the conflict if it is a double spend. A
+    /// `pinned` transaction is never dropped to make room. If the mempool already contains the
+    /// transaction, this can only pin it.
     pub(crate) fn add(
         &mut self,
         store: &ChainStore,
@@ -219,7 +220,7 @@ impl PaymentPool {
         self.mempool.conflicts().last().map(|conflict| (conflict.coin, conflict.seen.id()))
     }
 
-    /// Accepts a payment of this peer's user. Returns whether other peers have to learn of it.
+    /// Accepts a transaction of this node's user. Returns whether other peers have to learn of it.
     pub(crate) fn submit(
         &mut self,
         store: &ChainStore,
@@ -246,9 +247,9 @@ impl PaymentPool {
         Ok(!was_in_mempool)
     }
 
-    /// Writes an accepted payment to disk, with the unconfirmed payments that it depends on.
-    /// Without these, the payment could not return to the mempool after a restart. The mempool
-    /// limits their number.
+    /// Writes an accepted transaction to disk, with the unconfirmed transactions that it depends
+    /// on. Without these, the transaction could not return to the mempool after a restart. The
+    /// mempool limits their number.
     fn persist_with_parents(&mut self, tx: Tx, out: &mut Out<Replica>) {
         let mut pending = alloc::vec![tx];
         while let Some(tx) = pending.pop() {
@@ -264,7 +265,7 @@ impl PaymentPool {
         }
     }
 
-    /// Removes the payments that a connected block confirms or conflicts with, and reports the
+    /// Removes the transactions that a connected block confirms or conflicts with, and reports the
     /// conflicts.
     pub(crate) fn on_connected(&mut self, block: &Block, out: &mut Out<Replica>) {
         let conflicted = self.mempool.remove_for_block(block).conflicted;
@@ -297,9 +298,9 @@ impl PaymentPool {
         self.has_all_open = false;
     }
 
-    /// Updates the pool once the best chain is active: returns the payments of disconnected blocks
-    /// and the open payments of this peer's user to the mempool, and forgets payments that were
-    /// decided long ago.
+    /// Updates the pool once the best chain is active: returns the transactions of disconnected
+    /// blocks and the open transactions of this node's user to the mempool, and forgets
+    /// transactions that were decided long ago.
     pub(crate) fn on_tip(
         &mut self,
         store: &ChainStore,
@@ -324,22 +325,22 @@ impl PaymentPool {
         self.add_all(store, missing, out);
     }
 
-    /// The open payments of this peer's user that are not in the mempool.
+    /// The open transactions of this node's user that are not in the mempool.
     fn missing(&self) -> impl Iterator<Item = &Tx> {
         let open = (!self.has_all_open).then(|| self.local.open()).into_iter().flatten();
         open.filter(|tx| !self.mempool.contains(&tx.id()))
     }
 
-    /// The payments that [`on_tip`](Self::on_tip) checks.
+    /// The transactions that [`on_tip`](Self::on_tip) checks.
     pub(crate) fn unchecked(&self, has_disconnected: bool) -> impl Iterator<Item = &Tx> {
         let all = has_disconnected.then(|| self.mempool.iter().chain(&self.disconnected));
         self.missing().chain(all.into_iter().flatten())
     }
 
-    /// Returns the payments of disconnected blocks to the mempool, and writes them to disk. A
+    /// Returns the transactions of disconnected blocks to the mempool, and writes them to disk. A
     /// restart would lose them otherwise. The user may have seen them confirmed, and accepted
-    /// payments may depend on them. Any of them may be an accepted payment that was removed from
-    /// disk, so none is dropped for want of room.
+    /// transactions may depend on them. Any of them may be an accepted transaction that was removed
+    /// from disk, so none is dropped for want of room.
     fn return_disconnected(&mut self, store: &ChainStore, out: &mut Out<Replica>) {
         let txs = core::mem::take(&mut self.disconnected).into_iter().rev();
         for id in self.mempool.revalidate(store.state(), store.rules(), txs, |_| true).returned {
@@ -350,8 +351,8 @@ impl PaymentPool {
         }
     }
 
-    /// Adds payments to the mempool. They may be in any order: a payment may precede the one whose
-    /// output it spends.
+    /// Adds transactions to the mempool. They may be in any order: a transaction may precede the
+    /// one whose output it spends.
     fn add_all(&mut self, store: &ChainStore, mut txs: Vec<Tx>, out: &mut Out<Replica>) {
         loop {
             let count = txs.len();
@@ -369,7 +370,7 @@ impl PaymentPool {
         self.offer_at.take_if(|at| Some(*at) == fired_for).is_some()
     }
 
-    /// Sets the timer of the next offer, if a payment of this peer's user has to be offered.
+    /// Sets the timer of the next offer, if a transaction of this node's user has to be offered.
     pub(crate) fn set_offer_timer(
         &mut self,
         now: Time,
@@ -393,29 +394,31 @@ impl PaymentPool {
         }
     }
 
-    /// Payments that go to the leader are [forwarded](crate::committee::forwarding) again instead.
+    /// Transactions that go to the leader are [forwarded](crate::committee::forwarding) again
+    /// instead.
     fn has_offers(&self, store: &ChainStore) -> bool {
         let reaches_all = store.headers.chain.payment_route().reaches_all();
         self.local.has_open() && reaches_all && !store.headers.is_halted()
     }
 
-    /// Asserts that the payments of this peer's user will be offered again until they are decided.
+    /// Asserts that the transactions of this node's user will be offered again until they are
+    /// decided.
     pub(crate) fn check(&self, store: &ChainStore) {
         assert!(
             self.timer_at.is_some() || !store.is_settled() || !self.has_offers(store),
-            "an open payment must have a timer"
+            "an open transaction must have a timer"
         );
-        // One payment is checked, because this runs after each step.
+        // One transaction is checked, because this runs after each step.
         let is_pooled = |tx: &Tx| self.mempool.contains(&tx.id());
         assert!(
             !self.has_all_open || self.local.any_open().is_none_or(is_pooled),
-            "an open payment must be in the mempool"
+            "an open transaction must be in the mempool"
         );
     }
 
     /// The ids of those `payments` that are still in the mempool. Each follows the unconfirmed
-    /// payments that it depends on, because a receiver refuses a payment if these are missing.
-    /// Returns at most `count_max` ids.
+    /// transactions that it depends on, because a receiver refuses a transaction if these are
+    /// missing. Returns at most `count_max` ids.
     pub(crate) fn with_parents<'a>(
         &self,
         payments: impl Iterator<Item = &'a Tx>,

@@ -43,17 +43,17 @@ pub struct StoredHeader {
     pub status: BlockStatus,
 }
 
-/// A coin on disk. With its [key](Record::coin_key) it tells the output that created it.
+/// A UTXO on disk. With its [key](Record::coin_key) it tells the output that created it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredCoin {
-    /// The coin.
+    /// The UTXO.
     pub coin: Coin,
     /// The end of the transaction's id, which the key has no room for.
     tx_end: [u8; 4],
 }
 
 impl StoredCoin {
-    /// The output that created the coin. `key` is the record's key.
+    /// The output that created the UTXO. `key` is the record's key.
     pub fn outpoint(&self, key: &Key) -> OutPoint {
         let mut tx = key.name;
         let mut index = [0; 4];
@@ -70,36 +70,36 @@ pub enum Record {
     Body(Block),
     /// A header.
     Header(StoredHeader),
-    /// A payment that this peer has acknowledged and that is not yet deep in the chain.
+    /// A transaction that this node has acknowledged and that is not yet deep in the chain.
     Payment(Tx),
     /// The data for disconnecting a block, in a cold keyspace ([`Key::COLD`]).
     Undo(Arc<Undo>),
     /// A record of the PBFT protocol.
     Agreement(pbft::Record<Block>),
-    /// The last block that this peer signed with its stake. It is stored before the block is sent.
+    /// The last block that this node signed with its stake. It is stored before the block is sent.
     /// After a crash in between, the block is sent at the next start.
     Signed(Block),
-    /// A coin after the block of the [`Snapshot`](Self::Snapshot), in a cold keyspace
+    /// A UTXO after the block of the [`Snapshot`](Self::Snapshot), in a cold keyspace
     /// ([`Key::COLD`]).
     Coin(Box<StoredCoin>),
-    /// The ledger's state whose coins are on disk. A replica without this record has all coins in
+    /// The ledger's state whose UTXOs are on disk. A replica without this record has all UTXOs in
     /// memory, and connects all blocks again after a restart.
     Snapshot(Box<Snapshot>),
-    /// The [`Payment`](Self::Payment)s that the blocks up to the [`Snapshot`](Self::Snapshot) have
+    /// The [`Tx`](Self::Payment)s that the blocks up to the [`Snapshot`](Self::Snapshot) have
     /// decided.
     Decided(Vec<(TxId, TxStatus)>),
     /// The stakes after the block of the [`Snapshot`](Self::Snapshot), on a proof-of-stake chain.
     Stakes(Box<StoredStakes>),
     /// The stakes of the blocks before it, for judging other branches.
     StakeHistory(Box<StoredStakeHistory>),
-    /// The earliest time of the next block, on a chain to play with.
+    /// The earliest time of the next block, on a devnet.
     PlayTime(Time),
-    /// The encoded record of an added engine.
+    /// The encoded record of a plugin engine.
     Other(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
 impl Record {
-    /// The records with which a replica keeps its coins on disk. A host writes them, all at once,
+    /// The records with which a replica keeps its UTXOs on disk. A host writes them, all at once,
     /// to a disk that has no [`snapshot_key`](Self::snapshot_key); it may have blocks.
     pub fn first_snapshot(chain: &Chain) -> Vec<(Key, Self)> {
         let SnapshotUpdate { snapshot, coins, stakes } = chain.state().first_snapshot();
@@ -117,26 +117,26 @@ impl Record {
         Key::new(KEYSPACE_BODY, id.0)
     }
 
-    /// A coin with its key.
+    /// A UTXO with its key.
     pub fn coin(outpoint: &OutPoint, coin: Coin) -> (Key, Self) {
         let mut tx_end = [0; 4];
         tx_end.copy_from_slice(&outpoint.tx.0.0[28..]);
         (Self::coin_key(outpoint), Self::Coin(Box::new(StoredCoin { coin, tx_end })))
     }
 
-    /// The key of a coin: the first 28 bytes of its transaction's id, and its index.
+    /// The key of a UTXO: the first 28 bytes of its transaction's id, and its index.
     pub fn coin_key(outpoint: &OutPoint) -> Key {
         let mut name = outpoint.tx.0;
         name.0[28..].copy_from_slice(&outpoint.index.to_be_bytes());
         Key::new(KEYSPACE_COIN, name)
     }
 
-    /// Whether this is the key of a coin. Such a record may be missing.
+    /// Whether this is the key of a UTXO. Such a record may be missing.
     pub const fn is_coin_key(key: &Key) -> bool {
         key.shelf == KEYSPACE_COIN
     }
 
-    /// The key of the decided payments.
+    /// The key of the decided transactions.
     pub const fn decided_key() -> Key {
         Key::new(KEYSPACE_DECIDED, Bytes::ZERO)
     }
@@ -146,7 +146,7 @@ impl Record {
         Key::new(KEYSPACE_HEADER, id.0)
     }
 
-    /// The key of an added engine's record. `twin` is 0 unless a validator runs its engine twice.
+    /// The key of a plugin engine's record. `twin` is 0 unless a validator runs its engine twice.
     pub(crate) fn other_key(twin: u8, number: u64) -> Key {
         let mut name = Bytes::ZERO;
         name.0[0] = twin;
@@ -154,12 +154,12 @@ impl Record {
         Key::new(KEYSPACE_OTHER, name)
     }
 
-    /// The key of an acknowledged payment.
+    /// The key of an acknowledged transaction.
     pub const fn payment_key(id: TxId) -> Key {
         Key::new(KEYSPACE_PAYMENT, id.0)
     }
 
-    /// Whether this is the key of an acknowledged payment.
+    /// Whether this is the key of an acknowledged transaction.
     pub const fn is_payment_key(key: &Key) -> bool {
         key.shelf == KEYSPACE_PAYMENT
     }
@@ -179,7 +179,7 @@ impl Record {
         Key::new(key.shelf + <Replica as Parent<pbft::Agreement<Block>>>::KEYSPACE, key.name)
     }
 
-    /// The key of the last block that this peer signed with its stake.
+    /// The key of the last block that this node signed with its stake.
     pub const fn signed_key() -> Key {
         Key::new(KEYSPACE_SIGNED, Bytes::ZERO)
     }
@@ -212,7 +212,7 @@ impl Record {
 
 impl Wire for Record {
     // The largest records are undo data, a proposal with prepared certificates, and the status of
-    // many payments.
+    // many transactions.
     const BYTES_MAX: usize = 2 * Block::BYTES_MAX + pbft::PROOFS_BYTES_MAX;
 
     fn kind(&self) -> &'static str {

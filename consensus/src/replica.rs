@@ -2,8 +2,8 @@
 //!
 //! A [`Replica`] owns four machines and carries what one of them does to the others: the chain's
 //! store ([`store`](crate::store)), catching up with neighbours ([`sync`](crate::sync)), the pool
-//! of payments ([`pool`](crate::pool)) and the consensus engine ([`engine`](crate::engine)). If the
-//! chain has validators, a fifth carries their votes, payments and blocks
+//! of transactions ([`pool`](crate::pool)) and the consensus engine ([`engine`](crate::engine)). If
+//! the chain has validators, a fifth carries their votes, transactions and blocks
 //! ([`committee`](crate::committee)).
 
 mod any_engine;
@@ -70,9 +70,9 @@ pub struct Replica {
     is_tree_gossip: bool,
     /// Whether a header was invalidated since blocks were last requested after a read from disk.
     has_invalidated_header: bool,
-    /// Inputs whose payments spend coins that are being read from disk.
+    /// Inputs whose transactions spend UTXOs that are being read from disk.
     delayed: VecDeque<Input<Self>>,
-    /// Blocks of the engine that wait for coins. It learns the result once they are connected.
+    /// Blocks of the engine that wait for UTXOs. It learns the result once they are connected.
     added: VecDeque<Block>,
 }
 
@@ -87,12 +87,12 @@ impl Replica {
         self.store.tree()
     }
 
-    /// The coins after the [`tip`](Self::tip).
+    /// The UTXOs after the [`tip`](Self::tip).
     pub const fn state(&self) -> &State {
         self.store.state()
     }
 
-    /// The payments that wait for a block.
+    /// The transactions that wait for a block.
     pub const fn mempool(&self) -> &Mempool {
         self.pool.mempool()
     }
@@ -161,8 +161,8 @@ impl Replica {
         self.downloader.neighbours.get(peer).and_then(|neighbour| neighbour.best_tip(self.tree()))
     }
 
-    /// The status of a payment that this peer's user submitted; `None` for other payments and for
-    /// those that have been final for a long time.
+    /// The status of a transaction that this node's user submitted; `None` for other transactions
+    /// and for those that have been final for a long time.
     pub fn tx_status(&self, id: &TxId) -> Option<TxStatus> {
         self.pool.local().status(id)
     }
@@ -198,7 +198,7 @@ impl Replica {
         self.engine.pos().into_iter().flat_map(|engine| engine.slashing.pending.iter())
     }
 
-    /// Why an added engine says that no block comes. [`waiting`](Self::waiting) has all reasons.
+    /// Why a plugin engine says that no block comes. [`waiting`](Self::waiting) has all reasons.
     pub fn engine_status(&self) -> Option<alloc::string::String> {
         if let AnyEngine::Other(engine) = &self.engine { engine.status() } else { None }
     }
@@ -227,15 +227,15 @@ impl Replica {
         self.committee.iter().flat_map(|it| it.links.reached().values().copied()).collect()
     }
 
-    /// What f + 1 validators replied about a payment of this peer's user.
+    /// What f + 1 validators replied about a transaction of this node's user.
     pub fn accepted_reply(&self, id: &TxId) -> Option<&AcceptedReply> {
         self.engine.pbft()?.replies.accepted.get(id)
     }
 
-    /// Checks the signatures of payments that the replica is about to receive, in one batch. This
-    /// takes less than half the time of checking them one by one. A host may call this method when
-    /// several inputs wait. The call only saves time; the payments still have to be given to the
-    /// replica.
+    /// Checks the signatures of transactions that the replica is about to receive, in one batch.
+    /// This takes less than half the time of checking them one by one. A host may call this method
+    /// when several inputs wait. The call only saves time; the transactions still have to be given
+    /// to the replica.
     pub fn check_signatures_ahead(&self, payments: &[Tx]) {
         if self.is_settled() {
             self.mempool().check_signatures_ahead(self.state(), self.store.rules(), payments);
@@ -394,7 +394,7 @@ impl Replica {
         }
     }
 
-    /// Accepts a payment of this peer's user and sends it to others.
+    /// Accepts a transaction of this node's user and sends it to others.
     fn submit(&mut self, now: Time, tx: Tx, out: &mut Out<Self>) -> Result<TxId, SubmitError> {
         let id = tx.id();
         if self.pool.submit(&self.store, &tx, out)? && !self.pool.is_holding() {
@@ -403,7 +403,7 @@ impl Replica {
         Ok(id)
     }
 
-    /// Accepts a payment that a neighbour wants to have in a block.
+    /// Accepts a transaction that a neighbour wants to have in a block.
     fn on_requested_payment(&mut self, now: Time, from: PeerId, tx: Tx, out: &mut Out<Self>) {
         let is_ready = self.is_settled() && !self.store.headers.is_halted();
         if is_ready && !self.mempool().contains(&tx.id()) {
@@ -414,7 +414,7 @@ impl Replica {
         }
     }
 
-    /// Sends a payment that is new in the mempool on its route. `from` is the neighbour that has
+    /// Disseminates a transaction that is new in the mempool. `from` is the neighbour that has
     /// sent it, if any.
     fn spread(&mut self, now: Time, tx: Tx, from: Option<PeerId>, out: &mut Out<Self>) {
         self.tell(now, ChainEvent::Pooled(&tx), out);
@@ -532,8 +532,8 @@ impl Replica {
         }
     }
 
-    /// Offers the pending payments of this peer's user again. It sends their ids to the neighbours,
-    /// because gossip would drop a repeated item.
+    /// Offers the pending transactions of this node's user again. It sends their ids to the
+    /// neighbours, because gossip would drop a repeated item.
     fn on_offer(&mut self, now: Time, out: &mut Out<Self>) {
         if self.pool.on_timer() && !self.pool.is_holding() {
             self.pool.offer(self.peers(), out);
@@ -582,7 +582,7 @@ impl Protocol for Replica {
     type Event = Event;
     type Record = Record;
 
-    /// Restores the block tree and the accepted payments. [`start`](Protocol::start) begins to
+    /// Restores the block tree and the accepted transactions. [`start`](Protocol::start) begins to
     /// connect the blocks on disk again, one by one: those after the [snapshot](Record::Snapshot),
     /// or all.
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
@@ -615,7 +615,7 @@ impl Protocol for Replica {
         store.play_time = play_time;
         let mempool = Mempool::new(params.limits.mempool).with_bundling(params.chain.bundling());
         let mut pool = PaymentPool::restore(mempool, local_txs);
-        // The host tells when payments may go, and none may go before.
+        // The host tells when transactions may go, and none may go before.
         pool.hold(params.chain.genesis().is_play() && params.chain.about().is_final());
         Self {
             engine: AnyEngine::restore(&params, store.tree(), engine_records),

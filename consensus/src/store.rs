@@ -1,4 +1,4 @@
-//! The chain's store: all known headers, recent blocks, orphans, and the coins after the tip.
+//! The chain's store: all known headers, recent blocks, orphans, and the UTXOs after the tip.
 //!
 //! Blocks are first stored, and then connected one at a time until the best one is the tip
 //! ([`reorg`]).
@@ -33,7 +33,7 @@ use crate::{Chain, Limits, Record, Replica, StoredHeader};
 /// fit into a CPU cache.
 #[derive(Debug)]
 pub(crate) struct ChainStore {
-    /// The coins after the tip of the active chain.
+    /// The UTXOs after the tip of the active chain.
     state: State,
     /// The tip of the active chain in the tree.
     tip_index: NodeIndex,
@@ -46,19 +46,19 @@ pub(crate) struct ChainStore {
     /// ([`Event::Load`](crate::Event::Load)).
     pending_reads: BTreeSet<Key>,
     coin_reads: CoinReads,
-    /// How many changes of coins, and how many coins that were read, may be in memory if the coins
+    /// How many changes of UTXOs, and how many UTXOs that were read, may be in memory if the UTXOs
     /// are on disk.
     coins_max: usize,
-    /// The number of coins that were read at which some are forgotten.
+    /// The number of UTXOs that were read at which some are forgotten.
     loaded_max: usize,
     /// Whether a reorganisation has disconnected the snapshot's block.
     has_left_snapshot: bool,
-    /// The earliest time of the next block, on a chain to play with.
+    /// The earliest time of the next block, on a devnet.
     pub(crate) play_time: Time,
 }
 
 impl ChainStore {
-    /// Restores the headers, and the coins of the snapshot or else of the genesis.
+    /// Restores the headers, and the UTXOs of the snapshot or else of the genesis.
     /// [`next_change`](Self::next_change) connects the later blocks on disk again, one by one.
     pub(crate) fn restore(
         chain: Arc<Chain>,
@@ -94,7 +94,7 @@ impl ChainStore {
         &self.headers.tree
     }
 
-    /// The coins after the [`tip`](Self::tip).
+    /// The UTXOs after the [`tip`](Self::tip).
     pub(crate) const fn state(&self) -> &State {
         &self.state
     }

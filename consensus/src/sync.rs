@@ -2,7 +2,7 @@
 //! own tip is announced.
 //!
 //! A peer that claims a heavier chain is asked for its headers. A replica then downloads the blocks
-//! ([`blocks`]); a light peer needs the headers only.
+//! ([`blocks`]); a light client needs the headers only.
 
 mod announcements;
 mod blocks;
@@ -110,7 +110,7 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
                 Err(Reject::BlockForeignChain)
             } else if !headers.tree.contains(&header.parent) {
                 if last.is_none() {
-                    // The sender may answer a request from before this peer restarted with an empty
+                    // The sender may answer a request from before this node restarted with an empty
                     // disk.
                     break;
                 }
@@ -136,7 +136,7 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
 #[derive(Debug, Default)]
 pub(crate) struct Downloader {
     pub(crate) neighbours: Neighbours,
-    /// Always empty for a light peer.
+    /// Always empty for a light client.
     requests: BlockRequests,
     withheld: WithheldBlocks,
     /// Whether the timer [`Syncing::SYNC`] is set.

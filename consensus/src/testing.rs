@@ -19,7 +19,7 @@ use synod_machine::{Bytes, Time};
 use crate::pbft::tests::validators::votes;
 use crate::{Chain, ChainTip, Limits, Message, Params, Rule};
 
-/// The number of users that own coins in the genesis. Their numbers start at 1.
+/// The number of users that own UTXOs in the genesis. Their numbers start at 1.
 pub(crate) const USERS: u8 = 4;
 
 pub(crate) fn key(user: u8) -> SecretKey {
@@ -30,7 +30,7 @@ pub(crate) fn address(user: u8) -> Address {
     key(user).address()
 }
 
-/// The genesis of a proof-of-work chain. Each user owns 40,000 units in forty coins, and the
+/// The genesis of a proof-of-work chain. Each user owns 40,000 units in forty UTXOs, and the
 /// subsidy is 50 units.
 pub(crate) fn genesis() -> Genesis {
     let balance = |user: u8| Balance {
@@ -82,12 +82,13 @@ pub(crate) fn params(chain: &Arc<Chain>, miner: Option<u8>) -> Params {
     }
 }
 
-/// One of a user's coins.
+/// One of a user's UTXOs.
 pub(crate) fn coin(state: &State, user: u8, index: usize) -> (OutPoint, Coin) {
     state.coins_of(&address(user))[index]
 }
 
-/// A payment of `amount` from a coin of `user`, with a fee of one. The change returns to `user`.
+/// A transaction of `amount` from a UTXO of `user`, with a fee of one. The change returns to
+/// `user`.
 pub(crate) fn pay(chain: &Chain, user: u8, coin: (OutPoint, Coin), to: u8, amount: u64) -> Tx {
     let owner = key(user);
     let builder = PaymentBuilder::new(chain.rules().chain).spend(coin.0, coin.1, &owner);
@@ -98,7 +99,7 @@ pub(crate) fn pay(chain: &Chain, user: u8, coin: (OutPoint, Coin), to: u8, amoun
         .expect("the coin covers the payment")
 }
 
-/// The coin that output `index` of `tx` creates if the next block after `state` contains `tx`.
+/// The UTXO that output `index` of `tx` creates if the next block after `state` contains `tx`.
 pub(crate) fn output_coin(tx: &Tx, index: usize, state: &State) -> (OutPoint, Coin) {
     let (outpoint, output) = tx.created_outputs().nth(index).expect("the payment has this output");
     (outpoint, Coin { output, height: state.height().next(), coinbase: false })
@@ -166,7 +167,7 @@ impl Branch {
         }
     }
 
-    /// Extends the branch by a block with these payments, each of which has a fee of one.
+    /// Extends the branch by a block with these transactions, each of which has a fee of one.
     pub(crate) fn append(&mut self, payments: &[Tx]) -> Block {
         let block = self.changed_block(payments, |_, _| {});
         let connected = self.state.connect(self.chain.rules(), &block, Signatures::Check);

@@ -80,7 +80,8 @@ pub struct About {
     pub name: &'static str,
     /// One line for help texts.
     pub summary: &'static str,
-    /// The kinds of messages that belong to searches. Comparisons count all others as upkeep.
+    /// The kinds of messages that belong to searches. Comparisons count all others as maintenance
+    /// traffic.
     pub search_messages: &'static [&'static str],
     /// Whether a search finds every holder, once the network has been without faults for 100 s. The
     /// swarm checks that.

@@ -156,7 +156,7 @@ impl Protocol for Averaging {
         assert!(value.unsigned_abs() <= VALUE_MAX, "the value must be from -2^62 to 2^62");
         assert!(!period.is_zero(), "the period must be more than 0");
         if let Partners::World { peers, .. } = partners {
-            assert!(peers >= 2, "averaging needs at least two peers");
+            assert!(peers >= 2, "averaging needs at least two nodes");
         }
         Self {
             value,

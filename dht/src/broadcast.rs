@@ -31,7 +31,7 @@ use crate::{Chord, ContentRouting, Kademlia};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Params {
-    /// The table. The peer must take part in it.
+    /// The DHT. The peer must take part in it.
     pub table: Dht,
     /// With Kademlia, the number of contacts of each bucket that get an item.
     pub beta: u8,
@@ -40,7 +40,7 @@ pub struct Params {
 }
 
 impl Params {
-    /// The defaults for a table.
+    /// The defaults for a DHT.
     pub const fn new(table: Dht, rng: Rng) -> Self {
         // With β = 3, the paper's evaluation reaches nearly all nodes when many have failed.
         Self { table, beta: 3, rng }
@@ -123,7 +123,7 @@ impl<T: GossipItem> Broadcast<T> {
         }
     }
 
-    /// Divides a span among the nodes of the routing table. A span of the other table has none.
+    /// Divides a span among the nodes of the routing table. A span of the other DHT has none.
     pub fn children(&mut self, span: Option<Span>, tables: &ContentRouting) -> Vec<(PeerId, Span)> {
         let children = match (self.table, span) {
             (Dht::Chord, None) => tables.chord().map(|chord| arcs(chord, chord.node().id)),

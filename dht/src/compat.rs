@@ -79,7 +79,7 @@ pub(crate) mod content_routing {
     #[deprecated(note = "renamed to `SearchMode`")]
     #[doc(hidden)]
     pub type Mode = SearchMode;
-    /// A distributed hash table.
+    /// A distributed hash table (DHT).
     #[deprecated(note = "renamed to `Dht`")]
     #[doc(hidden)]
     pub type Table = Dht;
@@ -143,7 +143,7 @@ pub(crate) mod kademlia {
     #[deprecated(note = "renamed to `HOST_REQUESTS_MAX`")]
     #[doc(hidden)]
     pub const TASKS_MAX: usize = HOST_REQUESTS_MAX;
-    #[expect(deprecated, reason = "both tables have the same store")]
+    #[expect(deprecated, reason = "both DHTs have the same store")]
     pub use super::chord::KEYS_MAX;
     /// The maximum number of bytes of all stored values together.
     #[deprecated(note = "follows from `overlay::STORED_MAX`")]

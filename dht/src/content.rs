@@ -105,7 +105,7 @@ pub enum AddError {
     #[error("the content is empty; an item has at least one byte")]
     Empty,
     /// This peer already shares the maximum number of items.
-    #[error("this peer shares {ITEMS_MAX} items, which is the maximum; remove one first")]
+    #[error("this node shares {ITEMS_MAX} items, which is the maximum; remove one first")]
     Full,
     /// The content is too long.
     #[error("the content is too long; an item has at most {CONTENT_BYTES_MAX} bytes")]

@@ -78,7 +78,7 @@ pub const QUORUM: Quorum = match Quorum::new(2, 3) {
     Err(_) => panic!("two out of three replicas must be a valid quorum"),
 };
 
-/// A distributed hash table.
+/// A distributed hash table (DHT).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Dht {
     /// Chord.
@@ -146,7 +146,7 @@ pub struct ContentRouting {
     searches: Searches,
     joining: Joining,
     publisher: Publisher,
-    /// Records of tables that earlier releases stored. They are soft state, which all publishers
+    /// Records of DHTs that earlier releases stored. They are soft state, which all publishers
     /// write again.
     obsolete: Vec<Key>,
 }

@@ -6,7 +6,7 @@
 //! sends items down the routing table of a distributed hash table. [`averaging`] computes the mean
 //! of one number per peer.
 //!
-//! [`chord`] and [`kademlia`] are distributed hash tables, which find nodes and values by
+//! [`chord`] and [`kademlia`] are distributed hash tables (DHTs), which find nodes and values by
 //! identifier. [`search`] finds shared items by name or keyword. [`content_routing`] combines these
 //! overlays to find content, and [`content`] transfers it. [`overlay`] defines the types that these
 //! modules share: identifiers, nodes, stored entries, and the cost and failure of a request.

@@ -113,13 +113,13 @@ impl Params {
     }
 
     fn check(&self) {
-        assert!(self.view_max > 0, "the view must have room for a peer");
+        assert!(self.view_max > 0, "the view must have room for a node");
         assert!(
             self.view_max <= NEIGHBOURS_MAX,
             "the view must not be larger than the list of neighbours"
         );
         if let Some(shuffle) = self.shuffle {
-            assert!(shuffle.length > 0, "a shuffle must at least send the peer's own descriptor");
+            assert!(shuffle.length > 0, "a shuffle must at least send the node's own descriptor");
             assert!(shuffle.length <= DESCRIPTORS_MAX, "a shuffle must fit into a message");
         }
     }

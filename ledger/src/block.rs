@@ -1,4 +1,4 @@
-//! Blocks: a header, a coinbase, payments and evidence of double signing.
+//! Blocks: a header, a coinbase, transactions and evidence of double signing.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -86,7 +86,7 @@ impl Block {
         &self.0.parts.coinbase
     }
 
-    /// Returns the payments. A payment comes after those whose outputs it spends.
+    /// Returns the transactions. A transaction comes after those whose outputs it spends.
     pub fn payments(&self) -> &[Tx] {
         &self.0.parts.payments
     }
@@ -128,7 +128,7 @@ impl Block {
         }
     }
 
-    /// Returns the Merkle leaves: those of the coinbase, the payments and the evidence, in this
+    /// Returns the Merkle leaves: those of the coinbase, the transactions and the evidence, in this
     /// order.
     pub fn leaves(&self) -> Vec<Bytes<32>> {
         leaves(self.coinbase(), self.payments(), self.evidence())
@@ -196,7 +196,7 @@ impl Block {
         seed: &Bytes<32>,
     ) -> Result<Arc<ConnectedBlock>, BlockError> {
         // The cache belongs to the block's content and not to its id: another block with the same
-        // header can have other payments. The parent's id determines the parent's state and the
+        // header can have other transactions. The parent's id determines the parent's state and the
         // seed.
         assert!(
             parent.tip() == self.header().parent,
@@ -220,8 +220,8 @@ impl Block {
         cached.and_then(Result::ok)
     }
 
-    /// Verifies the signatures of the payments, so that connecting the block or a clone need not.
-    /// This only saves time: invalid signatures are found again then.
+    /// Verifies the signatures of the transactions, so that connecting the block or a clone need
+    /// not. This only saves time: invalid signatures are found again then.
     pub fn check_signatures_ahead(&self) {
         let _ = crate::check::check_signatures_batched(self.payments());
     }

@@ -1,5 +1,5 @@
-//! Bundles: in the simulator, one payment may stand for many transactions, of any size. Likewise,
-//! the signatures of a certificate may stand for one aggregate signature.
+//! Bundles: in the simulator, one [`Tx`](crate::Tx) may stand for many transactions, of
+//! any size. Likewise, the signatures of a certificate may stand for one aggregate signature.
 //!
 //! The factor is a constant of a run, so no encoding changes. What costs time or is a matter of
 //! policy uses the *weighed length*, which the transactions would have. Limits that guard memory
@@ -15,7 +15,7 @@ pub use self::payload::Payload;
 pub(crate) use self::payload::{PAYMENT_ID_NAME, PAYMENT_NAME};
 use crate::{Block, Tx, TxId, VOTES_MAX};
 
-/// What each payment and certificate of a run stands for. On real nodes it is always
+/// What each transaction and certificate of a run stands for. On real nodes it is always
 /// [`NONE`](Self::NONE).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bundling {
@@ -26,10 +26,10 @@ pub struct Bundling {
 }
 
 impl Bundling {
-    /// Each payment is one transaction, of its own length.
+    /// Each `Tx` is one transaction, of its own length.
     pub const NONE: Self = Self { size: 1, transaction_bytes: None, aggregate_bytes: None };
 
-    /// Each payment stands for `size` transactions. They are as long as the payment, unless
+    /// Each `Tx` stands for `size` transactions. They are as long as it is, unless
     /// `transaction_bytes` says otherwise.
     ///
     /// # Panics
@@ -59,24 +59,24 @@ impl Bundling {
         self.aggregate_bytes.is_some()
     }
 
-    /// The number of transactions that a payment stands for.
+    /// The number of transactions that a `Tx` stands for.
     pub const fn size(self) -> u32 {
         self.size
     }
 
-    /// The number of transactions that so many payments stand for.
+    /// The number of transactions that so many values of `Tx` stand for.
     pub const fn transactions(self, payments: usize) -> usize {
         payments.saturating_mul(self.size as usize)
     }
 
-    /// The room that a payment takes in a block or batch: its weighed length, but no less than its
-    /// real one, by which peers check what they receive.
+    /// The room that a transaction takes in a block or batch: its weighed length, but no less than
+    /// its real one, by which nodes check what they receive.
     #[inline]
     pub fn room_for(self, tx: &Tx) -> usize {
         self.room_for_all(1, tx.len())
     }
 
-    /// The same for so many payments, which really have so many bytes together.
+    /// The same for so many transactions, which really have so many bytes together.
     #[inline]
     pub fn room_for_all(self, payments: usize, bytes: usize) -> usize {
         self.payments_len(payments, bytes).max(bytes)

@@ -60,7 +60,7 @@ impl Certificate {
 
     /// Like [`new`](Self::new), for votes whose signatures the caller has verified under the keys
     /// of the block's chain. [`verify`](Self::verify) does not verify them again for this block.
-    /// The encoding is the same, so a peer that decodes the certificate verifies all of it.
+    /// The encoding is the same, so a node that decodes the certificate verifies all of it.
     pub fn of_verified_votes(
         view: u64,
         height: Height,
@@ -96,7 +96,7 @@ impl Certificate {
     /// The votes must be sorted by validator index without duplicates. All of them must be valid,
     /// including those beyond the quorum. The signatures of a certificate that
     /// [`of_verified_votes`](Self::of_verified_votes) made for this block are trusted, whatever the
-    /// chain and the keys. Simulated peers share such a certificate without decoding it.
+    /// chain and the keys. Simulated nodes share such a certificate without decoding it.
     pub fn verify(
         &self,
         validators: &[PublicKey],

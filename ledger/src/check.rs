@@ -1,4 +1,4 @@
-//! The validation of payments: form, spent coins, amounts and signatures.
+//! The validation of transactions: form, spent outputs, amounts and signatures.
 
 use alloc::vec::Vec;
 
@@ -8,26 +8,26 @@ use crate::{
     Tx, TxError, TxInput,
 };
 
-/// The maximum number of inputs of a payment. With this many inputs and one output, its encoding is
-/// shorter than [`TX_BYTES_MAX`].
+/// The maximum number of inputs of a transaction. With this many inputs and one output, its
+/// encoding is shorter than [`TX_BYTES_MAX`].
 pub const INPUTS_MAX: usize = 512;
 
-/// The maximum number of outputs of a payment or a coinbase. With one input and this many outputs,
-/// the encoding of a payment is shorter than [`TX_BYTES_MAX`].
+/// The maximum number of outputs of a transaction or a coinbase. With one input and this many
+/// outputs, the encoding of a transaction is shorter than [`TX_BYTES_MAX`].
 pub const OUTPUTS_MAX: usize = 2048;
 
-/// A source of coins: a [`State`](crate::State), or a state together with unconfirmed payments.
+/// A source of UTXOs: a [`State`](crate::State), or a state together with unconfirmed transactions.
 pub trait CoinView {
-    /// Returns the coin at `outpoint`, or `None` if it does not exist or a block has spent it.
+    /// Returns the UTXO at `outpoint`, or `None` if it does not exist or a block has spent it.
     fn coin(&self, outpoint: &OutPoint) -> Option<Coin>;
 }
 
-/// Returns the length of the longest payment that fits into a block, in bytes.
+/// Returns the length of the longest transaction that fits into a block, in bytes.
 pub fn payment_bytes_max(rules: &Rules) -> usize {
     TX_BYTES_MAX.min(rules.payload_bytes_max())
 }
 
-/// Validates a payment for a block at `height` and returns its fee.
+/// Validates a transaction for a block at `height` and returns its fee.
 pub fn check_payment(
     view: &impl CoinView,
     rules: &Rules,
@@ -40,14 +40,15 @@ pub fn check_payment(
     Ok(fee)
 }
 
-/// Validates the form and the signatures of a payment. These checks need no access to its coins.
+/// Validates the form and the signatures of a transaction. These checks need no access to its
+/// UTXOs.
 pub fn check_without_coins(rules: &Rules, tx: &Tx) -> Result<(), TxError> {
     check_form(rules, tx)?;
     check_signatures(tx)
 }
 
-/// Validates the form of a payment: everything that needs neither its coins nor the verification of
-/// signatures.
+/// Validates the form of a transaction: everything that needs neither its UTXOs nor the
+/// verification of signatures.
 pub(crate) fn check_form(rules: &Rules, tx: &Tx) -> Result<(), TxError> {
     if tx.chain != rules.chain {
         return Err(TxError::ForeignChain { expected: rules.chain, got: tx.chain });
@@ -79,8 +80,8 @@ pub(crate) fn check_form(rules: &Rules, tx: &Tx) -> Result<(), TxError> {
     }
 }
 
-/// Validates a payment against the coins that it spends, and returns its fee. Calls `spend` for
-/// each coin, in order, and stops before the first invalid one.
+/// Validates a transaction against the UTXOs that it spends, and returns its fee. Calls `spend` for
+/// each UTXO, in order, and stops before the first invalid one.
 pub(crate) fn check_coins(
     view: &impl CoinView,
     rules: &Rules,
@@ -112,7 +113,7 @@ pub(crate) fn check_coins(
     available.checked_sub(paid).ok_or(TxError::Overspend { expected: available, got: paid })
 }
 
-/// Verifies the signature of every input. Valid signatures are recorded in the payment and not
+/// Verifies the signature of every input. Valid signatures are recorded in the transaction and not
 /// verified again.
 pub(crate) fn check_signatures(tx: &Tx) -> Result<(), TxError> {
     if tx.has_verified_signatures() {
@@ -127,8 +128,8 @@ pub(crate) fn check_signatures(tx: &Tx) -> Result<(), TxError> {
     Ok(())
 }
 
-/// Verifies the signatures of many payments in batches. An error comes with the index of the
-/// invalid payment.
+/// Verifies the signatures of many transactions in batches. An error comes with the index of the
+/// invalid transaction.
 pub(crate) fn check_signatures_batched(payments: &[Tx]) -> Result<(), (usize, TxError)> {
     let mut first = 0;
     while first < payments.len() {
@@ -155,11 +156,11 @@ pub(crate) fn check_signatures_batched(payments: &[Tx]) -> Result<(), (usize, Tx
     Ok(())
 }
 
-/// Validates the locked outputs of a payment that spends `spent_stake` of staked coins. All inputs
-/// and all locked outputs must have the same owner. The payment must keep at least `spent_stake`
-/// locked, as stake or unbonding, so fees are paid with other coins. It must not start to unbond
-/// more than `spent_stake`. Without these rules, an owner could move stake out of reach of
-/// slashing.
+/// Validates the locked outputs of a transaction that spends `spent_stake` of staked UTXOs. All
+/// inputs and all locked outputs must have the same owner. The transaction must keep at least
+/// `spent_stake` locked, as stake or unbonding, so fees are paid with other UTXOs. It must not
+/// start to unbond more than `spent_stake`. Without these rules, an owner could move stake out of
+/// reach of slashing.
 fn check_stake_amounts(payment: &Payment, spent_stake: Amount) -> Result<(), TxError> {
     if spent_stake == Amount::ZERO && !payment.outputs.iter().any(is_locked) {
         return Ok(());
@@ -205,7 +206,7 @@ pub(crate) fn has_zero_amount(output: &Output) -> bool {
     output.amount == Amount::ZERO
 }
 
-/// Returns a coin that more than one input spends, if there is one.
+/// Returns a UTXO that more than one input spends, if there is one.
 fn duplicate_coin(inputs: &[TxInput]) -> Option<OutPoint> {
     if inputs.len() < 2 {
         return None;

@@ -1,5 +1,5 @@
 //! The coinbase: the first transaction of a block. It pays the block's producer and spends no
-//! coins.
+//! UTXOs.
 
 use alloc::vec::Vec;
 

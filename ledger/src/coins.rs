@@ -1,8 +1,8 @@
-//! The set of coins (unspent outputs) as a persistent map: copies share their data, and a block
+//! The UTXO set as a persistent map: copies share their data, and a block
 //! costs time and memory in proportion to its changes.
 //!
-//! A simulated peer has all coins in memory. A node keeps most of them on disk: then the set
-//! consists of the changes since the coins on disk, and of those coins that were loaded.
+//! A simulated node has all UTXOs in memory. A real node keeps most of them on disk: then the set
+//! consists of the changes since the UTXOs on disk, and of those UTXOs that were loaded.
 
 mod on_disk;
 mod tables;
@@ -14,21 +14,21 @@ use self::on_disk::CoinsOnDisk;
 use self::tables::{CoinTable, CoinTables};
 use crate::{Address, Coin, OutPoint, Snapshot};
 
-/// The set of coins. A clone only increments reference counts.
+/// The UTXO set. A clone only increments reference counts.
 #[derive(Clone)]
 pub(crate) struct Coins {
-    /// The changes since the coins on disk, or all coins if none are on disk.
+    /// The changes since the UTXOs on disk, or all UTXOs if none are on disk.
     changes: CoinTables,
     disk: Option<Arc<CoinsOnDisk>>,
     len: usize,
 }
 
-/// A set of coins that is being changed.
+/// A UTXO set that is being changed.
 pub(crate) struct CoinsEdit {
     below: Coins,
     changes: CoinTable,
     len: usize,
-    /// Whether a coin of the set below was removed and added again.
+    /// Whether a UTXO of the set below was removed and added again.
     has_returned_coin: bool,
 }
 
@@ -38,7 +38,7 @@ impl Coins {
         Self { changes: CoinTables::new(), disk: None, len: 0 }
     }
 
-    /// Creates the set that a snapshot describes. All its `len` coins are on disk.
+    /// Creates the set that a snapshot describes. All its `len` UTXOs are on disk.
     pub(crate) fn on_disk(snapshot: Snapshot, len: usize) -> Self {
         Self { changes: CoinTables::new(), disk: Some(Arc::new(CoinsOnDisk::new(snapshot))), len }
     }
@@ -49,21 +49,21 @@ impl Coins {
         self.changes.shares_data(&other.changes) && disks.0 == disks.1
     }
 
-    /// Returns the number of coins.
+    /// Returns the number of UTXOs.
     pub(crate) const fn len(&self) -> usize {
         self.len
     }
 
-    /// Returns the coin that the output at `outpoint` created, if it is unspent.
+    /// Returns the output at `outpoint`, if it is unspent.
     ///
     /// # Panics
     ///
-    /// If the coin has to be loaded first ([`is_loaded`](Self::is_loaded)).
+    /// If the UTXO has to be loaded first ([`is_loaded`](Self::is_loaded)).
     pub(crate) fn get(&self, outpoint: &OutPoint) -> Option<&Coin> {
-        self.find(outpoint).expect("a coin on disk must be loaded before it is looked up")
+        self.find(outpoint).expect("a UTXO on disk must be loaded before it is looked up")
     }
 
-    /// Returns what memory knows about `outpoint`: a coin, or that there is none.
+    /// Returns what memory knows about `outpoint`: a UTXO, or that there is none.
     pub(crate) fn find(&self, outpoint: &OutPoint) -> Option<Option<&Coin>> {
         match (self.changes.get(outpoint), &self.disk) {
             (Some(coin), _) => Some(coin.as_ref()),
@@ -72,12 +72,12 @@ impl Coins {
         }
     }
 
-    /// Returns whether memory tells if there is a coin at `outpoint`.
+    /// Returns whether memory tells if there is a UTXO at `outpoint`.
     pub(crate) fn is_loaded(&self, outpoint: &OutPoint) -> bool {
         self.disk.is_none() || self.find(outpoint).is_some()
     }
 
-    /// Returns all coins that are in memory, in no particular order.
+    /// Returns all UTXOs that are in memory, in no particular order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&OutPoint, &Coin)> {
         let on_disk = self.disk.iter().flat_map(|disk| disk.loaded.iter());
         let on_disk = on_disk.filter(|(outpoint, _)| self.changes.get(outpoint).is_none());
@@ -85,7 +85,7 @@ impl Coins {
         known.filter_map(|(outpoint, coin)| Some((outpoint, coin.as_ref()?)))
     }
 
-    /// Returns the coins of `owner` that are in memory, in no particular order.
+    /// Returns the UTXOs of `owner` that are in memory, in no particular order.
     pub(crate) fn iter_of<'a>(
         &'a self,
         owner: &'a Address,
@@ -107,12 +107,12 @@ impl Coins {
         self.disk.as_ref().map(|disk| &disk.snapshot)
     }
 
-    /// Returns an upper bound of the number of changes since the coins on disk.
+    /// Returns an upper bound of the number of changes since the UTXOs on disk.
     pub(crate) fn changes_len_max(&self) -> usize {
         self.changes.len_max()
     }
 
-    /// Returns an upper bound of the number of coins that were loaded.
+    /// Returns an upper bound of the number of UTXOs that were loaded.
     pub(crate) fn loaded_len_max(&self) -> usize {
         self.disk.as_ref().map_or(0, |disk| disk.loaded.len_max())
     }
@@ -122,13 +122,13 @@ impl Coins {
         self.set_disk(|disk| disk.with_loaded(coins));
     }
 
-    /// Knows the coins on disk as `latest` does, which has the same snapshot or is an ancestor with
+    /// Knows the UTXOs on disk as `latest` does, which has the same snapshot or is an ancestor with
     /// a newer one.
     pub(crate) fn build_on(&mut self, latest: &Self) {
         let (Some(own), Some(newer)) = (&self.disk, &latest.disk) else {
             return assert!(
                 self.disk.is_none() && latest.disk.is_none(),
-                "both states must have their coins on disk"
+                "both states must have their UTXOs on disk"
             );
         };
         if own.snapshot != newer.snapshot {
@@ -145,12 +145,12 @@ impl Coins {
         self.disk = Some(newer.clone());
     }
 
-    /// Forgets the loaded coins except those that `is_needed`.
+    /// Forgets the loaded UTXOs except those that `is_needed`.
     pub(crate) fn trim_loaded(&mut self, is_needed: impl Fn(&OutPoint) -> bool) {
         self.set_disk(|disk| disk.trimmed(is_needed));
     }
 
-    /// Moves the changes to disk: returns them, sorted by outpoint. `None` marks a coin to delete.
+    /// Moves the changes to disk: returns them, sorted by outpoint. `None` marks a UTXO to delete.
     /// `snapshot` describes this state, which builds on the changed disk from here on.
     pub(crate) fn write(&mut self, snapshot: Snapshot) -> Vec<(OutPoint, Option<Coin>)> {
         let mut writes: Vec<_> =
@@ -170,13 +170,13 @@ impl Coins {
     }
 
     fn set_disk(&mut self, change: impl FnOnce(&CoinsOnDisk) -> CoinsOnDisk) {
-        let disk = self.disk.as_ref().expect("the coins must be on disk");
+        let disk = self.disk.as_ref().expect("the UTXOs must be on disk");
         self.disk = Some(Arc::new(change(disk)));
     }
 }
 
 impl CoinsEdit {
-    /// Returns the coin at `outpoint`, if it is unspent after the changes made so far.
+    /// Returns the output at `outpoint`, if it is unspent after the changes made so far.
     pub(crate) fn get(&self, outpoint: &OutPoint) -> Option<&Coin> {
         match self.changes.get(outpoint) {
             Some(change) => change.as_ref(),
@@ -184,22 +184,22 @@ impl CoinsEdit {
         }
     }
 
-    /// Returns whether the coin at `outpoint` is known to be spent. A coin on disk need not be
+    /// Returns whether the output at `outpoint` is known to be spent. A UTXO on disk need not be
     /// loaded.
     pub(crate) fn is_spent(&self, outpoint: &OutPoint) -> bool {
         let is_known = self.changes.contains_key(outpoint) || self.below.is_loaded(outpoint);
         is_known && self.get(outpoint).is_none()
     }
 
-    /// Adds a coin. The set must not contain a coin at `outpoint`.
+    /// Adds a UTXO. The set must not contain a UTXO at `outpoint`.
     pub(crate) fn insert(&mut self, outpoint: OutPoint, coin: Coin) {
         self.has_returned_coin |= self.changes.insert(outpoint, Some(coin)).is_some();
         self.len += 1;
     }
 
-    /// Removes a coin. The set must contain it.
+    /// Removes a UTXO. The set must contain it.
     pub(crate) fn remove(&mut self, outpoint: &OutPoint) {
-        // A coin that the set below may contain must be marked as spent. One that only this edit
+        // A UTXO that the set below may contain must be marked as spent. One that only this edit
         // added is simply removed.
         if self.has_returned_coin || self.changes.remove(outpoint).is_none() {
             self.changes.insert(*outpoint, None);

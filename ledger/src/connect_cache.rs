@@ -1,7 +1,7 @@
 //! The cached result of connecting a block, shared by all clones of the block.
 //!
 //! The cache has only a weak reference to the resulting state. Blocks live long: in a simulator
-//! with in-memory disks, until the simulation ends. A strong reference would keep the coin tables
+//! with in-memory disks, until the simulation ends. A strong reference would keep the UTXO tables
 //! of every state alive. Replicas keep strong references to the states of recent blocks.
 
 use alloc::sync::{Arc, Weak};

@@ -1,30 +1,30 @@
-//! Why a payment or a block is not valid, and the reason with which a peer that sent it is
+//! Why a transaction or a block is not valid, and the reason with which a node that sent it is
 //! rejected.
 
 use synod_machine::{Bytes, Reject};
 
 use crate::{Amount, BlockId, ChainId, EvidenceError, Height, OutPoint, TxId};
 
-/// Why a payment is not valid, or why the mempool does not accept it.
+/// Why a transaction is not valid, or why the mempool does not accept it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TxError {
     /// The sum of the inputs or of the outputs exceeds [`Amount::MAX`].
     #[error("the sum of the amounts exceeds the maximum of {} coins", Amount::MAX)]
     AmountOverflow,
-    /// The payment depends on too many unconfirmed payments.
-    #[error("depends on {got} unconfirmed payments, but at most {expected} are allowed")]
+    /// The transaction depends on too many unconfirmed transactions.
+    #[error("depends on {got} unconfirmed transactions, but at most {expected} are allowed")]
     Ancestors {
         /// The limit of the mempool.
         expected: usize,
         /// The number found before the search stopped.
         got: usize,
     },
-    /// An earlier payment in the mempool spends the same coin.
-    #[error("coin {coin} is already spent by payment {kept}, which came first")]
+    /// An earlier transaction in the mempool spends the same UTXO.
+    #[error("UTXO {coin} is already spent by transaction {kept}, which came first")]
     Conflict {
-        /// The coin that both payments spend.
+        /// The UTXO that both transactions spend.
         coin: OutPoint,
-        /// The payment in the mempool.
+        /// The transaction in the mempool.
         kept: TxId,
     },
     /// The fee is below the chain's minimum for the mempool.
@@ -32,40 +32,40 @@ pub enum TxError {
     FeeTooLow {
         /// The lowest fee that the mempool accepts.
         expected: Amount,
-        /// The fee of the payment.
+        /// The fee of the transaction.
         got: Amount,
     },
-    /// The payment belongs to another chain.
+    /// The transaction belongs to another chain.
     #[error("made for chain {got}, but this is chain {expected}")]
     ForeignChain {
         /// The id of this chain.
         expected: ChainId,
-        /// The chain in the payment.
+        /// The chain in the transaction.
         got: ChainId,
     },
-    /// The mempool is full, and evicting the payments with lower fee rates would not make enough
-    /// room.
+    /// The mempool is full, and evicting the transactions with lower fee rates would not make
+    /// enough room.
     #[error(
         "the mempool is full, and a fee of {got} for {bytes} bytes is too low to evict other \
-         payments"
+         transactions"
     )]
     Full {
-        /// The fee of the payment.
+        /// The fee of the transaction.
         got: Amount,
-        /// The length of the payment, in bytes.
+        /// The length of the transaction, in bytes.
         bytes: usize,
     },
-    /// The payment spends a coinbase output or unbonding stake too early.
-    #[error("coin {coin} can be spent from height {expected}, but this is height {got}")]
+    /// The transaction spends a coinbase output or unbonding stake too early.
+    #[error("UTXO {coin} can be spent from height {expected}, but this is height {got}")]
     Immature {
-        /// The coin.
+        /// The UTXO.
         coin: OutPoint,
-        /// The first height at which the coin can be spent.
+        /// The first height at which the UTXO can be spent.
         expected: Height,
-        /// The height of the block with the payment.
+        /// The height of the block with the transaction.
         got: Height,
     },
-    /// The payment has no inputs or too many.
+    /// The transaction has no inputs or too many.
     #[error("{got} inputs, but 1 to {expected} are allowed")]
     InputCount {
         /// The maximum number of inputs allowed.
@@ -73,19 +73,19 @@ pub enum TxError {
         /// The number of inputs.
         got: usize,
     },
-    /// The key of an input does not belong to the coin's owner.
-    #[error("the key of input {input} does not belong to the owner of the coin")]
+    /// The key of an input does not belong to the UTXO's owner.
+    #[error("the key of input {input} does not belong to the owner of the UTXO")]
     Key {
         /// The index of the input, from zero.
         input: usize,
     },
-    /// The payment spends a coin that does not exist or was spent before.
-    #[error("coin {coin} does not exist or is spent")]
+    /// The transaction spends an output that does not exist or was spent before.
+    #[error("UTXO {coin} does not exist or is spent")]
     MissingCoin {
-        /// The coin.
+        /// The UTXO.
         coin: OutPoint,
     },
-    /// The payment has no outputs or too many.
+    /// The transaction has no outputs or too many.
     #[error("{got} outputs, but 1 to {expected} are allowed")]
     OutputCount {
         /// The maximum number of outputs allowed.
@@ -107,39 +107,39 @@ pub enum TxError {
         /// The index of the input, from zero.
         input: usize,
     },
-    /// The payment is too long.
+    /// The transaction is too long.
     #[error("{got} bytes long, but at most {expected} are allowed")]
     Size {
         /// The maximum number of bytes allowed.
         expected: usize,
-        /// The length of the payment, in bytes.
+        /// The length of the transaction, in bytes.
         got: usize,
     },
     /// The owner of a staked or unbonding output is not the owner of the inputs.
     #[error(
-        "output {output} is stake for another address; only the owner of the spent coins can lock \
-         or unlock stake"
+        "output {output} is stake for another address; only the owner of the spent outputs can \
+         lock or unlock stake"
     )]
     StakeForeign {
         /// The index of the output, from zero.
         output: usize,
     },
-    /// The inputs of a payment that locks or unlocks stake have different keys.
+    /// The inputs of a transaction that locks or unlocks stake have different keys.
     #[error(
-        "input {input} has another key; all inputs of a payment that locks or unlocks stake must \
-         have the same key"
+        "input {input} has another key; all inputs of a transaction that locks or unlocks stake \
+         must have the same key"
     )]
     StakeShared {
         /// The index of the input, from zero.
         input: usize,
     },
-    /// The payment spends stake without keeping it staked or unbonding.
+    /// The transaction spends stake without keeping it staked or unbonding.
     #[error(
         "spends {expected} of stake, but only {got} stays locked; pay fees and recipients with \
-         other coins"
+         other UTXOs"
     )]
     StakeSpent {
-        /// The stake that the payment spends.
+        /// The stake that the transaction spends.
         expected: Amount,
         /// The sum of the staked and unbonding outputs.
         got: Amount,
@@ -150,18 +150,18 @@ pub enum TxError {
         /// The index of the output, from zero.
         output: usize,
     },
-    /// The payment unlocks more stake than it spends.
+    /// The transaction unlocks more stake than it spends.
     #[error("unlocks {got}, but spends only {expected} of stake")]
     StakeUnlock {
-        /// The stake that the payment spends.
+        /// The stake that the transaction spends.
         expected: Amount,
         /// The sum of the unbonding outputs.
         got: Amount,
     },
-    /// The payment spends the same coin more than once.
-    #[error("coin {coin} is spent more than once")]
+    /// The transaction spends the same UTXO more than once.
+    #[error("UTXO {coin} is spent more than once")]
     Twice {
-        /// The coin.
+        /// The UTXO.
         coin: OutPoint,
     },
     /// An output has an amount of zero.
@@ -173,7 +173,7 @@ pub enum TxError {
 }
 
 impl TxError {
-    /// Returns the reason with which a peer that sent the payment is rejected.
+    /// Returns the reason with which a node that sent the transaction is rejected.
     pub const fn reason(&self) -> Reject {
         match self {
             Self::AmountOverflow => Reject::TxAmountOverflow,
@@ -237,7 +237,7 @@ pub enum BlockError {
         got: usize,
     },
     /// An output of the coinbase is stake.
-    #[error("output {output} of the coinbase is stake, which only payments can create")]
+    #[error("output {output} of the coinbase is stake, which only other transactions can create")]
     CoinbaseStake {
         /// The index of the output, from zero.
         output: usize,
@@ -280,12 +280,12 @@ pub enum BlockError {
         /// The parent in the header.
         got: BlockId,
     },
-    /// A payment is not valid.
-    #[error("payment {index}: {error}")]
+    /// A transaction is not valid.
+    #[error("transaction {index}: {error}")]
     Payment {
-        /// The index of the payment, from zero. The coinbase does not count.
+        /// The index of the transaction, from zero. The coinbase does not count.
         index: usize,
-        /// Why the payment is not valid.
+        /// Why the transaction is not valid.
         error: TxError,
     },
     /// The Merkle root in the header does not match the content.
@@ -326,7 +326,7 @@ pub enum BlockError {
 }
 
 impl BlockError {
-    /// Returns the reason with which a peer that sent the block is rejected.
+    /// Returns the reason with which a node that sent the block is rejected.
     pub const fn reason(&self) -> Reject {
         match self {
             Self::Chain { .. } => Reject::BlockForeignChain,

@@ -6,8 +6,8 @@
 //! content, and the same height or the same second are therefore proof of double signing. The proof
 //! needs neither a state nor a branch.
 //!
-//! The reward goes to the producer of the block that includes the evidence, and not to the peer
-//! that found the evidence. An address in the evidence would not help that peer: the two headers
+//! The reward goes to the producer of the block that includes the evidence, and not to the node
+//! that found the evidence. An address in the evidence would not help that node: the two headers
 //! are public, and a producer could replace the address with its own. Ethereum pays the proposer
 //! for the same reason (consensus specification, `slash_validator`). A producer that includes
 //! evidence against itself gets the reward back and loses the rest of its stake.
@@ -83,7 +83,7 @@ pub enum EvidenceError {
 }
 
 impl EvidenceError {
-    /// Returns the reason with which a peer that sent the evidence is rejected.
+    /// Returns the reason with which a node that sent the evidence is rejected.
     pub const fn reason(&self) -> Reject {
         match self {
             Self::Off => Reject::BlockEvidenceOff,

@@ -25,7 +25,7 @@ use crate::{
     Height, LedgerParams, Output, Rules, Seal, digest,
 };
 
-/// The definition of a chain, without the version of its rules ([`VersionedGenesis`]). All peers of
+/// The definition of a chain, without the version of its rules ([`VersionedGenesis`]). All nodes of
 /// a chain use the same genesis, because the chain's id depends on all fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -52,11 +52,11 @@ pub struct Balance {
     pub address: Address,
     /// The total amount, including the stake.
     pub amount: Amount,
-    /// The number of coins into which the spendable part is split. An owner needs several coins to
-    /// send several payments at the same time.
+    /// The number of UTXOs into which the spendable part is split. An owner needs several UTXOs to
+    /// send several transactions at the same time.
     #[serde(default = "default_coins")]
     pub coins: u32,
-    /// The part of the amount that is staked, in one coin. Zero unless the chain uses proof of
+    /// The part of the amount that is staked, in one UTXO. Zero unless the chain uses proof of
     /// stake.
     #[serde(default)]
     pub stake: Amount,
@@ -66,9 +66,9 @@ pub struct Balance {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GenesisError {
     /// `batch_max` is zero.
-    #[error("`batch_max` is 0; a batch needs at least one payment")]
+    #[error("`batch_max` is 0; a batch needs at least one transaction")]
     BatchMax,
-    /// `block_bytes_max` is too small for a payment, or larger than peers accept.
+    /// `block_bytes_max` is too small for a transaction, or larger than nodes accept.
     #[error("`block_bytes_max` is {got}, but must be {least} to {most}")]
     BlockBytes {
         /// The lowest valid value.
@@ -90,30 +90,30 @@ pub enum GenesisError {
         /// The value in the genesis.
         got: u64,
     },
-    /// The balances have too many coins.
-    #[error("the balances have {got} coins in total, but at most {expected} are allowed")]
+    /// The balances have too many UTXOs.
+    #[error("the balances have {got} UTXOs in total, but at most {expected} are allowed")]
     CoinCount {
-        /// The maximum number of coins allowed.
+        /// The maximum number of UTXOs allowed.
         expected: u64,
-        /// The number of coins in the genesis.
+        /// The number of UTXOs in the genesis.
         got: u64,
     },
-    /// The spendable part of a balance cannot be split into `got` coins, because `got` is zero or
+    /// The spendable part of a balance cannot be split into `got` UTXOs, because `got` is zero or
     /// larger than the number of units.
-    #[error("the balance of \"{name}\" cannot be split into {got} coins")]
+    #[error("the balance of \"{name}\" cannot be split into {got} UTXOs")]
     CoinSplit {
         /// The name of the balance.
         name: String,
-        /// The number of coins.
+        /// The number of UTXOs.
         got: u32,
     },
-    /// The longest block with the votes of all validators would be longer than peers accept.
+    /// The longest block with the votes of all validators would be longer than nodes accept.
     #[error(
         "`block_bytes_max` and the validators' votes take {got} bytes, but at most {expected} are \
          allowed"
     )]
     CertificateBytes {
-        /// The maximum number of bytes that peers accept.
+        /// The maximum number of bytes that nodes accept.
         expected: usize,
         /// `block_bytes_max` plus the length of the longest certificate.
         got: usize,
@@ -359,8 +359,8 @@ impl Genesis {
 }
 
 impl Balance {
-    /// Returns the outputs that create the balance: the stake, then coins of equal amounts. If the
-    /// spendable part is not divisible by the number of coins, the first coins are larger by one
+    /// Returns the outputs that create the balance: the stake, then UTXOs of equal amounts. If the
+    /// spendable part is not divisible by the number of UTXOs, the first UTXOs are larger by one
     /// unit.
     fn outputs(&self) -> impl Iterator<Item = Output> + '_ {
         let rest = self.unstaked();
@@ -411,10 +411,10 @@ const fn default_coins() -> u32 {
 /// table column.
 const NAME_BYTES_MAX: usize = 64;
 
-/// The maximum number of coins in a genesis. This many coins need about a gigabyte of memory.
+/// The maximum number of UTXOs in a genesis. This many UTXOs need about a gigabyte of memory.
 const GENESIS_COINS_MAX: u64 = 1 << 22;
 
-/// The smallest valid block size, in bytes. It leaves room for a payment.
+/// The smallest valid block size, in bytes. It leaves room for a transaction.
 const BLOCK_BYTES_MIN: usize = 2 * BLOCK_OVERHEAD;
 
 #[cfg(test)]

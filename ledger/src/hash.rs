@@ -12,7 +12,7 @@ use synod_machine::{Bytes, wire};
 
 /// Returns the SHA-256 hash of the encoding of `(domain, value)`.
 pub fn digest<T: Serialize>(domain: &'static str, value: &T) -> Bytes<32> {
-    // Enough for a payment with one input and two outputs.
+    // Enough for a transaction with one input and two outputs.
     let mut bytes = Vec::with_capacity(256);
     wire::encode_into(&(domain, value), &mut bytes);
     Bytes(Sha256::digest(&bytes).into())

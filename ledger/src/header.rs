@@ -131,7 +131,7 @@ pub struct Header {
     pub height: Height,
     /// The time at which the block was produced, according to its producer.
     pub time: Time,
-    /// The Merkle root of the coinbase, the payments and the evidence.
+    /// The Merkle root of the coinbase, the transactions and the evidence.
     pub root: Bytes<32>,
     /// The proof that the consensus engine requires.
     pub seal: Seal,

@@ -30,8 +30,8 @@ impl Hasher for IdHasher {
 
     #[inline]
     fn write_u32(&mut self, number: u32) {
-        // The constant is 2^64 divided by the golden ratio. It spreads the outputs of one payment
-        // over the whole table.
+        // The constant is 2^64 divided by the golden ratio. It spreads the outputs of one
+        // transaction over the whole table.
         self.0 ^= u64::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     }
 

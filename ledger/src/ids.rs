@@ -26,7 +26,7 @@ pub struct ChainId(pub Bytes<8>);
 #[serde(transparent)]
 pub struct BlockId(pub Bytes<32>);
 
-/// The identifier of a payment or coinbase: the digest of all its fields except the signatures.
+/// The identifier of a transaction or coinbase: the digest of all its fields except the signatures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(transparent)]
 pub struct TxId(pub Bytes<32>);

@@ -18,7 +18,7 @@ use crate::{PublicKey, Signature};
 static SWITCH: Switch = Switch::new();
 
 /// From now on, this process takes the keyed hash of a [simulated key](crate::SecretKey::simulated)
-/// for a signature. Only for simulations: a hostile peer can forge one. Does nothing in a process
+/// for a signature. Only for simulations: a hostile node can forge one. Does nothing in a process
 /// that has called [`verify_every_signature`].
 pub fn accept_keyed_hashes() {
     SWITCH.turn_on();

@@ -1,7 +1,7 @@
 //! Keys and signatures (ed25519).
 //!
 //! `ed25519-dalek` signs and `ed25519-zebra` verifies, by the rules of ZIP-215. Under these rules
-//! single and batch verification always agree. Otherwise two peers could disagree on whether a
+//! single and batch verification always agree. Otherwise two nodes could disagree on whether a
 //! block is valid.
 
 use core::fmt;
@@ -146,8 +146,8 @@ impl SignatureBatch {
         }
     }
 
-    /// Adds the signatures of a payment. Its fingerprint covers them with their keys and message,
-    /// and a block needs it anyway.
+    /// Adds the signatures of a transaction. Its fingerprint covers them with their keys and
+    /// message, and a block needs it anyway.
     pub(crate) fn queue_payment(&mut self, tx: &Tx) {
         for input in &tx.inputs {
             self.queue_unseeded(input.key, input.signature, tx.id().0.as_slice());

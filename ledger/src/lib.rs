@@ -1,5 +1,5 @@
-//! The ledger: keys, payments, blocks, the Merkle tree, the set of unspent outputs, the mempool and
-//! the block tree.
+//! The ledger: keys, transactions, blocks, the Merkle tree, the set of unspent outputs, the mempool
+//! and the block tree.
 //!
 //! The functions here are pure: they use neither the clock nor randomness nor the disk. (The only
 //! global state is a [count of signatures](SignatureCount) for benchmarks, and whether [keyed

@@ -1,12 +1,13 @@
-//! The mempool: payments that wait for a block.
+//! The mempool: transactions that wait for a block.
 //!
-//! The first payment to spend a coin is kept. A later one that spends the same coin is rejected,
-//! whatever its fee (there is no replacement), and recorded as a double spend.
+//! The first transaction to spend a UTXO is kept. A later one that spends the same UTXO is
+//! rejected, whatever its fee (there is no replacement), and recorded as a double spend.
 //!
-//! A payment may spend the outputs of unconfirmed payments, up to a limit. When the mempool is
-//! full, it evicts the payment with the lowest fee rate, together with those that depend on it.
-//! Pinned payments are never evicted, nor are those on which they depend. A peer pins the payments
-//! that it has acknowledged to its user; they leave only when they are confirmed or become invalid.
+//! A transaction may spend the outputs of unconfirmed transactions, up to a limit. When the mempool
+//! is full, it evicts the transaction with the lowest fee rate, together with those that depend on
+//! it. Pinned transactions are never evicted, nor are those on which they depend. A node pins the
+//! transactions that it has acknowledged to its user; they leave only when they are confirmed or
+//! become invalid.
 
 mod chain_update;
 mod conflicts;
@@ -35,12 +36,12 @@ use crate::{
 /// The limits of a mempool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MempoolLimits {
-    /// The maximum number of bytes of all encoded payments together.
+    /// The maximum number of bytes of all encoded transactions together.
     pub bytes_max: usize,
-    /// The maximum number of payments.
+    /// The maximum number of transactions.
     pub payments_max: usize,
-    /// The maximum number of unconfirmed payments on which a payment may depend, directly or
-    /// indirectly.
+    /// The maximum number of unconfirmed transactions on which a transaction may depend, directly
+    /// or indirectly.
     pub ancestors_max: usize,
     /// The maximum number of double spends that are recorded. The oldest are dropped first.
     pub conflicts_max: usize,
@@ -59,20 +60,20 @@ pub struct Mempool {
     limits: MempoolLimits,
     bundling: Bundling,
     entries: Table,
-    /// `None` while the payments are few, and sorted when that is needed.
+    /// `None` while the transactions are few, and sorted when that is needed.
     order: Option<Order>,
     conflicts: Conflicts,
-    /// The staked coins of the few payments that spend any.
+    /// The staked UTXOs of the few transactions that spend any.
     spent_stakes: BTreeMap<TxId, Vec<OutPoint>>,
-    /// The total length of the encoded payments.
+    /// The total length of the encoded transactions.
     bytes: usize,
-    /// The number of payments added so far. It orders payments with equal fee rates.
+    /// The number of transactions added so far. It orders transactions with equal fee rates.
     arrivals: u64,
 }
 
-/// Whether a payment is new or comes from a disconnected block. Only new payments must pay the
-/// minimum fee and respect the limits. After a reorganisation, [`Mempool::revalidate`] enforces the
-/// limits on size at the end.
+/// Whether a transaction is new or comes from a disconnected block. Only new transactions must pay
+/// the minimum fee and respect the limits. After a reorganisation, [`Mempool::revalidate`] enforces
+/// the limits on size at the end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Admission {
     New,
@@ -95,21 +96,21 @@ impl Mempool {
     }
 
     /// The same mempool for a simulation with bundles. Its own limits guard memory, and so still
-    /// count payments and their real bytes.
+    /// count transactions and their real bytes.
     pub const fn with_bundling(mut self, bundling: Bundling) -> Self {
         self.bundling = bundling;
         self
     }
 
-    /// What each payment stands for.
+    /// What each transaction stands for.
     pub const fn bundling(&self) -> Bundling {
         self.bundling
     }
 
-    /// Adds a payment if it would be valid in the next block after `state`, together with the
-    /// payments in the mempool. Returns the payments that were evicted to make room. If `pinned` is
-    /// true, the payment is never evicted. If the mempool already contains the payment, this can
-    /// only pin it.
+    /// Adds a transaction if it would be valid in the next block after `state`, together with the
+    /// transactions in the mempool. Returns the transactions that were evicted to make room. If
+    /// `pinned` is true, the transaction is never evicted. If the mempool already contains the
+    /// transaction, this can only pin it.
     pub fn insert(
         &mut self,
         state: &State,
@@ -120,7 +121,7 @@ impl Mempool {
         self.admit(state, rules, tx, pinned, Admission::New)
     }
 
-    /// Returns the fee of a payment that [`insert`](Self::insert) would accept, or why it would
+    /// Returns the fee of a transaction that [`insert`](Self::insert) would accept, or why it would
     /// not. Changes nothing.
     pub fn examine(&self, state: &State, rules: &Rules, tx: &Tx) -> Result<Amount, TxError> {
         if let Some(fee) = self.fee(&tx.id()) {
@@ -134,9 +135,9 @@ impl Mempool {
         self.find_room(tx, FeeRate::new(fee, tx.len(), self.arrivals)).map(|_| fee)
     }
 
-    /// Verifies the signatures of payments that are about to be inserted. It verifies them in
+    /// Verifies the signatures of transactions that are about to be inserted. It verifies them in
     /// batches, which takes less than half the time of verifying them one by one. Ignores copies,
-    /// malformed payments, and those whose coins are known to be missing.
+    /// malformed transactions, and those whose UTXOs are known to be missing.
     pub fn check_signatures_ahead(&self, state: &State, rules: &Rules, payments: &[Tx]) {
         let mut seen = IdSet::default();
         seen.reserve(payments.len());
@@ -152,59 +153,60 @@ impl Mempool {
                 && tx.inputs.iter().all(|input| may_exist(&input.coin))
         };
         let unchecked: Vec<Tx> = payments.iter().filter(needs_check).cloned().collect();
-        // The result is not needed: `insert` verifies every payment that is not marked as verified
-        // here.
+        // The result is not needed: `insert` verifies every transaction that is not marked as
+        // verified here.
         let _ = check_signatures_batched(&unchecked);
     }
 
-    /// Marks the signatures of a payment in a block as verified if the mempool contains the same
-    /// payment with the same signatures. It also gets that payment's hashes, so call this early.
+    /// Marks the signatures of a transaction in a block as verified if the mempool contains the
+    /// same transaction with the same signatures. It also gets that transaction's hashes, so call
+    /// this early.
     pub fn mark_verified(&self, payments: &[Tx]) {
         for tx in payments.iter().filter(|tx| !tx.has_verified_signatures()) {
-            // A search by the id would have to hash the payment.
+            // A search by the id would have to hash the transaction.
             if let Some(entry) = tx.inputs.first().and_then(|it| self.entries.spender(&it.coin)) {
                 tx.learn_from(&entry.tx);
             }
         }
     }
 
-    /// Returns the payment with this id.
+    /// Returns the transaction with this id.
     pub fn get(&self, id: &TxId) -> Option<&Tx> {
         self.entries.get(id).map(|entry| &entry.tx)
     }
 
-    /// Returns whether the mempool contains a payment.
+    /// Returns whether the mempool contains a transaction.
     pub fn contains(&self, id: &TxId) -> bool {
         self.entries.get(id).is_some()
     }
 
-    /// Returns whether the mempool contains a payment and has pinned it.
+    /// Returns whether the mempool contains a transaction and has pinned it.
     pub fn is_pinned(&self, id: &TxId) -> bool {
         self.entries.get(id).is_some_and(|entry| entry.pinned)
     }
 
-    /// Returns the fee of a payment in the mempool.
+    /// Returns the fee of a transaction in the mempool.
     pub fn fee(&self, id: &TxId) -> Option<Amount> {
         self.entries.get(id).map(|entry| entry.rate.fee())
     }
 
-    /// Returns the id of the payment in the mempool that spends a coin.
+    /// Returns the id of the transaction in the mempool that spends a UTXO.
     pub fn spender(&self, coin: &OutPoint) -> Option<TxId> {
         self.entries.spender(coin).map(|entry| entry.tx.id())
     }
 
-    /// Returns the ids of all payments, highest fee rate first. Payments with equal fee rates are
-    /// in order of arrival.
+    /// Returns the ids of all transactions, highest fee rate first. Transactions with equal fee
+    /// rates are in order of arrival.
     pub fn ids(&self) -> impl Iterator<Item = TxId> + '_ {
         self.iter().map(Tx::id)
     }
 
-    /// Returns all payments, in the order of [`ids`](Mempool::ids).
+    /// Returns all transactions, in the order of [`ids`](Mempool::ids).
     pub fn iter(&self) -> impl Iterator<Item = &Tx> + '_ {
         self.by_fee_rate().map(|(_, tx)| tx)
     }
 
-    /// Returns the number of payments.
+    /// Returns the number of transactions.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
@@ -214,7 +216,7 @@ impl Mempool {
         self.len() == 0
     }
 
-    /// Returns the total length of the encoded payments, in bytes.
+    /// Returns the total length of the encoded transactions, in bytes.
     pub const fn bytes(&self) -> usize {
         self.bytes
     }
@@ -224,47 +226,50 @@ impl Mempool {
         self.conflicts.iter()
     }
 
-    /// Returns a view of the coins in `state` and those that payments in the mempool create.
+    /// Returns a view of the UTXOs in `state` and those that transactions in the mempool create.
     pub const fn coin_view<'a>(&'a self, state: &'a State) -> MempoolCoinView<'a> {
         MempoolCoinView { pool: self, state }
     }
 
-    /// Returns the addresses that [`insert`](Self::insert) reads for a payment, so that a host can
-    /// prefetch them.
+    /// Returns the addresses that [`insert`](Self::insert) reads for a transaction, so that a host
+    /// can prefetch them.
     pub fn hot_memory(&self, tx: &Tx) -> impl Iterator<Item = *const u8> {
         self.entries.hot_memory(tx)
     }
 
     /// Asserts the invariants:
-    /// 1. The indexes contain exactly the payments in the mempool, and `bytes` is their total
+    /// 1. The indexes contain exactly the transactions in the mempool, and `bytes` is their total
     ///    length.
-    /// 2. No two payments spend the same coin.
-    /// 3. A payment's bound on its ancestors holds.
-    /// 4. A payment is protected if and only if it is pinned or has a protected child. All others
-    ///    can be evicted.
+    /// 2. No two transactions spend the same UTXO.
+    /// 3. A transaction's bound on its ancestors holds.
+    /// 4. A transaction is protected if and only if it is pinned or has a protected child. All
+    ///    others can be evicted.
     /// 5. The number of recorded double spends is within its limit.
     pub fn check(&self) {
         self.order.iter().for_each(|order| order.check(self.entries.iter()));
         let bytes: usize = self.entries.iter().map(|entry| entry.tx.len()).sum();
-        assert!(bytes == self.bytes, "`bytes` must be the total length of the payments");
+        assert!(bytes == self.bytes, "`bytes` must be the total length of the transactions");
         let inputs: usize = self.entries.iter().map(|entry| entry.tx.inputs.len()).sum();
-        assert!(inputs == self.entries.spent_count(), "no two payments may spend the same coin");
+        assert!(
+            inputs == self.entries.spent_count(),
+            "no two transactions may spend the same UTXO"
+        );
         for entry in self.entries.iter() {
             let id = entry.tx.id();
             assert!(
                 entry.tx.inputs.iter().all(|input| self.spender(&input.coin) == Some(id)),
-                "a payment must be the spender of its coins"
+                "a transaction must be the spender of its UTXOs"
             );
             let ancestors = self.ancestors(&entry.tx);
             assert!(
                 ancestors.map_or(self.limits.ancestors_max + 1, |found| found.len())
                     <= entry.ancestors_bound(),
-                "a payment must not have more ancestors than its bound"
+                "a transaction must not have more ancestors than its bound"
             );
             let protected = self.children(&entry.tx).filter(|id| self.entry(id).is_protected());
             assert!(
                 protected.count() == entry.protected_outputs as usize,
-                "a payment must count the outputs that protected payments spend"
+                "a transaction must count the outputs that protected transactions spend"
             );
         }
         assert!(
@@ -288,8 +293,8 @@ impl Mempool {
             }
             return Ok(Vec::new());
         }
-        // Signatures are verified before the search for conflicts, so that only payments signed by
-        // the owner are recorded as double spends.
+        // Signatures are verified before the search for conflicts, so that only transactions signed
+        // by the owner are recorded as double spends.
         let (fee, spent_stakes) = self.check_payment(state, rules, &tx, admission)?;
         if let Some((coin, kept)) = self.first_conflict(&tx) {
             self.conflicts.push(Conflict { coin, kept, seen: tx });
@@ -309,8 +314,8 @@ impl Mempool {
         Ok(evicted)
     }
 
-    /// Checks a payment without regard to others that spend the same coins. Returns its fee and the
-    /// staked coins that it spends.
+    /// Checks a transaction without regard to others that spend the same UTXOs. Returns its fee and
+    /// the staked UTXOs that it spends.
     fn check_payment(
         &self,
         state: &State,
@@ -334,7 +339,8 @@ impl Mempool {
         Ok((fee, spent_stakes))
     }
 
-    /// Checks that a payment depends on few enough unconfirmed ones. Returns at least their number.
+    /// Checks that a transaction depends on few enough unconfirmed ones. Returns at least their
+    /// number.
     fn check_ancestors(&self, tx: &Tx) -> Result<usize, TxError> {
         match self.ancestors_bound(tx) {
             bound if bound <= self.limits.ancestors_max => Ok(bound),
@@ -342,7 +348,7 @@ impl Mempool {
         }
     }
 
-    /// Evicts payments with a lower fee rate until `tx` fits. If that is not possible, evicts
+    /// Evicts transactions with a lower fee rate until `tx` fits. If that is not possible, evicts
     /// nothing and returns an error.
     fn make_room(&mut self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
         if !self.has_room(self.len(), self.bytes.saturating_add(tx.len())) {
@@ -355,7 +361,7 @@ impl Mempool {
         Ok(evicted)
     }
 
-    /// Returns the payments that must be evicted so that `tx` fits.
+    /// Returns the transactions that must be evicted so that `tx` fits.
     fn find_room(&self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
         if self.has_room(self.len(), self.bytes.saturating_add(tx.len())) {
             return Ok(Vec::new());
@@ -367,9 +373,9 @@ impl Mempool {
         evicted.ok_or(TxError::Full { got: rate.fee(), bytes: tx.len() })
     }
 
-    /// Returns the payments to evict so that a payment of `bytes` bytes fits: lowest fee rate
-    /// first, each with its descendants.
-    /// Returns `None` if evicting all that satisfy `may_evict` is not enough.
+    /// Returns the transactions to evict so that a transaction of `bytes` bytes fits: lowest fee
+    /// rate first, each with its descendants. Returns `None` if evicting all that satisfy
+    /// `may_evict` is not enough.
     fn payments_to_evict(
         &self,
         bytes: usize,
@@ -394,7 +400,7 @@ impl Mempool {
         }
     }
 
-    /// Whether one more than `count` payments fit, if all of them take `bytes`.
+    /// Whether one more than `count` transactions fit, if all of them take `bytes`.
     const fn has_room(&self, count: usize, bytes: usize) -> bool {
         count < self.limits.payments_max && bytes <= self.limits.bytes_max
     }
@@ -404,9 +410,9 @@ impl Mempool {
     }
 }
 
-/// A view of the coins in a state and of the outputs that payments in a mempool create. It includes
-/// coins that these payments spend; [`Mempool::spender`] tells which are spent. It lacks coins
-/// that are on disk and have not been loaded.
+/// A view of the UTXOs in a state and of the outputs that transactions in a mempool create. It
+/// includes UTXOs that these transactions spend; [`Mempool::spender`] tells which are spent. It
+/// lacks UTXOs that are on disk and have not been loaded.
 #[derive(Clone, Copy, Debug)]
 pub struct MempoolCoinView<'a> {
     pool: &'a Mempool,

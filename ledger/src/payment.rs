@@ -1,5 +1,5 @@
-//! Payments: transactions that spend coins (unspent outputs) and create new ones. [`Tx`] is a
-//! shared, immutable payment.
+//! Transactions, which spend unspent outputs (UTXOs) and create new ones. [`Tx`] is a
+//! shared, immutable transaction.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -18,11 +18,11 @@ use synod_machine::{Bytes, Wire, wire};
 use crate::bundling::PAYMENT_NAME;
 use crate::{Address, Amount, ChainId, PublicKey, Signature, TxId, digest};
 
-/// The longest encoding of a payment, in bytes. Bitcoin Core relays transactions up to about the
-/// same size, 100,000 virtual bytes (`MAX_STANDARD_TX_WEIGHT`).
+/// The longest encoding of a transaction, in bytes. Bitcoin Core relays transactions up to about
+/// the same size, 100,000 virtual bytes (`MAX_STANDARD_TX_WEIGHT`).
 pub const TX_BYTES_MAX: usize = 100 * 1024;
 
-/// The identifier of a transaction output, and thereby of the coin that it creates.
+/// The identifier of a transaction output, and thereby of the UTXO that it creates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct OutPoint {
     /// The id of the transaction that created the output.
@@ -92,31 +92,32 @@ impl Output {
     }
 }
 
-/// A transaction input: a coin to spend, with its owner's signature.
+/// A transaction input: a UTXO to spend, with its owner's signature.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TxInput {
-    /// The coin to spend.
+    /// The UTXO to spend.
     pub coin: OutPoint,
-    /// The owner's public key. It must belong to the address that owns the coin.
+    /// The owner's public key. It must belong to the address that owns the UTXO.
     pub key: PublicKey,
-    /// The signature of the payment's id under `key`.
+    /// The signature of the transaction's id under `key`.
     pub signature: Signature,
 }
 
-/// A transfer of coins. The difference between the sums of the inputs and the outputs is the fee.
+/// A transaction that transfers coins: any but the coinbase. The difference between the sums of the
+/// inputs and the outputs is the fee.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payment {
-    /// The chain on which the payment is valid.
+    /// The chain on which the transaction is valid.
     pub chain: ChainId,
-    /// The coins that the payment spends.
+    /// The UTXOs that the transaction spends.
     pub inputs: Vec<TxInput>,
-    /// The outputs that the payment creates.
+    /// The outputs that the transaction creates.
     pub outputs: Vec<Output>,
 }
 
 impl Payment {
-    /// Computes the payment's id: the digest of all fields except the signatures. The owner of each
-    /// spent coin signs the 32 bytes of the id. [`Tx::id`] computes the id only once.
+    /// Computes the transaction's id: the digest of all fields except the signatures. The owner of
+    /// each spent output signs the 32 bytes of the id. [`Tx::id`] computes the id only once.
     pub fn digest(&self) -> TxId {
         TxId(digest("payment", &(self.chain, Unsigned(&self.inputs), &self.outputs)))
     }
@@ -131,8 +132,8 @@ impl Serialize for Unsigned<'_> {
     }
 }
 
-/// A shared, immutable payment. A clone only increments a reference count. On the wire it is a
-/// [`Payment`].
+/// A shared, immutable transaction. A clone only increments a reference count. On the wire it is a
+/// [`Tx`].
 ///
 /// Its hashes and its encoded length are computed at most once, and valid signatures are verified
 /// only once, for all clones together.
@@ -149,11 +150,11 @@ struct Shared {
     signatures_verified: AtomicBool,
 }
 
-// Its caches are filled once, from a payment that never changes.
+// Its caches are filled once, from a transaction that never changes.
 impl RefUnwindSafe for Shared {}
 
 impl Tx {
-    /// Returns the payment's id: the digest of all fields except the signatures.
+    /// Returns the transaction's id: the digest of all fields except the signatures.
     #[inline]
     pub fn id(&self) -> TxId {
         *self.0.id.call_once(|| self.0.payment.digest())
@@ -165,8 +166,8 @@ impl Tx {
         *self.0.leaf.call_once(|| digest("payment leaf", &self.0.payment))
     }
 
-    /// Returns the hash of all fields, including the signatures. It tells apart payments that have
-    /// the same id but different signatures. It equals the Merkle leaf.
+    /// Returns the hash of all fields, including the signatures. It tells apart transactions that
+    /// have the same id but different signatures. It equals the Merkle leaf.
     #[inline]
     pub fn fingerprint(&self) -> Bytes<32> {
         self.leaf()
@@ -183,7 +184,7 @@ impl Tx {
         self.0.len.get_or_init(compute).get()
     }
 
-    /// Returns the outputs that the payment creates, in order, each with its outpoint.
+    /// Returns the outputs that the transaction creates, in order, each with its outpoint.
     pub fn created_outputs(&self) -> impl Iterator<Item = (OutPoint, Output)> + '_ {
         let tx = self.id();
         (0..)
@@ -191,7 +192,7 @@ impl Tx {
             .map(move |(index, output)| (OutPoint { tx, index }, *output))
     }
 
-    /// Returns the address of an input's key. Most payments have only one key.
+    /// Returns the address of an input's key. Most transactions have only one key.
     pub(crate) fn address_of(&self, input: &TxInput) -> Address {
         if self.inputs.first().is_some_and(|first| first.key == input.key) {
             *self.0.payer.call_once(|| input.key.address())
@@ -200,7 +201,7 @@ impl Tx {
         }
     }
 
-    /// Takes over what `other` has computed and verified, if it is the same payment.
+    /// Takes over what `other` has computed and verified, if it is the same transaction.
     pub(crate) fn learn_from(&self, other: &Self) {
         if self != other {
             return;

@@ -1,4 +1,5 @@
-//! Building payments: choosing coins, returning change, signing, and locking and unlocking stake.
+//! Building transactions: choosing UTXOs, returning change, signing, and locking and unlocking
+//! stake.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -8,47 +9,48 @@ use crate::{
     SecretKey, Signature, Tx, TxInput,
 };
 
-/// Why a payment could not be built.
+/// Why a transaction could not be built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PaymentError {
-    /// The coins do not cover the amount needed.
-    #[error("insufficient funds: the coins are worth {got}, but {expected} is needed")]
+    /// The UTXOs do not cover the amount needed.
+    #[error("insufficient funds: the UTXOs are worth {got}, but {expected} is needed")]
     InsufficientFunds {
         /// The amount needed, such as the sum of the outputs and the fee.
         expected: Amount,
-        /// The sum of the coins.
+        /// The sum of the UTXOs.
         got: Amount,
     },
-    /// The given secret key does not belong to the owner of a coin.
-    #[error("coin {coin} belongs to {expected}, but the key belongs to {got}")]
+    /// The given secret key does not belong to the owner of a UTXO.
+    #[error("UTXO {coin} belongs to {expected}, but the key belongs to {got}")]
     Key {
-        /// The coin.
+        /// The UTXO.
         coin: OutPoint,
-        /// The owner of the coin.
+        /// The owner of the UTXO.
         expected: Address,
         /// The address of the key.
         got: Address,
     },
-    /// The payment has no outputs.
-    #[error("the payment has no outputs")]
+    /// The transaction has no outputs.
+    #[error("the transaction has no outputs")]
     NoOutput,
-    /// The sum of the coins, or that of the outputs and the fee, exceeds [`Amount::MAX`].
+    /// The sum of the UTXOs, or that of the outputs and the fee, exceeds [`Amount::MAX`].
     #[error("the sum of the amounts exceeds the maximum of {} coins", Amount::MAX)]
     Overflow,
-    /// The payment needs too many coins.
+    /// The transaction needs too many UTXOs.
     #[error(
-        "needs {got} coins, but a payment can spend at most {expected}; combine small coins first"
+        "needs {got} UTXOs, but a transaction can spend at most {expected}; combine small UTXOs \
+         first"
     )]
     TooManyInputs {
-        /// The maximum number of inputs of a payment.
+        /// The maximum number of inputs of a transaction.
         expected: usize,
-        /// The number of coins needed.
+        /// The number of UTXOs needed.
         got: usize,
     },
-    /// The payment has too many outputs, including the change.
-    #[error("{got} outputs, but a payment can have at most {expected}")]
+    /// The transaction has too many outputs, including the change.
+    #[error("{got} outputs, but a transaction can have at most {expected}")]
     TooManyOutputs {
-        /// The maximum number of outputs of a payment.
+        /// The maximum number of outputs of a transaction.
         expected: usize,
         /// The number of outputs.
         got: usize,
@@ -58,11 +60,11 @@ pub enum PaymentError {
     ZeroOutput,
 }
 
-/// Chooses coins that are together worth at least `needed`: the largest first, and equal ones in
-/// the order of their outpoints. Ignores staked coins, but does not check whether the other coins
+/// Chooses UTXOs that are together worth at least `needed`: the largest first, and equal ones in
+/// the order of their outpoints. Ignores staked UTXOs, but does not check whether the other UTXOs
 /// are mature.
 ///
-/// Spending the largest coins first keeps the payment short.
+/// Spending the largest UTXOs first keeps the transaction short.
 pub fn choose_coins(
     coins: &[(OutPoint, Coin)],
     needed: Amount,
@@ -95,7 +97,7 @@ fn choose_largest(
     Ok(coins)
 }
 
-/// Builds a payment that locks `amount` as stake of `owner`. `coins` are the spendable coins of
+/// Builds a transaction that locks `amount` as stake of `owner`. `coins` are the spendable UTXOs of
 /// `owner`.
 pub fn lock_stake(
     chain: ChainId,
@@ -112,8 +114,8 @@ pub fn lock_stake(
     builder.lock(owner.address(), amount).fee(fee).build(owner.address())
 }
 
-/// Builds a payment that starts to unlock `amount` of the stake of `owner`. `coins` are the
-/// spendable coins and the stake of `owner`. Spendable coins pay the fee. If the spent stake is
+/// Builds a transaction that starts to unlock `amount` of the stake of `owner`. `coins` are the
+/// spendable UTXOs and the stake of `owner`. Spendable UTXOs pay the fee. If the spent stake is
 /// worth more than `amount`, the rest is staked again.
 pub fn unlock_stake(
     chain: ChainId,
@@ -139,7 +141,7 @@ pub fn unlock_stake(
     builder.fee(fee).build(owner.address())
 }
 
-/// Builds a payment step by step.
+/// Builds a transaction step by step.
 #[derive(Clone, Debug)]
 pub struct PaymentBuilder<'a> {
     chain: ChainId,
@@ -156,12 +158,12 @@ struct SpentCoin<'a> {
 }
 
 impl<'a> PaymentBuilder<'a> {
-    /// Starts an empty payment on `chain`.
+    /// Starts an empty transaction on `chain`.
     pub const fn new(chain: ChainId) -> Self {
         Self { chain, coins: Vec::new(), outputs: Vec::new(), fee: Amount::ZERO }
     }
 
-    /// Spends a coin. `owner` is the secret key of its owner.
+    /// Spends a UTXO. `owner` is the secret key of its owner.
     #[must_use]
     pub fn spend(mut self, outpoint: OutPoint, coin: Coin, owner: &'a SecretKey) -> Self {
         self.coins.push(SpentCoin { outpoint, coin, owner });
@@ -175,17 +177,17 @@ impl<'a> PaymentBuilder<'a> {
         self
     }
 
-    /// Adds an output that locks `amount` as stake. All spent coins must belong to `owner`.
+    /// Adds an output that locks `amount` as stake. All spent outputs must belong to `owner`.
     #[must_use]
     pub fn lock(mut self, owner: Address, amount: Amount) -> Self {
         self.outputs.push(Output::stake(amount, owner));
         self
     }
 
-    /// Adds an output that starts to unlock `amount` of the spent stake. All spent coins must
+    /// Adds an output that starts to unlock `amount` of the spent stake. All spent outputs must
     /// belong to `owner`.
     ///
-    /// The rest of the spent stake must be locked again, and other coins must pay the fee.
+    /// The rest of the spent stake must be locked again, and other UTXOs must pay the fee.
     #[must_use]
     pub fn unlock(mut self, owner: Address, amount: Amount) -> Self {
         self.outputs.push(Output::unbonding(amount, owner));
@@ -199,8 +201,8 @@ impl<'a> PaymentBuilder<'a> {
         self
     }
 
-    /// Builds and signs the payment. If the coins are worth more than the outputs and the fee, the
-    /// difference is paid to the address `change`.
+    /// Builds and signs the transaction. If the UTXOs are worth more than the outputs and the fee,
+    /// the difference is paid to the address `change`.
     pub fn build(mut self, change: Address) -> Result<Tx, PaymentError> {
         let available =
             Amount::checked_sum(self.coins.iter().map(|spent| spent.coin.output.amount));
@@ -270,7 +272,7 @@ mod tests {
         tx.outputs.iter().map(|output| output.amount.0).collect()
     }
 
-    /// Starts a payment that spends a coin of user 1, which is worth 100.
+    /// Starts a transaction that spends a UTXO of user 1, which is worth 100.
     fn spend_first_coin(state: &State, owner: &'static SecretKey) -> PaymentBuilder<'static> {
         let (outpoint, coin) = coin(state, 1, 0);
         PaymentBuilder::new(chain().0.chain).spend(outpoint, coin, owner)

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Amount, ChainId, Height};
 
-/// The bytes that a block needs for everything but payments and evidence: its header, its coinbase,
-/// and lengths.
+/// The bytes that a block needs for everything but transactions and evidence: its header, its
+/// coinbase, and lengths.
 pub(crate) const BLOCK_OVERHEAD: usize = 512;
 
 /// The ledger parameters in a genesis.
@@ -20,8 +20,8 @@ pub struct LedgerParams {
     pub maturity: u64,
     /// The longest encoding of a block, in bytes, without its certificate.
     pub block_bytes_max: u32,
-    /// The lowest fee with which the mempool accepts a payment. Blocks may contain payments with
-    /// lower fees.
+    /// The lowest fee with which the mempool accepts a transaction. Blocks may contain transactions
+    /// with lower fees.
     pub fee_min: Amount,
 }
 
@@ -61,10 +61,10 @@ impl StakeRules {
 }
 
 impl Rules {
-    /// Returns the space for payments and evidence in a block, in bytes.
+    /// Returns the space for transactions and evidence in a block, in bytes.
     ///
-    /// Everything that accepts payments or fills blocks uses this limit, so that no payment is
-    /// accepted that no block can include.
+    /// Everything that accepts transactions or fills blocks uses this limit, so that no transaction
+    /// is accepted that no block can include.
     pub const fn payload_bytes_max(&self) -> usize {
         (self.params.block_bytes_max as usize).saturating_sub(BLOCK_OVERHEAD)
     }

@@ -11,7 +11,7 @@ static SIGNED: AtomicU64 = AtomicU64::new(0);
 pub struct SignatureCount {
     /// Signatures created.
     pub made: u64,
-    /// Signatures verified, one by one or in a batch. A payment that is known to be signed is
+    /// Signatures verified, one by one or in a batch. A transaction that is known to be signed is
     /// not verified again.
     pub checked: u64,
 }

@@ -6,7 +6,7 @@
 //! after each of the last blocks are kept in tables. States share the tables, and only a block that
 //! changes a stake copies a table. With ten thousand stakes a copy takes a third of a megabyte.
 //!
-//! Slashed coins stay in the set of coins, because an owner can have any number of them. They are
+//! Slashed outputs stay in the UTXO set, because an owner can have any number of them. They are
 //! recognised by their owner and the heights at which that owner was slashed, and lookups skip
 //! them.
 
@@ -28,13 +28,13 @@ use crate::{Address, Amount, Coin, Height, OutPoint, Output, OutputKind, StakeRu
 /// The stake of each address that has any.
 type StakeTable = BTreeMap<Address, Amount>;
 
-/// The heights at which each address was slashed. All of them are needed: an unbonding coin that
+/// The heights at which each address was slashed. All of them are needed: an unbonding UTXO that
 /// was slashed at the first height may mature before the second, and then only the first height
-/// shows that the coin was slashed.
+/// shows that the UTXO was slashed.
 type SlashHeights = BTreeMap<Address, Vec<Height>>;
 
-/// The staked and unbonding coins by owner, with those that were slashed. Evidence against an owner
-/// is checked with them, so that it costs no search among all coins.
+/// The staked and unbonding UTXOs by owner, with those that were slashed. Evidence against an owner
+/// is checked with them, so that it costs no search among all UTXOs.
 type LockedCoins = BTreeSet<(Address, OutPoint)>;
 
 /// A stake that was slashed.
@@ -42,9 +42,9 @@ type LockedCoins = BTreeSet<(Address, OutPoint)>;
 pub struct SlashedStake {
     /// The owner's address.
     pub owner: Address,
-    /// The slashed amount: all staked and unbonding coins of the owner.
+    /// The slashed amount: all staked and unbonding UTXOs of the owner.
     pub amount: Amount,
-    /// The number of slashed coins.
+    /// The number of slashed UTXOs.
     pub coins: u64,
 }
 
@@ -58,7 +58,7 @@ pub(crate) struct Stakes {
     tables: Vec<Arc<StakeTable>>,
     /// The heights at which each address was slashed, in ascending order.
     slash_heights: Arc<SlashHeights>,
-    /// The number of slashed coins that are still in the set of coins.
+    /// The number of slashed outputs that are still in the UTXO set.
     slashed_coins: u64,
     locked: Arc<LockedCoins>,
 }
@@ -128,7 +128,7 @@ impl Stakes {
         self.newest().iter().map(|(owner, amount)| (*owner, *amount))
     }
 
-    /// Returns the number of slashed coins that are still in the set of coins.
+    /// Returns the number of slashed outputs that are still in the UTXO set.
     pub(crate) const fn slashed_coins(&self) -> u64 {
         self.slashed_coins
     }
@@ -138,7 +138,7 @@ impl Stakes {
         self.slash_heights.get(owner)?.last().copied()
     }
 
-    /// Returns whether a coin in the set was slashed.
+    /// Returns whether a UTXO in the set was slashed.
     pub(crate) fn is_slashed(&self, coin: &Coin) -> bool {
         if coin.output.kind == OutputKind::Plain {
             return false;
@@ -147,7 +147,7 @@ impl Stakes {
         heights.iter().any(|&height| coin.height <= height && self.is_slashable(coin, height))
     }
 
-    /// Returns whether slashing the coin's owner at `height` includes this coin.
+    /// Returns whether slashing the UTXO's owner at `height` includes this UTXO.
     pub(crate) const fn is_slashable(&self, coin: &Coin, height: Height) -> bool {
         match coin.output.kind {
             OutputKind::Plain => false,
@@ -237,20 +237,20 @@ pub(crate) struct StakesEdit {
 }
 
 impl StakesEdit {
-    /// Returns the staked and unbonding coins of an owner, with those that were slashed.
+    /// Returns the staked and unbonding UTXOs of an owner, with those that were slashed.
     pub(crate) fn locked_by(&self, owner: Address) -> impl Iterator<Item = &OutPoint> + '_ {
         let coins = self.locked.range((owner, OutPoint::default())..);
         coins.take_while(move |(other, _)| *other == owner).map(|(_, outpoint)| outpoint)
     }
 
-    /// Adds a staked or unbonding coin to the index by owner.
+    /// Adds a staked or unbonding UTXO to the index by owner.
     pub(crate) fn insert_locked(&mut self, outpoint: OutPoint, output: &Output) {
         if output.kind != OutputKind::Plain {
             Arc::make_mut(&mut self.locked).insert((output.to, outpoint));
         }
     }
 
-    /// Removes a staked or unbonding coin from the index by owner.
+    /// Removes a staked or unbonding UTXO from the index by owner.
     pub(crate) fn remove_locked(&mut self, outpoint: OutPoint, output: &Output) {
         if output.kind != OutputKind::Plain {
             Arc::make_mut(&mut self.locked).remove(&(output.to, outpoint));
@@ -266,7 +266,7 @@ impl StakesEdit {
         }
     }
 
-    /// Subtracts a spent coin, if it is stake.
+    /// Subtracts a spent output, if it is stake.
     pub(crate) fn unlock(&mut self, outpoint: OutPoint, output: &Output) {
         self.remove_locked(outpoint, output);
         if output.kind == OutputKind::Stake {

@@ -1,7 +1,7 @@
-//! The ledger state after a block: the set of coins (unspent outputs), the supply and the stakes.
+//! The ledger state after a block: the UTXO set, the supply and the stakes.
 //!
 //! States share their common data. The states after many blocks, or the same state in thousands of
-//! simulated peers, therefore need little more memory than one state.
+//! simulated nodes, therefore need little more memory than one state.
 
 mod slashing;
 mod snapshot;
@@ -24,20 +24,20 @@ use crate::{
     OutPoint, Output, OutputKind, Rules, SlashedStake, VersionedGenesis,
 };
 
-/// A coin: an unspent transaction output.
+/// An unspent transaction output (UTXO).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coin {
     /// The amount and the owner.
     pub output: Output,
-    /// The height of the block that created the coin.
+    /// The height of the block that created the UTXO.
     pub height: Height,
-    /// Whether a coinbase created the coin, which must then mature before it can be spent. False
-    /// for coins of the genesis.
+    /// Whether a coinbase created the UTXO, which must then mature before it can be spent. False
+    /// for UTXOs of the genesis.
     pub coinbase: bool,
 }
 
 impl Coin {
-    /// Returns the first height at which the coin can be spent.
+    /// Returns the first height at which the UTXO can be spent.
     pub fn spendable_from(&self, rules: &Rules) -> Height {
         let unbonding = rules.stake.filter(|_| self.output.kind == OutputKind::Unbonding);
         let wait = if self.coinbase {
@@ -53,7 +53,7 @@ impl Coin {
 /// state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undo {
-    /// The coins that the block spent, in the order of its inputs.
+    /// The UTXOs that the block spent, in the order of its inputs.
     pub spent: Vec<(OutPoint, Coin)>,
     /// The stakes that the block slashed, in the order of its evidence.
     pub losses: Vec<SlashedStake>,
@@ -63,8 +63,8 @@ pub struct Undo {
 }
 
 impl Wire for Undo {
-    /// The undo data of a block is shorter than the longest block: a spent coin takes at most 75
-    /// bytes and a dropped stake entry 30, whereas the input that spent the coin or changed the
+    /// The undo data of a block is shorter than the longest block: a spent output takes at most 75
+    /// bytes and a dropped stake entry 30, whereas the input that spent the UTXO or changed the
     /// stake takes at least 132 bytes of a block.
     const BYTES_MAX: usize = BLOCK_BYTES_MAX;
 
@@ -78,7 +78,7 @@ impl Wire for Undo {
 pub enum Signatures {
     /// Verify them, in batches.
     Check,
-    /// Skip them, because this peer has verified the block before.
+    /// Skip them, because this node has verified the block before.
     Trust,
 }
 
@@ -134,31 +134,31 @@ impl State {
         self.height
     }
 
-    /// Returns the sum of all coins.
+    /// Returns the sum of all UTXOs.
     pub const fn supply(&self) -> Amount {
         self.supply
     }
 
-    /// Returns the coin at `outpoint`, if it exists and is neither spent nor slashed.
+    /// Returns the UTXO at `outpoint`, if it exists and is neither spent nor slashed.
     ///
     /// # Panics
     ///
-    /// If the coin is on disk and has to be loaded first ([`is_loaded`](Self::is_loaded)).
+    /// If the UTXO is on disk and has to be loaded first ([`is_loaded`](Self::is_loaded)).
     pub fn coin(&self, outpoint: &OutPoint) -> Option<Coin> {
         self.coins.get(outpoint).copied().filter(|coin| !self.is_slashed(coin))
     }
 
-    /// Like [`coin`](Self::coin), but returns `None` if the coin has to be loaded first.
+    /// Like [`coin`](Self::coin), but returns `None` if the UTXO has to be loaded first.
     pub(crate) fn find_coin(&self, outpoint: &OutPoint) -> Option<Option<Coin>> {
         self.coins.find(outpoint).map(|coin| coin.copied().filter(|coin| !self.is_slashed(coin)))
     }
 
-    /// Returns the number of coins.
+    /// Returns the number of UTXOs.
     pub fn coin_count(&self) -> usize {
         self.coins.len() - self.stakes.as_ref().map_or(0, |stakes| stakes.slashed_coins() as usize)
     }
 
-    /// Returns whether both states share the data of their coins and stakes, so that they are
+    /// Returns whether both states share the data of their UTXOs and stakes, so that they are
     /// equal. Equal states may not.
     pub fn shares_coins(&self, other: &Self) -> bool {
         let stakes =
@@ -166,24 +166,24 @@ impl State {
         self.coins.shares_data(&other.coins) && stakes.0 == stakes.1
     }
 
-    /// Returns all coins of `owner` that are in memory, sorted by outpoint. Takes time in
-    /// proportion to their number, and to the number of coins that have changed since the last
+    /// Returns all UTXOs of `owner` that are in memory, sorted by outpoint. Takes time in
+    /// proportion to their number, and to the number of UTXOs that have changed since the last
     /// call.
     pub fn coins_of(&self, owner: &Address) -> Vec<(OutPoint, Coin)> {
         self.sorted(self.coins.iter_of(owner))
     }
 
-    /// Returns all coins that are in memory, sorted by outpoint.
+    /// Returns all UTXOs that are in memory, sorted by outpoint.
     pub fn coins(&self) -> Vec<(OutPoint, Coin)> {
         self.sorted(self.coins.iter())
     }
 
-    /// Returns all coins that are in memory, in an order that may depend on the platform.
+    /// Returns all UTXOs that are in memory, in an order that may depend on the platform.
     pub fn unsorted_coins(&self) -> impl Iterator<Item = (&OutPoint, &Coin)> {
         self.coins.iter().filter(|(_, coin)| !self.is_slashed(coin))
     }
 
-    /// Adds up all coins in memory. If none are on disk, the result differs from
+    /// Adds up all UTXOs in memory. If none are on disk, the result differs from
     /// [`supply`](State::supply) only if there is a bug.
     pub fn audit(&self) -> Amount {
         let amounts = self.unsorted_coins().map(|(_, coin)| coin.output.amount);
@@ -245,7 +245,7 @@ impl State {
             coins.insert(outpoint, Coin { output, height: block.height(), coinbase: true });
         }
         let coins = coins.finish();
-        // Slashing comes last, so that it includes stake that a payment in this block locks or
+        // Slashing comes last, so that it includes stake that a transaction in this block locks or
         // unlocks.
         let losses = self.slashed_by(rules, &coins, stakes.as_ref(), block)?;
         let supply = self.supply_after(rules, block, fees, &losses)?;
@@ -277,7 +277,7 @@ impl State {
                 supply = supply.checked_sub(output.amount).expect("outputs are part of the supply");
                 assert!(
                     !coins.is_spent(&outpoint),
-                    "the payment that spent this output must be undone first"
+                    "the transaction that spent this output must be undone first"
                 );
                 coins.remove(&outpoint);
                 stakes.iter_mut().for_each(|stakes| stakes.remove_locked(outpoint, &output));
@@ -286,7 +286,7 @@ impl State {
             for (outpoint, coin) in &undo.spent[start..end] {
                 supply = supply
                     .checked_add(coin.output.amount)
-                    .expect("the coin was part of the previous supply");
+                    .expect("the UTXO was part of the previous supply");
                 coins.insert(*outpoint, *coin);
                 stakes.iter_mut().for_each(|stakes| stakes.insert_locked(*outpoint, &coin.output));
             }
@@ -385,7 +385,7 @@ impl fmt::Debug for State {
 }
 
 impl PartialEq for State {
-    /// Compares all coins in memory, which takes time in proportion to their number.
+    /// Compares all UTXOs in memory, which takes time in proportion to their number.
     fn eq(&self, other: &Self) -> bool {
         let is_same_tip = self.tip == other.tip && self.height == other.height;
         is_same_tip
@@ -397,7 +397,8 @@ impl PartialEq for State {
 
 impl Eq for State {}
 
-/// The coins after some of a block's payments. It hides coins that were slashed before the block.
+/// The UTXOs after some of a block's transactions. It hides UTXOs that were slashed before the
+/// block.
 struct PartialBlockView<'a> {
     coins: &'a CoinsEdit,
     state: &'a State,
@@ -432,7 +433,7 @@ fn check_coinbase(rules: &Rules, block: &Block) -> Result<(), BlockError> {
     }
 }
 
-/// Returns the number of coins that a block creates and spends.
+/// Returns the number of UTXOs that a block creates and spends.
 fn count_changes(block: &Block) -> usize {
     let moved = block.payments().iter().map(|tx| tx.inputs.len() + tx.outputs.len());
     block.coinbase().outputs.len() + moved.sum::<usize>()

@@ -22,7 +22,7 @@ pub(crate) fn address(user: u8) -> Address {
     key(user).address()
 }
 
-/// A proof-of-work chain on which four users own 1,000 units each, in ten coins. Blocks pay 50
+/// A proof-of-work chain on which four users own 1,000 units each, in ten UTXOs. Blocks pay 50
 /// units.
 pub(crate) fn genesis() -> Genesis {
     let balance = |user: u8| {
@@ -113,12 +113,12 @@ pub(crate) fn chain() -> (Rules, State) {
     (genesis.rules(), State::genesis(&genesis))
 }
 
-/// A coin of `user`, by its index among that user's coins.
+/// A UTXO of `user`, by its index among that user's UTXOs.
 pub(crate) fn coin(state: &State, user: u8, index: usize) -> (OutPoint, Coin) {
     state.coins_of(&address(user))[index]
 }
 
-/// A signed payment of `amount` to `to` that spends `coin`, which belongs to `user`. The change
+/// A signed transaction of `amount` to `to` that spends `coin`, which belongs to `user`. The change
 /// goes back to `user`.
 pub(crate) fn pay(
     rules: &Rules,
@@ -137,13 +137,13 @@ pub(crate) fn pay(
         .expect("the coin is large enough")
 }
 
-/// The coin that output `index` of `tx` creates in a block at `height`.
+/// The UTXO that output `index` of `tx` creates in a block at `height`.
 pub(crate) fn created_coin(tx: &Tx, index: usize, height: u64) -> (OutPoint, Coin) {
     let (outpoint, output) = tx.created_outputs().nth(index).expect("the payment has this output");
     (outpoint, Coin { output, height: Height(height), coinbase: false })
 }
 
-/// The payment with all inputs signed by `user`. It need not be valid.
+/// The transaction with all inputs signed by `user`. It need not be valid.
 pub(crate) fn signed(mut payment: Payment, user: u8) -> Tx {
     for input in &mut payment.inputs {
         input.key = key(user).public();
@@ -155,7 +155,8 @@ pub(crate) fn signed(mut payment: Payment, user: u8) -> Tx {
     Tx::from(payment)
 }
 
-/// A payment that spends these coins and has these outputs, signed by `user`. It need not be valid.
+/// A transaction that spends these UTXOs and has these outputs, signed by `user`. It need not be
+/// valid.
 pub(crate) fn payment(rules: &Rules, user: u8, coins: &[OutPoint], outputs: &[Output]) -> Tx {
     let inputs = coins.iter().map(|&coin| TxInput { coin, ..TxInput::default() }).collect();
     signed(Payment { chain: rules.chain, inputs, outputs: outputs.to_vec() }, user)
@@ -166,7 +167,7 @@ pub(crate) fn output(to: u8, amount: u64) -> Output {
     Output::plain(Amount(amount), address(to))
 }
 
-/// A block on `parent` with these payments. Its coinbase pays `reward` to `producer`, or has no
+/// A block on `parent` with these transactions. Its coinbase pays `reward` to `producer`, or has no
 /// outputs if `reward` is zero.
 pub(crate) fn block(
     rules: &Rules,
@@ -205,7 +206,7 @@ pub(crate) fn state_after(rules: &Rules, parent: &State, block: &Block) -> State
     parent.connect(rules, block, Signatures::Check).expect("the block is valid").0
 }
 
-/// The state after `count` blocks by `producer` without payments.
+/// The state after `count` blocks by `producer` without transactions.
 pub(crate) fn mine_empty_blocks(
     rules: &Rules,
     parent: &State,

@@ -151,7 +151,7 @@ mod protocol;
 pub mod registry;
 mod reject;
 mod rng;
-#[doc(hidden)] // For the two hosts only.
+#[doc(hidden)] // For the two backends only.
 pub mod shaping;
 pub mod text;
 mod time;

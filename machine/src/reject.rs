@@ -112,8 +112,8 @@ pub enum Reject {
 impl Reject {
     /// Whether only a faulty or malicious peer causes this.
     ///
-    /// The other mistakes also happen between honest peers, for example when a payment arrives
-    /// after a block that confirms a conflicting payment, or when a sender's clock is slightly
+    /// The other mistakes also happen between honest peers, for example when a transaction arrives
+    /// after a block that confirms a conflicting transaction, or when a sender's clock is slightly
     /// fast.
     pub const fn is_fault(self) -> bool {
         !matches!(

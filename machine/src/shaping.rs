@@ -1,4 +1,4 @@
-//! What injected jitter and packet loss add to the time of a transmission. Both hosts use these
+//! What injected jitter and packet loss add to the time of a transmission. Both backends use these
 //! functions, so that such a fault means the same in both.
 
 use core::time::Duration;

@@ -1,4 +1,4 @@
-//! Attacks of a dishonest peer that go beyond changing its honest messages: once a second it sends
+//! Attacks of a Byzantine node that go beyond changing its honest messages: once a second it sends
 //! false evidence, or mints blocks on all branches or grinds the lottery.
 
 use alloc::boxed::Box;
@@ -15,7 +15,7 @@ use crate::{Behaviour, ChainNode, Message, Peer, Timer};
 /// The time between two attacks. Proof of stake holds a draw each second, and a minter takes part
 /// in every draw.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The peer's own replica receives its dishonest blocks as if from this sender. No neighbour has
+/// The peer's own replica receives its malicious blocks as if from this sender. No neighbour has
 /// this id.
 const SELF: PeerId = PeerId(u32::MAX);
 

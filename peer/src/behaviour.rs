@@ -1,4 +1,4 @@
-//! [`Behaviour`]: how a dishonest peer changes the messages that an honest one would send.
+//! [`Behaviour`]: how a Byzantine node changes the messages that an honest one would send.
 //!
 //! The peer itself works honestly, so that it can return to honest behaviour at any time. Only its
 //! messages are changed, dropped or repeated. These are Byzantine faults (Lamport, Shostak and
@@ -16,23 +16,23 @@ use synod_machine::{Bytes, Effect, Out};
 
 use crate::{Item, Message, Peer, relay};
 
-/// Whether a peer is honest, or else how it misbehaves.
+/// Whether a node is honest, or else how it misbehaves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Behaviour {
     /// Once a second, sends its neighbours false evidence of offences
     /// ([`forge_evidence`](synod_consensus::adversary::forge_evidence)).
     Accuse,
-    /// Corrupts the blocks and payments that it forwards: blocks get a wrong Merkle root, and
-    /// payments lose their signatures.
+    /// Corrupts the blocks and transactions that it forwards: blocks get a wrong Merkle root, and
+    /// transactions lose their signatures.
     Corrupt,
-    /// Answers no requests for headers, blocks or payments.
+    /// Answers no requests for headers, blocks or transactions.
     Deny,
     /// Announces a tip that does not exist, with the maximum possible work.
     Exaggerate,
     /// Tries many variants of each block that it mints, and publishes the one after which it wins
     /// again first ([`GrindingMinter`](synod_consensus::adversary::GrindingMinter)).
     Grind,
-    /// Forwards neither blocks nor payments: a free rider.
+    /// Forwards neither blocks nor transactions: a free rider.
     Hoard,
     /// Follows the protocol.
     #[default]
@@ -48,11 +48,11 @@ pub enum Behaviour {
     /// others the most ([`SelfishMining`](synod_consensus::adversary::SelfishMining)). Honest on
     /// chains without proof of work.
     ///
-    /// Which blocks are secret is not stored on disk. After a restart the peer publishes all blocks
+    /// Which blocks are secret is not stored on disk. After a restart the node publishes all blocks
     /// that it has, and withholds only new ones.
     Selfish,
-    /// Keeps its place in the overlays' tables, but answers searches with nothing, forwards no
-    /// queries, and forges the provider records that it passes on.
+    /// Keeps its place in the overlays' routing tables, but answers searches with nothing, forwards
+    /// no queries, and forges the provider records that it passes on.
     Sabotage,
 }
 
@@ -60,7 +60,7 @@ pub enum Behaviour {
 const REPEATS: usize = 3;
 
 impl Behaviour {
-    /// Whether the peer sends additional, dishonest messages once a second.
+    /// Whether the peer sends additional, malicious messages once a second.
     pub(crate) const fn has_periodic_attacks(self) -> bool {
         match self {
             Self::Accuse | Self::Grind | Self::MultiMint => true,

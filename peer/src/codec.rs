@@ -23,7 +23,7 @@ pub fn decode_message(bytes: &[u8]) -> Result<Message<Contact>, WireError> {
     wire::decode(bytes)
 }
 
-/// Decodes a payment.
+/// Decodes a transaction.
 #[inline(never)]
 pub fn decode_payment(bytes: &[u8]) -> Result<Tx, WireError> {
     wire::decode(bytes)

@@ -1,4 +1,4 @@
-//! [`GossipRouter`]: spreads blocks and payments by one of the unstructured gossip protocols of
+//! [`GossipRouter`]: spreads blocks and transactions by one of the unstructured gossip protocols of
 //! `dht`, or leaves gossip to the host.
 //!
 //! This makes no difference to the replica. An item that it publishes becomes a command to the
@@ -31,17 +31,17 @@ pub enum GossipParams {
     Rumour(rumour::Params),
 }
 
-/// A block or a payment, in the form in which gossip routers send it.
+/// A block or a transaction, in the form in which gossip routers send it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Item {
     /// A block.
     Block(Block),
-    /// A payment.
+    /// A transaction.
     Payment(Tx),
 }
 
 impl Wire for Item {
-    // One byte for the variant. A payment is never larger than a block.
+    // One byte for the variant. A transaction is never larger than a block.
     const BYTES_MAX: usize = 1 + Block::BYTES_MAX;
 
     fn kind(&self) -> &'static str {
@@ -86,8 +86,8 @@ impl From<Item> for synod_consensus::GossipItem {
     }
 }
 
-/// The kind of a gossip message. Blocks and payments have different kinds, so that their traffic is
-/// counted separately.
+/// The kind of a gossip message. Blocks and transactions have different kinds, so that their
+/// traffic is counted separately.
 pub(crate) fn kind(message: &gossip::Message<Item>) -> &'static str {
     match message {
         gossip::Message::Cast { item, .. } | gossip::Message::Push(item) => match item {
@@ -106,7 +106,7 @@ pub(crate) fn kind(message: &gossip::Message<Item>) -> &'static str {
     }
 }
 
-/// The part of a peer that spreads blocks and payments.
+/// The part of a peer that spreads blocks and transactions.
 #[derive(Debug)]
 pub enum GossipRouter {
     /// Flooding: each item goes to all neighbours.
@@ -262,7 +262,7 @@ where
     arrived
 }
 
-/// A gossip protocol that spreads blocks and payments.
+/// A gossip protocol that spreads blocks and transactions.
 pub(crate) trait GossipProtocol:
     Protocol<
         Message = gossip::Message<Item>,

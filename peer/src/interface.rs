@@ -31,7 +31,7 @@ pub enum Message<N = Node> {
 /// A timer of a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// The next attack of a dishonest peer.
+    /// The next attack of a Byzantine node.
     Deceit,
     /// Of content routing.
     Discovery(content_routing::Timer),
@@ -81,7 +81,7 @@ pub enum Record {
 }
 
 impl<N> Message<N> {
-    /// The block or payment, if this message gossips one.
+    /// The block or transaction, if this message gossips one.
     pub const fn item(&self) -> Option<&Item> {
         use synod_dht::gossip::Message::{Cast, Push};
         if let Self::Gossip(Cast { item, .. } | Push(item)) = self { Some(item) } else { None }
@@ -99,7 +99,7 @@ impl<N> Message<N> {
 }
 
 impl Message {
-    /// All payments, ids of payments and certificates in the message.
+    /// All transactions, ids of transactions and certificates in the message.
     #[doc(hidden)]
     pub fn payload(&self) -> Payload {
         match self {
@@ -117,7 +117,7 @@ impl Message {
         let bundling = chain.bundling();
         let are_payments_gossiped = chain.payment_route() == PaymentRoute::Gossip;
         let len = bundling.weigh(self.encoded_len(), || match self {
-            // These ids do not say what they name, but nearly all items are then payments.
+            // These ids do not say what they name, but nearly all items are then transactions.
             Self::Gossip(IHave(ids) | IWant(ids) | Known(ids)) if are_payments_gossiped => {
                 Payload::of_ids(ids.len())
             }

@@ -4,7 +4,7 @@
 //!
 //! - the [`ChainNode`] stores the chain, either all of it or its headers only,
 //! - [`Neighbours`] decides which peers to connect to,
-//! - a router spreads blocks and payments by some kind of [`Gossip`],
+//! - a router spreads blocks and transactions by some kind of [`Gossip`],
 //! - the [`relay`], which is optional, announces blocks instead of pushing them,
 //! - [`ContentRouting`], which is optional, takes part in overlays that find and serve content.
 //!
@@ -163,17 +163,17 @@ impl Peer {
         &self.chain_side().node
     }
 
-    /// The replica of a full peer.
+    /// The replica of a full node.
     ///
     /// # Panics
     ///
     /// If the peer is light or has no chain. Where that is possible, use
     /// [`full_replica`](Self::full_replica).
     pub const fn replica(&self) -> &Replica {
-        self.full_replica().expect("only a full peer has a replica")
+        self.full_replica().expect("only a full node has a replica")
     }
 
-    /// The replica, if this is a full peer.
+    /// The replica, if this is a full node.
     pub const fn full_replica(&self) -> Option<&Replica> {
         let Some(chain) = &self.chain else { return None };
         match &chain.node {

@@ -1,4 +1,5 @@
-//! What can be seen of a peer from outside: its connections, messages, blocks, payments and timers.
+//! What can be seen of a peer from outside: its connections, messages, blocks, transactions and
+//! timers.
 //!
 //! Real nodes and the simulator describe their peers by the same [`Observation`]s, so that one page
 //! shows both. `docs/how-to/use-the-http-api.md` has their JSON.
@@ -19,8 +20,8 @@ use synod_machine::{Bytes, Effect, Wire};
 
 use crate::{Event, Item, Message, Peer, Record, Timer};
 
-/// The first bytes of the id of a block or payment, or of a key. They are enough to tell those of
-/// one network apart.
+/// The first bytes of the id of a block or transaction, or of a key. They are enough to tell those
+/// of one network apart.
 pub type ShortId = Bytes<8>;
 
 /// Shortens an id.
@@ -47,15 +48,16 @@ pub struct Observed<N, W = Observation<N>> {
 pub enum Observation<N> {
     /// The node has stored a block, which it has made or received.
     Block(BlockFacts),
-    /// The node has refused the payment `seen`, because the payment `kept` spends the same coin.
+    /// The node has refused the transaction `seen`, because the transaction `kept` spends the same
+    /// UTXO.
     Conflict { kept: ShortId, seen: ShortId },
     /// The connection to another node has opened or closed.
     Connection { peer: N, up: bool },
     /// The faults of the node have changed: the nodes that it is `cut` from, and the delay and loss
     /// of what it sends. `links` has the nodes to which these differ.
     Fault { cut: Vec<N>, delay_ms: u64, loss: f64, links: Vec<(N, u64, f64)> },
-    /// The node has accepted a payment: from a user if it was `submitted`, and else from another
-    /// node.
+    /// The node has accepted a transaction: from a user if it was `submitted`, and else from
+    /// another node.
     Payment { id: ShortId, submitted: bool },
     /// A message has arrived.
     Receive {
@@ -93,7 +95,7 @@ pub struct BlockFacts {
     pub bytes: usize,
     /// The address that gets its reward.
     pub miner: Option<Address>,
-    /// Its payments.
+    /// Its transactions.
     pub payments: Vec<ShortId>,
     /// Why it is valid.
     pub seal: SealFacts,
@@ -119,7 +121,7 @@ pub enum SealFacts {
 pub struct MessageFacts {
     /// Its kind, as in metrics.
     pub kind: Cow<'static, str>,
-    /// The block or payment that it carries or votes for, or the key that it looks up.
+    /// The block or transaction that it carries or votes for, or the key that it looks up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub about: Option<ShortId>,
 }
@@ -276,7 +278,7 @@ impl MessageFacts {
         Self { kind: message.kind().into(), about: about.map(short_id) }
     }
 
-    /// Describes a message that gossips a block or payment.
+    /// Describes a message that gossips a block or transaction.
     pub fn of_item(item: &Item) -> Self {
         let (kind, id) = match item {
             Item::Block(block) => ("push_block", block.id().0),
@@ -304,7 +306,7 @@ impl MessageFacts {
             || engine::all().any(|about| about.votes.contains(&&*self.kind))
     }
 
-    /// Whether it carries a single payment.
+    /// Whether it carries a single transaction.
     pub fn is_payment(&self) -> bool {
         matches!(&*self.kind, "push_payment" | "request")
     }

@@ -23,7 +23,7 @@ pub struct Parts {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ChainParts {
-    /// How blocks and payments spread.
+    /// How blocks and transactions spread.
     pub gossip: Gossip,
     /// The parameters of the chain node.
     pub keeper: ChainNodeParams,
@@ -42,7 +42,7 @@ impl ChainParts {
     }
 }
 
-/// How blocks and payments spread.
+/// How blocks and transactions spread.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Gossip {

@@ -27,7 +27,7 @@ impl Parent<ContentRouting> for Peer {
 }
 
 impl Parent<Light> for Peer {
-    /// The same as for a replica, so that a light peer can start from the disk of a full one, and
+    /// The same as for a replica, so that a light client can start from the disk of a full one, and
     /// the other way round.
     const KEYSPACE: u8 = <Self as Parent<Replica>>::KEYSPACE;
 

@@ -24,11 +24,11 @@ pub enum Message {
     Announce(BlockId),
     /// A whole block.
     Block(Block, Padding),
-    /// A block without its payments.
+    /// A block without its transactions.
     Compact(Box<CompactBlock>, Padding),
     /// Requests a whole block.
     GetBlock(BlockId),
-    /// Requests the payments at these positions of a block, in ascending order.
+    /// Requests the transactions at these positions of a block, in ascending order.
     GetPayments(BlockId, Vec<u32>),
     /// The sender has the block with this header.
     Header(SharedHeader),
@@ -38,7 +38,7 @@ pub enum Message {
     Download(Block, Padding),
 }
 
-/// A block whose payments the receiver takes from its mempool.
+/// A block whose transactions the receiver takes from its mempool.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CompactBlock {
     header: SharedHeader,
@@ -47,11 +47,11 @@ pub struct CompactBlock {
     payments: Vec<ShortId>,
 }
 
-/// The beginning of a payment's id. If two payments share it, the block's Merkle root shows the
-/// mistake.
+/// The beginning of a transaction's id. If two transactions share it, the block's Merkle root shows
+/// the mistake.
 type ShortId = [u8; 6];
 
-/// This many zero bytes, which stand for payments that are not simulated.
+/// This many zero bytes, which stand for transactions that are not simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Padding(pub usize);
 
@@ -64,7 +64,7 @@ pub(crate) struct Relay {
     offered: VecDeque<Block>,
     /// The last blocks that this peer has requested or received.
     known: VecDeque<BlockId>,
-    /// Compact blocks that wait for payments, each with the payments that the mempool had.
+    /// Compact blocks that wait for transactions, each with the transactions that the mempool had.
     incomplete: VecDeque<(CompactBlock, Vec<Option<Tx>>)>,
 }
 
@@ -167,7 +167,7 @@ impl Relay {
         None
     }
 
-    /// Builds a block from its payments, or requests what is missing.
+    /// Builds a block from its transactions, or requests what is missing.
     fn complete(
         &mut self,
         from: PeerId,
@@ -246,7 +246,7 @@ fn remember<T>(recent: &mut VecDeque<T>, value: T) {
 /// The number of recent blocks that a relay remembers. A neighbour that is further behind catches
 /// up with the replica.
 const BLOCKS_MAX: usize = 16;
-/// The size of the payments that padding stands for: Bitcoin's mean of 2015.
+/// The size of the transactions that padding stands for: Bitcoin's mean of 2015.
 const PADDING_PAYMENT_BYTES: usize = 500;
 
 impl CompactBlock {
@@ -260,7 +260,7 @@ impl CompactBlock {
         }
     }
 
-    /// The block's payments, as far as a replica's mempool has them.
+    /// The block's transactions, as far as a replica's mempool has them.
     fn payments_in(&self, replica: &Replica) -> Vec<Option<Tx>> {
         let pooled: BTreeMap<ShortId, &Tx> =
             replica.mempool().iter().map(|tx| (short_id(tx), tx)).collect();
@@ -287,7 +287,7 @@ impl Message {
         }
     }
 
-    /// The payments and certificates in the message.
+    /// The transactions and certificates in the message.
     pub(crate) fn payload(&self) -> Payload {
         match self {
             Self::Block(block, _) | Self::Download(block, _) => Payload::of(block),
@@ -298,7 +298,7 @@ impl Message {
         }
     }
 
-    /// The bytes with which the message names payments of a block.
+    /// The bytes with which the message names transactions of a block.
     pub(crate) fn short_id_bytes(&self) -> usize {
         match self {
             Self::Compact(compact, _) => size_of_val(compact.payments.as_slice()),

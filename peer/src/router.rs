@@ -1,4 +1,4 @@
-//! [`Router`]: the part of a peer that spreads blocks and payments, whatever its gossip.
+//! [`Router`]: the part of a peer that spreads blocks and transactions, whatever its gossip.
 
 use alloc::boxed::Box;
 

@@ -1,11 +1,12 @@
-//! [`TreeRouter`]: spreads blocks and payments by a protocol that sends each peer only one copy.
+//! [`TreeRouter`]: spreads blocks and transactions by a protocol that sends each peer only one
+//! copy.
 //!
 //! With plain gossip, a peer that does not forward an item does little harm. Here a whole subtree
 //! depends on it. Therefore:
 //!
 //! - The replica accepts items that it has already, such as a block that it voted for.
 //! - An item that has overtaken its parent waits, and is offered to the replica again.
-//! - A light peer passes on the items of a broadcast, and says that it could not check them.
+//! - A light client passes on the items of a broadcast, and says that it could not check them.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -205,7 +206,7 @@ impl TreeRouter {
                 self.invalid.clear();
             }
         }
-        // A light peer cannot tell a true copy from a false one that came first.
+        // A light client cannot tell a true copy from a false one that came first.
         let is_copy =
             verdict == GossipVerdict::Accept && !self.is_light && !self.is_first_copy(&item);
         let verdict = if is_copy { GossipVerdict::Ignore } else { verdict };

@@ -1,18 +1,18 @@
-//! How busy the limited resources of the peers are.
+//! How busy the limited resources of the nodes are.
 
 use serde::{Deserialize, Serialize};
 use synod_machine::{PeerId, Protocol, Time};
 
 use crate::Net;
 
-/// Something of a peer that messages or inputs can wait for.
+/// Something of a node that messages or inputs can wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Resource {
     /// The downlink.
     Downlink,
-    /// The cores that it shares with other peers.
+    /// The cores that it shares with other nodes.
     SharedCores,
     /// The protocol's thread. With a single core of its own, it is also busy during commits.
     Thread,
@@ -39,13 +39,13 @@ impl Resource {
     }
 }
 
-/// How busy a resource of a peer was within some time.
+/// How busy a resource of a node was within some time.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct BusyShare {
     /// The resource.
     pub resource: Resource,
-    /// Its peer.
+    /// Its node.
     pub peer: PeerId,
     /// The share of the time, from 0 to 1.
     pub share: f64,
@@ -60,11 +60,11 @@ pub struct BusyTimes {
     times: Vec<(Part, u64)>,
 }
 
-/// A resource of a peer, and a number that tells several of one kind apart.
+/// A resource of a node, and a number that tells several of one kind apart.
 type Part = (Resource, u32, u64);
 
 impl BusyTimes {
-    /// The shares since an earlier moment of the run, sorted by resource and peer. Resources
+    /// The shares since an earlier moment of the run, sorted by resource and node. Resources
     /// without a limit have none, nor have windows that were never used up.
     pub fn shares_since(&self, earlier: &Self) -> Vec<BusyShare> {
         let nanos = self.at.0.saturating_sub(earlier.at.0).max(1) as f64;
@@ -115,7 +115,7 @@ impl<P: Protocol, A> Net<P, A> {
     }
 }
 
-/// The meters of a peer's links, where they carry one message at a time.
+/// The meters of a node's links, where they carry one message at a time.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct LineMeters {
     pub(crate) uplink: Meter,

@@ -1,9 +1,9 @@
-//! Clocks of peers. They can be wrong and run slow or fast. The simulator itself uses the true
+//! Clocks of nodes. They can be wrong and run slow or fast. The simulator itself uses the true
 //! time.
 
 use synod_machine::Time;
 
-/// A peer's clock: the shown time as a linear function of the true time.
+/// A node's clock: the shown time as a linear function of the true time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
     /// The true time of the last adjustment.

@@ -1,4 +1,4 @@
-//! The simulated disk of a peer, and the effects that wait for a disk sync.
+//! The simulated disk of a node, and the effects that wait for a disk sync.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -15,12 +15,12 @@ pub enum UnsyncedWrites {
     Lost,
 }
 
-/// The disk of a simulated peer: an ordered map from keys to records.
+/// The disk of a simulated node: an ordered map from keys to records.
 ///
-/// Records are stored as values, not as bytes, so that the disks of many peers share the contents
+/// Records are stored as values, not as bytes, so that the disks of many nodes share the contents
 /// of an `Arc`.
 ///
-/// The disk of a blockchain peer is written often and rarely read before a restart. Writes are
+/// The disk of a blockchain node is written often and rarely read before a restart. Writes are
 /// therefore appended to a log. The log is merged into a sorted list when it has grown as long as
 /// that list, so that each record is moved only a few times, as in a log-structured merge tree
 /// (O'Neil et al. 1996).
@@ -125,9 +125,9 @@ const OWN_WRITES_MIN: usize = 16;
 /// So many shared writes take 8 KiB.
 const LOG_LEN_MIN: usize = 1_024;
 
-/// The latest distinct writes of all peers.
+/// The latest distinct writes of all nodes.
 ///
-/// While a block spreads, all peers write the same few records. Their disks share one copy of each,
+/// While a block spreads, all nodes write the same few records. Their disks share one copy of each,
 /// so that a write takes 8 bytes. That saves three quarters of the memory of a large network.
 pub(crate) struct RecentWrites<R>(VecDeque<Arc<Write<R>>>);
 
@@ -204,7 +204,7 @@ impl<P: Protocol> Outbox<P> {
         effects.filter(|effect| is_write(effect)).count() as u64
     }
 
-    /// Removes and returns all steps, because the peer has crashed.
+    /// Removes and returns all steps, because the node has crashed.
     pub(crate) fn take(&mut self) -> VecDeque<WaitingStep<P>> {
         self.covered_steps = 0;
         std::mem::take(&mut self.steps)

@@ -1,4 +1,4 @@
-//! [`Experiment`]: the outside world of the simulated peers.
+//! [`Experiment`]: the outside world of the simulated nodes.
 
 use std::fmt::Debug;
 
@@ -9,20 +9,20 @@ use crate::{Net, Work};
 /// The network of an experiment.
 pub type NetOf<E> = Net<<E as Experiment>::Protocol, <E as Experiment>::Alarm>;
 
-/// The outside world of the simulated peers.
+/// The outside world of the simulated nodes.
 ///
-/// It does what users and operators do for real peers: it configures and starts them, handles their
+/// It does what users and operators do for real nodes: it configures and starts them, handles their
 /// events, gives them commands and injects faults.
 pub trait Experiment: Sized {
-    /// The protocol that every peer runs.
+    /// The protocol that every node runs.
     type Protocol: Protocol;
     /// A reminder that the experiment schedules for itself with [`Net::alarm`].
     type Alarm: Debug;
 
-    /// The parameters of a peer. Called at each start of the peer.
+    /// The parameters of a node. Called at each start of the node.
     fn params(&mut self, net: &NetOf<Self>, peer: PeerId) -> <Self::Protocol as Protocol>::Params;
 
-    /// Makes the protocol of a peer that starts, by default from its [`params`](Self::params).
+    /// Makes the protocol of a node that starts, by default from its [`params`](Self::params).
     fn restore(
         &mut self,
         net: &NetOf<Self>,
@@ -35,14 +35,14 @@ pub trait Experiment: Sized {
     /// Called when an alarm is due.
     fn on_alarm(&mut self, net: &mut NetOf<Self>, alarm: Self::Alarm);
 
-    /// Called after each [`Input::PeerUp`] of `peer`. A real host knows by then who the
-    /// other peer is.
+    /// Called after each [`Input::PeerUp`] of `peer`. A real backend knows by then who the
+    /// other node is.
     fn on_connected(&mut self, _net: &mut NetOf<Self>, _peer: PeerId, _other: PeerId) {}
 
     /// Called after each [`Input::PeerDown`] of `peer`.
     fn on_disconnected(&mut self, _net: &mut NetOf<Self>, _peer: PeerId, _other: PeerId) {}
 
-    /// Called for each event that a peer emits for its host.
+    /// Called for each event that a node emits for its host.
     fn on_event(
         &mut self,
         net: &mut NetOf<Self>,
@@ -69,19 +69,19 @@ pub trait Experiment: Sized {
     ) {
     }
 
-    /// Called after each start of a peer, before its connections open.
+    /// Called after each start of a node, before its connections open.
     fn on_start(&mut self, _net: &mut NetOf<Self>, _peer: PeerId) {}
 
-    /// The id of the item that a broadcast floods, if every peer that has received a message with
+    /// The id of the item that a broadcast floods, if every node that has received a message with
     /// this id ignores all others with it for a second. Such duplicates are counted, but not
-    /// handled, unless a fault, a line or a processor can make a difference. They do not count
-    /// towards the maximum number of events of [`World::run`](crate::World::run). Messages with
-    /// the same id must be equal. By default, no message has an id.
+    /// handled, unless a fault, a bandwidth limit or a processor can make a difference. They do not
+    /// count towards the maximum number of events of [`World::run`](crate::World::run). Messages
+    /// with the same id must be equal. By default, no message has an id.
     fn flooded_id(&self, _message: &<Self::Protocol as Protocol>::Message) -> Option<u64> {
         None
     }
 
-    /// Whether a protocol cannot tell two records apart, not even by their caches. Peers that write
+    /// Whether a protocol cannot tell two records apart, not even by their caches. Nodes that write
     /// such records under the same key at about the same time share one copy. By default, none are
     /// shared.
     fn is_same_record(
@@ -91,14 +91,14 @@ pub trait Experiment: Sized {
         false
     }
 
-    /// The work that an input causes a peer in this state. The simulator adds that of messages and
+    /// The work that an input causes a node in this state. The simulator adds that of messages and
     /// records.
     fn input_work(_protocol: &Self::Protocol, _input: &Input<Self::Protocol>) -> Work {
         Work::default()
     }
 
-    /// The number of transactions in an input. If there are any, the input passes the peer's
-    /// [worker](crate::model::Worker) first. Called only for peers that have one.
+    /// The number of transactions in an input. If there are any, the input passes the node's
+    /// [worker](crate::model::Worker) first. Called only for nodes that have one.
     fn carried_transactions(&self, _input: &Input<Self::Protocol>) -> u64 {
         0
     }
@@ -109,7 +109,7 @@ pub trait Experiment: Sized {
         0
     }
 
-    /// The work that a peer has done for an effect. `protocol` is the state after the step.
+    /// The work that a node has done for an effect. `protocol` is the state after the step.
     fn effect_work(_protocol: &Self::Protocol, _effect: &Effect<Self::Protocol>) -> Work {
         Work::default()
     }

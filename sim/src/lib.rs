@@ -1,12 +1,12 @@
-//! A deterministic simulator: thousands of peers in virtual time, with links, faults, churn and
+//! A deterministic simulator: thousands of nodes in virtual time, with links, faults, churn and
 //! traces.
 //!
 //! It runs any [`Protocol`](synod_machine::Protocol), with the same protocol code that a node runs
 //! on real sockets. The seed determines everything that happens in a run.
 //!
 //! [`Simulation`] runs a protocol in a few lines. Below it, a [`World`] is the event loop. It owns
-//! a [`Net`], which holds the peers and the links between them, and an [`Experiment`], the outside
-//! world, which configures the peers, handles their events and gives them commands.
+//! a [`Net`], which holds the nodes and the links between them, and an [`Experiment`], the outside
+//! world, which configures the nodes, handles their events and gives them commands.
 
 mod busy;
 mod clock;

@@ -1,4 +1,4 @@
-//! The simulated network: all peers, the links between them, and everything that is scheduled.
+//! The simulated network: all nodes, the links between them, and everything that is scheduled.
 
 mod duplicates;
 mod envelopes;
@@ -39,7 +39,7 @@ pub(crate) use transmit::encode_and_decode;
 pub struct Setup {
     /// Determines all random numbers.
     pub seed: u64,
-    /// The links between peers at the start.
+    /// The links between nodes at the start.
     pub graph: Graph,
     /// Latency, bandwidth and losses.
     pub links: LinkModel,
@@ -57,7 +57,7 @@ pub(crate) enum Action<P: Protocol, A> {
         peer: u32,
         command: P::Command,
     },
-    /// The peer's processor has prepared a disk sync.
+    /// The node's processor has prepared a disk sync.
     CommitDone(u32),
     /// `peer` learns whether it is connected to `other`.
     Connection {
@@ -68,13 +68,13 @@ pub(crate) enum Action<P: Protocol, A> {
     LinkTimer(LinkId),
     Resume(u32),
     Start(u32),
-    /// A disk sync of the peer is complete, and the effects that waited for it are released.
+    /// A disk sync of the node is complete, and the effects that waited for it are released.
     SyncDone(u32),
     /// The window of a connection may let a message leave.
     WindowTimer(ConnectionId),
-    /// The peer's processor has finished a step, whose effects are released.
+    /// The node's processor has finished a step, whose effects are released.
     WorkDone(u32),
-    /// The peer's worker has finished an input.
+    /// The node's worker has finished an input.
     WorkerDone(u32),
 }
 
@@ -89,12 +89,12 @@ pub(crate) enum EntryKind {
     Timer,
 }
 
-/// Totals over all peers since the start of the run.
+/// Totals over all nodes since the start of the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NetStats {
-    /// The commands that were dropped because their peer had crashed.
+    /// The commands that were dropped because their node had crashed.
     pub commands_dropped: u64,
-    /// Messages that reached a running peer.
+    /// Messages that reached a running node.
     pub delivered: u64,
     /// The encoded length of all these messages, in bytes.
     pub delivered_bytes: u64,
@@ -104,15 +104,15 @@ pub struct NetStats {
     pub steps: u64,
     /// Entries taken from the event queue.
     pub events: u64,
-    /// Starts of peers, including restarts.
+    /// Starts of nodes, including restarts.
     pub starts: u64,
-    /// Crashes of peers.
+    /// Crashes of nodes.
     pub crashes: u64,
 }
 
-/// The peers of a simulation and the network between them.
+/// The nodes of a simulation and the network between them.
 ///
-/// Peers have the numbers 0, 1, 2 and so on. A peer is *up* between a start and the next crash.
+/// Nodes have the numbers 0, 1, 2 and so on. A node is *up* between a start and the next crash.
 pub struct Net<P: Protocol, A> {
     pub(crate) now: Time,
     /// The sequence number of the current event.
@@ -123,14 +123,14 @@ pub struct Net<P: Protocol, A> {
     pub(crate) envelopes: Envelopes<P::Message>,
     pub(crate) actions: Slab<Action<P, A>>,
     pub(crate) link_model: LinkModel,
-    /// The region of each peer. It is not part of the peer's state, because senders read the
+    /// The region of each node. It is not part of the node's state, because senders read the
     /// regions of receivers.
     pub(crate) regions: Vec<u8>,
-    /// The line of each peer. Empty if no line has a limit.
+    /// The uplink and downlink of each node. Empty if none has a limit.
     pub(crate) lines: Vec<Line>,
     /// For each line. Empty with the transport TCP, whose links have their own.
     pub(crate) line_meters: Vec<LineMeters>,
-    /// For each peer whose bandwidth a fault has limited.
+    /// For each node whose bandwidth a fault has limited.
     pub(crate) shape_meters: BTreeMap<u32, Meter>,
     /// `None` if each line carries one message at a time.
     pub(crate) tcp: Option<Box<Connections>>,
@@ -140,11 +140,11 @@ pub struct Net<P: Protocol, A> {
     pub(crate) cuts: Vec<Cut>,
     pub(crate) next_cut: u32,
     shaped: BTreeMap<u32, ShapedPeer>,
-    /// Whether any peer or link has ever had a fault. As long as none has, the checks for faults
+    /// Whether any node or link has ever had a fault. As long as none has, the checks for faults
     /// are skipped.
     pub(crate) has_faults: bool,
     pub(crate) disk_sync: Duration,
-    /// The peers that have never started, each with the commands that wait for that.
+    /// The nodes that have never started, each with the commands that wait for that.
     pub(crate) unstarted: BTreeMap<u32, Vec<P::Command>>,
     pub(crate) codec: bool,
     /// The entries that [`Self::look_ahead`] saw last, as a ring.
@@ -213,58 +213,58 @@ impl<P: Protocol, A> Net<P, A> {
         net
     }
 
-    /// The current virtual time. The clocks of single peers may deviate ([`Net::clock`]).
+    /// The current virtual time. The clocks of single nodes may deviate ([`Net::clock`]).
     pub const fn now(&self) -> Time {
         self.now
     }
 
-    /// The number of peers, up or not.
+    /// The number of nodes, up or not.
     pub const fn len(&self) -> usize {
         self.peer_states.len()
     }
 
-    /// Whether there are no peers.
+    /// Whether there are no nodes.
     pub const fn is_empty(&self) -> bool {
         self.peer_states.is_empty()
     }
 
-    /// All peers, up or not.
+    /// All nodes, up or not.
     pub fn peers(&self) -> impl Iterator<Item = PeerId> + use<P, A> {
         (0..self.peer_states.len() as u32).map(PeerId)
     }
 
-    /// The protocol of a peer, if the peer is up.
+    /// The protocol of a node, if the node is up.
     pub fn protocol(&self, peer: PeerId) -> Option<&P> {
         self.host(peer).map(Host::protocol)
     }
 
-    /// The host of a peer, if the peer is up.
+    /// The host of a node, if the node is up.
     pub fn host(&self, peer: PeerId) -> Option<&Host<P>> {
         self.peer_states.get(peer.0 as usize)?.host.as_ref()
     }
 
-    /// Whether a peer is up. Paused peers are up.
+    /// Whether a node is up. Paused nodes are up.
     pub fn is_up(&self, peer: PeerId) -> bool {
         self.host(peer).is_some()
     }
 
-    /// The time that a peer's clock shows.
+    /// The time that a node's clock shows.
     pub fn clock(&self, peer: PeerId) -> Time {
         self.peer_states[peer.0 as usize].clock().at(self.now)
     }
 
-    /// A peer's disk.
+    /// A node's disk.
     pub fn disk(&self, peer: PeerId) -> &Disk<P::Record> {
         &self.peer_states[peer.0 as usize].disk
     }
 
-    /// The peers that a peer has a link to, connected or not.
+    /// The nodes that a node has a link to, connected or not.
     pub fn neighbours(&self, peer: PeerId) -> impl Iterator<Item = PeerId> + '_ {
         let links = self.peer_states[peer.0 as usize].links.iter();
         links.filter(|link| !link.is_removed).map(|link| PeerId(link.to))
     }
 
-    /// Totals over all peers since the start of the run.
+    /// Totals over all nodes since the start of the run.
     pub const fn stats(&self) -> &NetStats {
         &self.stats
     }
@@ -280,12 +280,12 @@ impl<P: Protocol, A> Net<P, A> {
         self.recorder.as_deref()
     }
 
-    /// The host counters, summed over all peers since the start of the run.
+    /// The host counters, summed over all nodes since the start of the run.
     pub const fn counters(&self) -> &Counters {
         &self.counters
     }
 
-    /// The messages that a peer has sent and received since the start of the run, across restarts.
+    /// The messages that a node has sent and received since the start of the run, across restarts.
     pub fn traffic(&self, peer: PeerId) -> PeerTraffic {
         let mut traffic = self.peer_states[peer.0 as usize].traffic;
         let duplicates = self.duplicates.received_by(peer);
@@ -293,7 +293,7 @@ impl<P: Protocol, A> Net<P, A> {
         traffic
     }
 
-    /// The region of a peer, as an index into the regions of the link model.
+    /// The region of a node, as an index into the regions of the link model.
     pub fn region(&self, peer: PeerId) -> u8 {
         self.regions[peer.0 as usize]
     }
@@ -314,14 +314,14 @@ impl<P: Protocol, A> Net<P, A> {
         self.schedule(at, 0, Action::Alarm(alarm));
     }
 
-    /// Passes a command to a peer at `at`. If the peer has not started for the first time by then,
+    /// Passes a command to a node at `at`. If the node has not started for the first time by then,
     /// the command waits for that. It is dropped, and counted in [`NetStats::commands_dropped`], if
-    /// the peer has crashed by then or since this call.
+    /// the node has crashed by then or since this call.
     pub fn command(&mut self, at: Time, peer: PeerId, command: P::Command) {
         self.schedule(at, peer.0, Action::Command { peer: peer.0, command });
     }
 
-    /// Sends a message over the link between two peers, as if the protocol of `from` had sent it.
+    /// Sends a message over the link between two nodes, as if the protocol of `from` had sent it.
     /// Has no effect if `from` is down.
     pub fn send(&mut self, from: PeerId, to: PeerId, message: P::Message) {
         if self.is_up(from) {
@@ -329,12 +329,12 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Starts a peer at `at` with the records on its disk. Has no effect if the peer is then up.
+    /// Starts a node at `at` with the records on its disk. Has no effect if the node is then up.
     pub fn start(&mut self, at: Time, peer: PeerId) {
         self.schedule(at, peer.0, Action::Start(peer.0));
     }
 
-    /// Crashes a peer now, even between two effects of one step. Has no effect if the peer is down.
+    /// Crashes a node now, even between two effects of one step. Has no effect if the node is down.
     ///
     /// Its neighbours learn that their connections closed. `unsynced` says whether writes that the
     /// disk has not synced survive.
@@ -375,34 +375,34 @@ impl<P: Protocol, A> Net<P, A> {
         self.reset_connections_of(peer.0);
     }
 
-    /// Erases the disk of a peer.
+    /// Erases the disk of a node.
     ///
     /// # Panics
     ///
-    /// If the peer is up.
+    /// If the node is up.
     pub fn wipe(&mut self, peer: PeerId) {
         assert!(
             !self.is_up(peer),
-            "the disk of {peer:?} must only be erased while the peer is down"
+            "the disk of {peer:?} must only be erased while the node is down"
         );
         self.peer_states[peer.0 as usize].disk = Disk::new();
     }
 
-    /// Writes a record to the disk of a peer.
+    /// Writes a record to the disk of a node.
     ///
     /// # Panics
     ///
-    /// If the peer is up.
+    /// If the node is up.
     pub fn put(&mut self, peer: PeerId, key: Key, record: P::Record) {
         assert!(
             !self.is_up(peer),
-            "a record must only be put on the disk of {peer:?} while the peer is down"
+            "a record must only be put on the disk of {peer:?} while the node is down"
         );
         self.peer_states[peer.0 as usize].disk.put(key, record);
     }
 
-    /// Puts the peers that `from` serves one after the other into random order (Fisher and Yates).
-    /// In the order of their numbers, all senders would serve the same peers first. `count` must
+    /// Puts the nodes that `from` serves one after the other into random order (Fisher and Yates).
+    /// In the order of their numbers, all senders would serve the same nodes first. `count` must
     /// differ between the calls for a sender.
     pub(crate) fn shuffle<T>(&self, from: u32, count: u64, peers: &mut [T]) {
         let rng = CounterRng::new(self.seed, ORDER_STREAM).fork(u64::from(from)).fork(count);
@@ -444,7 +444,7 @@ impl<P: Protocol, A> Net<P, A> {
         Some(entry)
     }
 
-    /// Schedules a check of the peer's timers at its next deadline, unless an earlier check is
+    /// Schedules a check of the node's timers at its next deadline, unless an earlier check is
     /// scheduled.
     pub(crate) fn schedule_timer_check(&mut self, peer: u32) {
         let state = &mut self.peer_states[peer as usize];

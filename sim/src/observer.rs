@@ -9,27 +9,27 @@ use crate::{CutId, Net, Shapes};
 /// Something that happens in a simulation.
 #[non_exhaustive]
 pub enum NetEvent<'a, P: Protocol> {
-    /// The peer has crashed.
+    /// The node has crashed.
     Crashed(PeerId),
-    /// A group of peers is cut off from the others.
+    /// A group of nodes is cut off from the others.
     Cut(CutId, &'a [PeerId]),
-    /// An effect of the peer is carried out.
+    /// An effect of the node is carried out.
     Effect(PeerId, &'a Effect<P>),
     /// A cut has ended.
     Healed(CutId),
-    /// The peer handles an input. A message has this many bytes.
+    /// The node handles an input. A message has this many bytes.
     Input(PeerId, &'a Input<P>, u32),
-    /// The peer loses these shares of the messages that it sends and receives.
+    /// The node loses these shares of the messages that it sends and receives.
     Omitting(PeerId, f64, f64),
-    /// The peer is paused.
+    /// The node is paused.
     Paused(PeerId),
-    /// The peer goes on after a pause.
+    /// The node goes on after a pause.
     Resumed(PeerId),
-    /// The injected delays, losses or bandwidth of a peer have changed.
+    /// The injected delays, losses or bandwidth of a node have changed.
     Shaped(PeerId, &'a Shapes),
-    /// The peer has started.
+    /// The node has started.
     Started(PeerId),
-    /// The state of the peer after it has handled an input or a timer.
+    /// The state of the node after it has handled an input or a timer.
     State(PeerId, &'a P),
 }
 

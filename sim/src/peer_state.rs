@@ -1,4 +1,4 @@
-//! The state of one simulated peer: its host while it is up, its disk, links and faults.
+//! The state of one simulated node: its host while it is up, its disk, links and faults.
 
 use std::collections::VecDeque;
 
@@ -10,7 +10,7 @@ use crate::disk::{Disk, Outbox};
 use crate::model::Chance;
 use crate::trace::Origin;
 
-/// One end of a link to another peer.
+/// One end of a link to another node.
 ///
 /// A connection over the link is identified by the number of earlier connections that have closed.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ impl Link {
     }
 }
 
-/// The messages that a peer has sent and received.
+/// The messages that a node has sent and received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerTraffic {
     /// Sent messages. A broadcast counts once per receiver.
@@ -61,7 +61,7 @@ pub struct PeerTraffic {
     pub received: MessageCount,
 }
 
-/// The state of a peer. The fields that every message needs come first, in as few cache lines as
+/// The state of a node. The fields that every message needs come first, in as few cache lines as
 /// possible.
 #[repr(C, align(64))]
 pub(crate) struct PeerState<P: Protocol> {
@@ -72,7 +72,7 @@ pub(crate) struct PeerState<P: Protocol> {
     pub(crate) first_sequence: u64,
     /// Sorted by [`Link::to`].
     pub(crate) links: Vec<Link>,
-    /// `None` for most peers.
+    /// `None` for most nodes.
     pub(crate) faults: Option<Box<FaultState<P>>>,
     pub(crate) traffic: PeerTraffic,
     /// The time at which the uplink will have sent all waiting bytes.
@@ -86,15 +86,15 @@ pub(crate) struct PeerState<P: Protocol> {
 /// The size of a cache line, in bytes.
 const CACHE_LINE: usize = 64;
 
-/// The part of a peer's state that only faults and disk syncs need.
+/// The part of a node's state that only faults and disk syncs need.
 pub(crate) struct FaultState<P: Protocol> {
     pub(crate) clock: Clock,
-    /// The probability that the peer omits to send a message.
+    /// The probability that the node omits to send a message.
     pub(crate) send_omission: Chance,
-    /// The probability that the peer omits to receive a message.
+    /// The probability that the node omits to receive a message.
     pub(crate) receive_omission: Chance,
     pub(crate) is_paused: bool,
-    /// Whether the peer is still paused but will resume at the current time.
+    /// Whether the node is still paused but will resume at the current time.
     pub(crate) is_resuming: bool,
     /// Inputs that arrived during the pause.
     pub(crate) delayed_inputs: VecDeque<DelayedInput<P>>,
@@ -104,7 +104,7 @@ pub(crate) struct FaultState<P: Protocol> {
     pub(crate) synced_effects: Vec<(u64, Effect<P>)>,
 }
 
-/// An input that waits for a paused or busy peer.
+/// An input that waits for a paused or busy node.
 pub(crate) struct DelayedInput<P: Protocol> {
     pub(crate) input: Input<P>,
     /// The encoded length, if the input is a message.
@@ -178,7 +178,7 @@ impl<P: Protocol> PeerState<P> {
         }
     }
 
-    /// The peers with an open connection.
+    /// The nodes with an open connection.
     pub(crate) fn connected(&self) -> impl Iterator<Item = PeerId> + '_ {
         self.links.iter().filter(|link| link.is_connected).map(|link| PeerId(link.to))
     }

@@ -26,7 +26,7 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// Stands for the absence of an entry. No peer has its number.
+    /// Stands for the absence of an entry. No node has its number.
     pub(crate) const NONE: Self =
         Self { at: Time::ZERO, sequence: 0, peer: u32::MAX, kind: u32::MAX };
 }

@@ -10,7 +10,7 @@ use synod_machine::{PeerId, Protocol, Rng, Time};
 use crate::model::{Distribution, Links, ModelError, Span, Topology};
 use crate::{Experiment, Net, NetOf, Setup, World};
 
-/// Peers of one protocol that have started and are connected.
+/// Nodes of one protocol that have started and are connected.
 pub struct Simulation<P: Protocol> {
     world: World<Listener<P>>,
     now: Time,
@@ -19,9 +19,9 @@ pub struct Simulation<P: Protocol> {
 /// The network of a [`Simulation`]. Build it with `..Network::default()`.
 #[derive(Clone, Debug)]
 pub struct Network {
-    /// The number of peers; 100 by default.
+    /// The number of nodes; 100 by default.
     pub peers: u32,
-    /// Who is linked to whom; by default, each peer to four random ones.
+    /// Who is linked to whom; by default, each node to four random ones.
     pub topology: Topology,
     /// The links; by default, each has a delay of 50 ms.
     pub links: Links,
@@ -45,7 +45,7 @@ struct Listener<P: Protocol> {
 }
 
 impl<P: Protocol> Simulation<P> {
-    /// Starts all peers at time 0, each with its `params`, and runs until they know their
+    /// Starts all nodes at time 0, each with its `params`, and runs until they know their
     /// neighbours. That takes the latency of the slowest link.
     pub fn start(
         network: Network,
@@ -68,12 +68,12 @@ impl<P: Protocol> Simulation<P> {
         Ok(Self { world, now })
     }
 
-    /// Gives a peer a command now.
+    /// Gives a node a command now.
     pub fn command(&mut self, peer: PeerId, command: P::Command) {
         self.world.net_mut().command(self.now, peer, command);
     }
 
-    /// Lets this much virtual time pass. Returns the events that peers have emitted since the last
+    /// Lets this much virtual time pass. Returns the events that nodes have emitted since the last
     /// call, in order.
     pub fn run_for(&mut self, span: Duration) -> Vec<(Time, PeerId, P::Event)> {
         self.now = self.now + span;
@@ -81,7 +81,7 @@ impl<P: Protocol> Simulation<P> {
         std::mem::take(&mut self.world.parts_mut().0.events)
     }
 
-    /// The peers and their counters, and the means to crash and cut them.
+    /// The nodes and their counters, and the means to crash and cut them.
     pub const fn net(&mut self) -> &mut Net<P, Infallible> {
         self.world.net_mut()
     }

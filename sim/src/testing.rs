@@ -65,7 +65,7 @@ pub(crate) enum Report {
     Received(u32, u32),
     /// The values that were on disk at the start.
     Restored(Vec<u32>),
-    /// The name of a timer and the time on the peer's clock.
+    /// The name of a timer and the time on the node's clock.
     TimerFired(u32, Time),
     Up(u32),
 }
@@ -139,11 +139,11 @@ impl TestProtocol {
 /// Logs all reports.
 #[derive(Default)]
 pub(crate) struct TestExperiment {
-    /// The virtual time, the peer, and its report.
+    /// The virtual time, the node, and its report.
     pub(crate) log: Vec<(Time, u32, Report)>,
-    /// Crash the peer that emits this number, in the middle of its step.
+    /// Crash the node that emits this number, in the middle of its step.
     pub(crate) crash_on_emit: Option<(u32, UnsyncedWrites)>,
-    /// Pause the peer whose timer with this name fires.
+    /// Pause the node whose timer with this name fires.
     pub(crate) pause_on_timer: Option<u32>,
 }
 
@@ -198,14 +198,14 @@ pub(crate) fn complete_graph(peers: u32) -> Graph {
         .expect("the topology is valid")
 }
 
-/// A world at [`STARTED`]: all peers are up and connected.
+/// A world at [`STARTED`]: all nodes are up and connected.
 pub(crate) fn world(setup: Setup) -> World<TestExperiment> {
     let mut world = World::new(setup, TestExperiment::default());
     start_all(&mut world);
     world
 }
 
-/// Starts all peers at time zero and runs until [`STARTED`].
+/// Starts all nodes at time zero and runs until [`STARTED`].
 pub(crate) fn start_all(world: &mut World<TestExperiment>) {
     let net = world.net_mut();
     for peer in net.peers() {
@@ -222,7 +222,7 @@ pub(crate) const fn message(number: u32) -> Message {
     Message { number, hops: 0, size: 100 }
 }
 
-/// Makes a peer request these effects, at the current time.
+/// Makes a node request these effects, at the current time.
 pub(crate) fn command(world: &mut World<TestExperiment>, peer: u32, requests: &[Request]) {
     let now = world.net().now();
     world.net_mut().command(now, PeerId(peer), requests.to_vec());
@@ -236,13 +236,13 @@ pub(crate) fn advance(world: &mut World<TestExperiment>, duration: Duration) {
     world.run(until, u64::MAX);
 }
 
-/// The reports of a peer since [`STARTED`], with the milliseconds since then.
+/// The reports of a node since [`STARTED`], with the milliseconds since then.
 pub(crate) fn reports(world: &World<TestExperiment>, peer: u32) -> Vec<(u64, Report)> {
     let log = world.experiment().log.iter().filter(|(at, by, _)| *by == peer && *at >= STARTED);
     log.map(|(at, _, report)| ((at.0 - STARTED.0) / 1_000_000, report.clone())).collect()
 }
 
-/// The numbers of the messages that a peer has received, in order.
+/// The numbers of the messages that a node has received, in order.
 pub(crate) fn received(world: &World<TestExperiment>, peer: u32) -> Vec<u32> {
     let numbers = world.experiment().log.iter().filter_map(|(_, by, report)| match report {
         Report::Received(_, number) if *by == peer => Some(*number),

@@ -18,7 +18,7 @@ pub(crate) use recorder::Origin;
 pub use recorder::TraceRecorder;
 pub use shiviz::shiviz_log;
 
-/// A hash over all steps: their times, order, peers and inputs.
+/// A hash over all steps: their times, order, nodes and inputs.
 ///
 /// If two runs differ although they should be equal, so do their digests. It is not a cryptographic
 /// hash.

@@ -1,4 +1,4 @@
-//! [`World`]: the event loop. It takes the next event, lets the peer handle it, and carries out the
+//! [`World`]: the event loop. It takes the next event, lets the node handle it, and carries out the
 //! effects.
 
 mod processing;
@@ -47,17 +47,17 @@ pub struct World<E: Experiment> {
 /// The time that must pass within [`STALL_EVENTS_MAX`] events.
 const STALL_TIME: Duration = Duration::from_millis(1);
 /// A simulation whose time advances by less than [`STALL_TIME`] in this many events will never end.
-/// The peers answer each other without delay, for example. With ten million peers, each still has a
+/// The nodes answer each other without delay, for example. With ten million nodes, each still has a
 /// hundred events in a millisecond.
 const STALL_EVENTS_MAX: u64 = 1 << 30;
 /// The number of events between two checks of whether the time advances.
 const EVENTS_PER_CHECK: u64 = 1 << 20;
-/// A peer that handles more timers than this at one moment sets them to the present again and
+/// A node that handles more timers than this at one moment sets them to the present again and
 /// again.
 const TIMERS_PER_MOMENT_MAX: u64 = 1 << 20;
 
 impl<E: Experiment> World<E> {
-    /// Creates a world at time zero. All peers are down and nothing is scheduled.
+    /// Creates a world at time zero. All nodes are down and nothing is scheduled.
     pub fn new(setup: Setup, experiment: E) -> Self {
         Self {
             net: Net::new(setup),
@@ -116,7 +116,7 @@ impl<E: Experiment> World<E> {
     ///
     /// # Panics
     ///
-    /// If the simulation hardly advances in a billion events, or if a peer fires a million timers
+    /// If the simulation hardly advances in a billion events, or if a node fires a million timers
     /// at one moment. Such a simulation would never end.
     pub fn run(&mut self, until: Time, events_max: u64) -> RunStatus {
         let mut remaining = events_max;
@@ -227,7 +227,7 @@ impl<E: Experiment> World<E> {
     // have a function of their own, `step_with_message`. All other inputs, including messages that
     // were delayed by a pause, go through `step`.
 
-    /// Lets a peer handle a message that has just arrived. `bytes` is its encoded length.
+    /// Lets a node handle a message that has just arrived. `bytes` is its encoded length.
     #[inline(never)]
     fn step_with_message(&mut self, peer: u32, from: PeerId, envelope: u32, bytes: u32) {
         let message = self.net.take(envelope);
@@ -266,7 +266,7 @@ impl<E: Experiment> World<E> {
         self.net.schedule_timer_check(peer);
     }
 
-    /// Lets a peer handle any other input. For a message that was delayed by a pause, `bytes` is
+    /// Lets a node handle any other input. For a message that was delayed by a pause, `bytes` is
     /// its encoded length.
     #[inline(never)]
     fn step(&mut self, peer: u32, input: Input<E::Protocol>, bytes: Option<u32>) {
@@ -279,7 +279,7 @@ impl<E: Experiment> World<E> {
         }
     }
 
-    /// Passes an input to a peer, and leaves the effects in `self.out`. Returns `false` if the peer
+    /// Passes an input to a node, and leaves the effects in `self.out`. Returns `false` if the node
     /// is down or paused.
     #[inline]
     fn handle_input(&mut self, peer: u32, input: Input<E::Protocol>, bytes: Option<u32>) -> bool {
@@ -325,11 +325,11 @@ impl<E: Experiment> World<E> {
         });
     }
 
-    /// Lets a peer handle all its timers that are due.
+    /// Lets a node handle all its timers that are due.
     #[inline]
     fn fire_timers(&mut self, entry: Entry) {
         let state = &mut self.net.peer_states[entry.peer as usize];
-        // Skip a check that was replaced by another one or was scheduled before the peer's last
+        // Skip a check that was replaced by another one or was scheduled before the node's last
         // start.
         if state.timer_check_at != entry.at || entry.sequence < state.first_sequence {
             return;
@@ -346,7 +346,7 @@ impl<E: Experiment> World<E> {
             fired += 1;
             assert!(
                 fired < TIMERS_PER_MOMENT_MAX,
-                "peer {} sets timers to the present again and again",
+                "node {} sets timers to the present again and again",
                 entry.peer
             );
             if self.net.processors.is_some() {
@@ -357,8 +357,8 @@ impl<E: Experiment> World<E> {
         self.net.schedule_timer_check(entry.peer);
     }
 
-    /// Passes the first timer that is due to a peer, and leaves the effects in `self.out`. Returns
-    /// `false` if none is due, or if the peer is down or paused.
+    /// Passes the first timer that is due to a node, and leaves the effects in `self.out`. Returns
+    /// `false` if none is due, or if the node is down or paused.
     #[inline]
     fn handle_timer(&mut self, peer: u32) -> bool {
         let state = &mut self.net.peer_states[peer as usize];
@@ -394,7 +394,7 @@ impl<E: Experiment> World<E> {
         self.net.notify(NetEvent::Started(id));
         self.net.stats.starts += 1;
         let waiting = self.net.unstarted.remove(&peer);
-        // What was scheduled for an earlier life of the peer is stale.
+        // What was scheduled for an earlier life of the node is stale.
         let first_sequence = if waiting.is_some() { 0 } else { self.net.queue.next_sequence() };
         let state = &mut self.net.peer_states[peer as usize];
         state.first_sequence = first_sequence;
@@ -414,7 +414,7 @@ impl<E: Experiment> World<E> {
             .for_each(|command| self.net.command(self.net.now, id, command));
     }
 
-    /// Reports to a peer how its connection to `other` has changed since the last report.
+    /// Reports to a node how its connection to `other` has changed since the last report.
     fn report_connection(&mut self, peer: u32, other: u32) {
         let state = &mut self.net.peer_states[peer as usize];
         if state.host.is_none() {
@@ -484,7 +484,7 @@ impl<E: Experiment> World<E> {
         self.out = out;
     }
 
-    /// Carries out one effect, unless the peer has crashed since the step.
+    /// Carries out one effect, unless the node has crashed since the step.
     #[inline(never)]
     fn release(&mut self, peer: u32, effect: Effect<E::Protocol>) {
         let state = &mut self.net.peer_states[peer as usize];

@@ -1,4 +1,4 @@
-//! Reads a list of links between numbered peers, in the forms that NetworkX, SNAP, KONECT and Gephi
+//! Reads a list of links between numbered nodes, in the forms that NetworkX, SNAP, KONECT and Gephi
 //! write.
 
 use std::borrow::Cow;
@@ -13,13 +13,13 @@ use crate::{TableError, shown};
 /// The links of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edges {
-    /// Each link once, with the lower peer first, in ascending order.
+    /// Each link once, with the lower node first, in ascending order.
     pub links: Vec<(u32, u32)>,
     /// What the file has and is not used.
     pub warnings: Vec<String>,
 }
 
-/// Reads at most `links_max` links between `peers` peers. A link may be listed more than once, as
+/// Reads at most `links_max` links between `peers` nodes. A link may be listed more than once, as
 /// in files that have both directions.
 pub fn read(text: &str, peers: u32, links_max: usize) -> Result<Edges, TableError> {
     let mut table = Table::open(text, &FORMAT)?;
@@ -49,7 +49,7 @@ pub fn read(text: &str, peers: u32, links_max: usize) -> Result<Edges, TableErro
         }
     }
     if links.is_empty() && peers > 1 {
-        let reason = "no link; expected lines with the numbers of two peers".to_owned();
+        let reason = "no link; expected lines with the numbers of two nodes".to_owned();
         return Err(TableError { line, reason });
     }
     compact(&mut links, links_max, line)?;
@@ -78,7 +78,7 @@ fn has_names_only(row: &Row<'_>) -> bool {
     row.text.contains(char::is_alphabetic) && !row.cells.iter().any(|it| it.starts_with(is_data))
 }
 
-/// The columns of the peers: by their names, or else the only two that have names.
+/// The columns of the nodes: by their names, or else the only two that have names.
 fn columns(header: &Header<'_>) -> Result<[usize; 2], TableError> {
     let Row { cells, text, .. } = &header.row;
     let named: Vec<usize> = (0..cells.len()).filter(|column| !cells[*column].is_empty()).collect();
@@ -100,14 +100,14 @@ fn link(
     let peer = |column: usize| {
         let number = numbers.read(row.cell(column), None).map_err(|reason| row.error(reason))?;
         let number = number.filter(|number| number.fraction == 0);
-        let number = number.ok_or_else(|| error("the numbers of two peers, such as `0 17`"))?;
+        let number = number.ok_or_else(|| error("the numbers of two nodes, such as `0 17`"))?;
         let peer = u32::try_from(number.whole).ok().filter(|peer| *peer < peers);
-        peer.ok_or_else(|| error(&format!("numbers below {peers}, the number of peers")))
+        peer.ok_or_else(|| error(&format!("numbers below {peers}, the number of nodes")))
     };
     let one = peer(columns[0])?;
     let other = peer(columns[1])?;
     if one == other {
-        return Err(error("two different peers"));
+        return Err(error("two different nodes"));
     }
     Ok((one.min(other), one.max(other)))
 }

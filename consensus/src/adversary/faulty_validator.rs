@@ -9,7 +9,8 @@ use super::rewriter::MessageRewriter;
 use super::{Behaviour, Equivocable};
 use crate::{Command, Message, Params, Replica, Timer, ValidatorTimer};
 
-/// Blocks of an equivocating primary have the same payments, but different numbers in the coinbase.
+/// Blocks of an equivocating primary have the same transactions, but different numbers in the
+/// coinbase.
 impl Equivocable for Block {
     fn conflicting(&self) -> Self {
         let mut coinbase = Coinbase::clone(self.coinbase());
@@ -141,10 +142,10 @@ impl FaultyValidator {
     }
 }
 
-/// The answer of a lying donor instead of a block. The block's id selects one of three faults: the
-/// certificate has an invalid vote, the body does not belong to the header, or the validator claims
-/// not to have the block. None of them misleads the receiver: it checks certificates and Merkle
-/// roots, and asks another peer for what it still needs.
+/// The answer of a Byzantine donor instead of a block. The block's id selects one of three faults:
+/// the certificate has an invalid vote, the body does not belong to the header, or the validator
+/// claims not to have the block. None of them misleads the receiver: it checks certificates and
+/// Merkle roots, and asks another peer for what it still needs.
 fn corrupt_block(block: &Block) -> Message {
     let mut header = block.header().clone();
     let mut coinbase = block.coinbase().clone();
@@ -161,7 +162,7 @@ fn corrupt_block(block: &Block) -> Message {
     ))
 }
 
-/// The answer of a lying donor instead of headers. In half of the cases, the last header has an
+/// The answer of a Byzantine donor instead of headers. In half of the cases, the last header has an
 /// invalid vote.
 fn corrupt_headers(mut headers: Vec<SharedHeader>) -> Message {
     if let Some(last) = headers.last_mut()

@@ -91,8 +91,8 @@ pub(super) struct Win {
     pub(super) second: u64,
 }
 
-/// A block without payments for the second that the stake has won. Different values of `extra` give
-/// different blocks.
+/// A block without transactions for the second that the stake has won. Different values of `extra`
+/// give different blocks.
 pub(super) fn empty_block(
     replica: &Replica,
     parent: &Header,
@@ -118,7 +118,7 @@ pub(super) fn empty_block(
     Block::new(header.signed(secret), coinbase, Vec::new())
 }
 
-/// The state after a block on any branch. `None` if the block is invalid, its body or a coin that
+/// The state after a block on any branch. `None` if the block is invalid, its body or a UTXO that
 /// it spends is not in memory, or more than `blocks_max` blocks would have to be connected.
 fn state_after(replica: &Replica, id: BlockId, blocks_max: usize) -> Option<State> {
     if id == replica.tip() {

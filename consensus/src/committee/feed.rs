@@ -79,7 +79,7 @@ impl Feed {
         self.followers.insert(from, wants_blocks);
     }
 
-    /// A validator has connected. If this peer is one that follows, the other cannot know that.
+    /// A validator has connected. If this node is one that follows, the other cannot know that.
     pub(crate) fn on_validator(&mut self, peer: PeerId, links: &Links, out: &mut Out<Replica>) {
         self.has_new_links = true;
         if self.is_following && links.me.is_some() {

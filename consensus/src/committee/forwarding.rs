@@ -1,11 +1,11 @@
-//! Brings payments to the leader, and sends them again if they wait too long.
+//! Brings transactions to the leader, and sends them again if they wait too long.
 //!
-//! Votes share the lines with payments, so nothing is sent again in bulk. As in TCP's slow start
-//! (RFC 5681), a small window of the oldest payments goes first, and a doubled one when that is in
-//! a block. The intervals between attempts double, too.
+//! Votes share the uplinks with transactions, so nothing is sent again in bulk. As in TCP's slow
+//! start (RFC 5681), a small window of the oldest transactions goes first, and a doubled one when
+//! that is in a block. The intervals between attempts double, too.
 //!
-//! Where validators may lie, the oldest payment also goes to all of them. They then notice a leader
-//! that ignores it (Castro and Liskov 1999, section 4.1).
+//! Where validators may be Byzantine, the oldest transaction also goes to all of them. They then
+//! notice a leader that ignores it (Castro and Liskov 1999, section 4.1).
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -30,21 +30,21 @@ const DOUBLINGS_MAX: u32 = 5;
 #[derive(Debug)]
 pub(crate) struct Forwarding {
     interval: Duration,
-    /// The last leader that the waiting payments were sent to, and whether it was a neighbour.
+    /// The last leader that the waiting transactions were sent to, and whether it was a neighbour.
     leader: Option<(ValidatorId, bool)>,
-    /// The oldest waiting payment, and when it is overdue.
+    /// The oldest waiting transaction, and when it is overdue.
     oldest: Option<(TxId, Time)>,
     doublings: u32,
-    /// The payments that are still to be sent again, the oldest first.
+    /// The transactions that are still to be sent again, the oldest first.
     backlog: VecDeque<TxId>,
     window: usize,
-    /// The last payment of the last window, if that was full.
+    /// The last transaction of the last window, if that was full.
     window_end: Option<TxId>,
-    /// Selects the validator that gets payments while the leader is no neighbour.
+    /// Selects the validator that gets transactions while the leader is no neighbour.
     turn: usize,
 }
 
-/// Why payments are sent again.
+/// Why transactions are sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resend {
     NewLeader,
@@ -58,12 +58,12 @@ pub(crate) struct Step<'a> {
     pub(crate) links: &'a Links,
     pub(crate) neighbours: &'a Neighbours,
     pub(crate) pool: &'a PaymentPool,
-    /// The validator that takes payments now, as far as the engine knows.
+    /// The validator that takes transactions now, as far as the engine knows.
     pub(crate) leader: Option<ValidatorId>,
 }
 
 impl Step<'_> {
-    /// Whether this validator's engine brings its payments to the others, so that no leader can
+    /// Whether this validator's engine brings its transactions to the others, so that no leader can
     /// ignore them.
     fn spreads_itself(&self) -> bool {
         self.chain.payment_route() == PaymentRoute::Leader
@@ -90,8 +90,8 @@ impl Forwarding {
         self.oldest.map(|(_, due)| due)
     }
 
-    /// Sends a payment that is new in the mempool to the leader. `from` is the neighbour that has
-    /// sent it, if any.
+    /// Sends a transaction that is new in the mempool to the leader. `from` is the neighbour that
+    /// has sent it, if any.
     pub(crate) fn forward(
         &self,
         tx: &Tx,
@@ -117,12 +117,12 @@ impl Forwarding {
         }
     }
 
-    /// Stops waiting, because this peer need not look after its payments or has halted.
+    /// Stops waiting, because this node need not look after its transactions or has halted.
     pub(crate) const fn pause(&mut self) {
         self.oldest = None;
     }
 
-    /// Whether it is time to [send payments again](Self::resend).
+    /// Whether it is time to [send transactions again](Self::resend).
     pub(crate) fn update(&mut self, now: Time, step: &Step<'_>) -> Option<Resend> {
         let leader = step.leader.map(|leader| (leader, step.links.linked().contains(leader)));
         let has_new_leader = core::mem::replace(&mut self.leader, leader) != leader;
@@ -148,8 +148,8 @@ impl Forwarding {
         }
     }
 
-    /// Sends the next window of payments. Those that are `proposed` have arrived, and only wait for
-    /// votes.
+    /// Sends the next window of transactions. Those that are `proposed` have arrived, and only wait
+    /// for votes.
     pub(crate) fn resend(
         &mut self,
         reason: Resend,
@@ -200,13 +200,13 @@ impl Forwarding {
     }
 }
 
-/// The number of payments in the first window.
+/// The number of transactions in the first window.
 const fn first_window(chain: &Chain) -> usize {
     WINDOW_MIN.div_ceil(chain.bundling().size() as usize)
 }
 
-/// Sends payments with those that they depend on. Gossip has usually brought them, so their ids are
-/// enough there.
+/// Sends transactions with those that they depend on. Gossip has usually brought them, so their ids
+/// are enough there.
 fn send<'a>(
     to: Vec<PeerId>,
     payments: impl Iterator<Item = &'a Tx>,

@@ -1,6 +1,6 @@
 //! The messages of the replicas themselves, on a chain with validators.
 //!
-//! They travel as those of an added engine, under a tag that no engine has. An earlier release
+//! They travel as those of a plugin engine, under a tag that no engine has. An earlier release
 //! drops them without blaming the sender.
 
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ impl Signal {
         }
     }
 
-    /// The payments in a relayed proposal.
+    /// The transactions in a relayed proposal.
     pub(crate) fn payload(&self) -> Payload {
         match self {
             Self::Follow { .. } | Self::Links(_) => Payload::default(),

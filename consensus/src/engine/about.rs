@@ -22,8 +22,8 @@ pub struct About {
     pub votes: &'static [&'static str],
     /// The formula of [`Engine::votes_per_block`] and its source, in words.
     pub votes_formula: &'static str,
-    /// If blocks are final: the number of message delays from a payment's submission until its peer
-    /// has the block.
+    /// If blocks are final: the number of message delays from a transaction's submission until its
+    /// peer has the block.
     pub message_delays: Option<u32>,
 }
 
@@ -31,7 +31,7 @@ pub struct About {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeaderProof {
     /// Its block is final. Two valid headers of one height are a safety violation, and blocks are
-    /// made for payments only.
+    /// made for transactions only.
     Finality,
     /// Nothing that costs its maker anything. Blocks come at a pace, and a heavier branch can
     /// replace them.
@@ -45,7 +45,8 @@ pub enum HeaderProof {
 pub enum Faults {
     /// Fewer than a third of the validators may do anything.
     Byzantine,
-    /// Fewer than half of the validators may crash, be slow or lose messages. None may lie.
+    /// Fewer than half of the validators may crash, be slow or lose messages. None may be
+    /// Byzantine.
     Crashes,
     /// Fewer than half of those who make blocks may do anything, by their hash rate, stake or
     /// number.
@@ -111,7 +112,7 @@ impl About {
         }
     }
 
-    /// Who makes its blocks. Every added engine has validators.
+    /// Who makes its blocks. Every plugin engine has validators.
     pub fn makers(&self) -> Makers {
         if self.name == PowEngine::ABOUT.name {
             Makers::Miners

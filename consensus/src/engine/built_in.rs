@@ -1,6 +1,6 @@
 //! The parameters of the built-in engines, by name.
 //!
-//! Each has a type of [`Parameters`], as added engines have. A genesis writes some of them as
+//! Each has a type of [`Parameters`], as plugin engines have. A genesis writes some of them as
 //! fields of a struct that cannot grow, and all others as its
 //! [further parameters](synod_ledger::VersionedGenesis::further_params).
 

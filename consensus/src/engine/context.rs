@@ -25,7 +25,7 @@ pub struct Context<'a> {
     /// A random number, different for each peer. It is part of the blocks that the peer makes.
     pub extra: u64,
     /// The effects of the replica. Built-in engines write theirs here, because their encodings are
-    /// fixed. Added engines use [`send`](Self::send), [`set_timer`](Self::set_timer) and
+    /// fixed. Plugin engines use [`send`](Self::send), [`set_timer`](Self::set_timer) and
     /// [`save`](Self::save).
     pub out: &'a mut Out<Replica>,
     pub(crate) store: &'a ChainStore,
@@ -38,7 +38,7 @@ pub struct Context<'a> {
     pub(crate) costs: &'a mut Costs,
     /// The replica carries them out after the effects of the same event.
     pub(crate) requests: Vec<Request>,
-    /// Only while an added engine is called.
+    /// Only while a plugin engine is called.
     pub(crate) validator: Option<Box<Validator>>,
 }
 
@@ -68,7 +68,7 @@ impl<'a> Context<'a> {
         self.store.tip()
     }
 
-    /// The coins after the [`tip`](Self::tip).
+    /// The UTXOs after the [`tip`](Self::tip).
     pub const fn state(&self) -> &'a State {
         self.store.state()
     }
@@ -79,12 +79,12 @@ impl<'a> Context<'a> {
         self.store.is_settled()
     }
 
-    /// Whether a block waits for coins on disk, which takes some milliseconds.
+    /// Whether a block waits for UTXOs on disk, which takes some milliseconds.
     pub(crate) fn is_waiting_for_coins(&self) -> bool {
         self.store.is_chain_waiting_for_coins()
     }
 
-    /// A state after the tip, which knows the coins that the replica has read from disk since.
+    /// A state after the tip, which knows the UTXOs that the replica has read from disk since.
     pub(crate) fn with_loaded_coins(&self, state: &'a State) -> Cow<'a, State> {
         if !self.store.has_coins_on_disk() {
             return Cow::Borrowed(state);
@@ -94,7 +94,7 @@ impl<'a> Context<'a> {
         Cow::Owned(state)
     }
 
-    /// Whether memory has the coins that `block` spends, which is a child of `state`. Requests
+    /// Whether memory has the UTXOs that `block` spends, which is a child of `state`. Requests
     /// those that are on disk. [`StepDone`](super::ChainEvent::StepDone) follows when they have
     /// arrived.
     pub(crate) fn load_coins_of(&mut self, state: &State, block: &Block) -> bool {
@@ -119,12 +119,12 @@ impl<'a> Context<'a> {
         self.neighbours.peers()
     }
 
-    /// The payments that wait for a block, without those that a chain to play with holds back.
+    /// The transactions that wait for a block, without those that a devnet holds back.
     pub const fn mempool(&self) -> &'a Mempool {
         self.pool.released()
     }
 
-    /// The payments of the mempool, the oldest first, if the chain has validators.
+    /// The transactions of the mempool, the oldest first, if the chain has validators.
     pub fn oldest_payments(&self) -> impl Iterator<Item = &'a Tx> + use<'a> {
         self.pool.oldest_first()
     }
@@ -141,8 +141,8 @@ impl<'a> Context<'a> {
         self.pool.arrivals_count()
     }
 
-    /// Those `payments` that are still in the mempool, each after the unconfirmed payments that it
-    /// depends on.
+    /// Those `payments` that are still in the mempool, each after the unconfirmed transactions that
+    /// it depends on.
     pub fn with_parents<'b>(&self, payments: impl Iterator<Item = &'b Tx>) -> Vec<Tx> {
         self.pool
             .with_parents(payments, INVENTORY_MAX)
@@ -151,24 +151,25 @@ impl<'a> Context<'a> {
             .collect()
     }
 
-    /// The payments of this peer's user that wait for a block.
+    /// The transactions of this node's user that wait for a block.
     pub fn open_payments(&self) -> impl Iterator<Item = &'a Tx> + use<'a> {
         self.pool.local().open()
     }
 
-    /// The status of a payment of this peer's user, as in [`Replica::tx_status`].
+    /// The status of a transaction of this node's user, as in [`Replica::tx_status`].
     pub fn tx_status(&self, id: &TxId) -> Option<TxStatus> {
         self.pool.local().status(id)
     }
 
-    /// Adds a block that this peer has made or decided on.
+    /// Adds a block that this node has made or decided on.
     /// [`ChainEvent::Added`](super::ChainEvent::Added) has the result.
     pub fn add_block(&mut self, block: Block) {
         self.requests.push(Request::AddBlock(block));
     }
 
-    /// Adds a payment that a neighbour sent to the mempool. [`Pooled`](super::ChainEvent::Pooled)
-    /// follows if it is new and valid. If it is invalid, the neighbour is rejected.
+    /// Adds a transaction that a neighbour sent to the mempool.
+    /// [`Pooled`](super::ChainEvent::Pooled) follows if it is new and valid. If it is invalid, the
+    /// neighbour is rejected.
     pub fn add_payment(&mut self, from: PeerId, tx: Tx) {
         self.requests.push(Request::AddPayment(from, tx));
     }
@@ -178,7 +179,7 @@ impl<'a> Context<'a> {
         self.requests.push(Request::Invalidate(id));
     }
 
-    /// Asks some neighbours for headers, because this peer is behind.
+    /// Asks some neighbours for headers, because this node is behind.
     pub fn request_headers(&mut self) {
         self.requests.push(Request::Headers);
     }

@@ -1,4 +1,4 @@
-//! Checking whether a block or payment is in the best chain, by its header and a Merkle proof
+//! Checking whether a block or transaction is in the best chain, by its header and a Merkle proof
 //! (Nakamoto 2008, section 8).
 
 use synod_ledger::{Block, BlockId, Height, SharedHeader, Tx, merkle};
@@ -25,7 +25,7 @@ pub struct Inclusion {
     pub confirmations: u64,
 }
 
-/// Why a block or payment is not proven to be in the best chain.
+/// Why a block or transaction is not proven to be in the best chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LightError {
     /// The block is not on the best chain.
@@ -47,7 +47,7 @@ pub enum LightError {
         /// The block's height.
         got: Height,
     },
-    /// The Merkle proof is invalid, or it belongs to another payment or block.
+    /// The Merkle proof is invalid, or it belongs to another transaction or block.
     #[error("the Merkle proof does not lead to the block's root {expected}")]
     Proof {
         /// The root in the block's header.
@@ -101,7 +101,7 @@ impl Light {
         if got == expected { Ok(inclusion) } else { Err(LightError::Root { expected, got }) }
     }
 
-    /// Checks that a payment with exactly these signatures is in a block of the best chain.
+    /// Checks that a transaction with exactly these signatures is in a block of the best chain.
     pub fn check_payment(
         &self,
         block: &BlockId,

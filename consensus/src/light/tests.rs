@@ -1,4 +1,4 @@
-//! Tests of a single light peer.
+//! Tests of a single light client.
 
 mod headers;
 mod payments;

@@ -1,12 +1,12 @@
-//! Sending the payments of a light peer's user to full peers, which relay them.
+//! Sending the transactions of a light client's user to full nodes, which relay them.
 //!
-//! Where payments are gossiped, the full peers receive an inventory and request the payments, as
-//! replicas do from each other. Where they go to the leader, they are sent to validators, as the
-//! requests of a client (Castro and Liskov 1999, section 4.1).
+//! Where transactions are gossiped, the full nodes receive an inventory and request the
+//! transactions, as replicas do from each other. Where they go to the leader, they are sent to
+//! validators, as the requests of a client (Castro and Liskov 1999, section 4.1).
 //!
-//! Without coins, a light peer can check only the form and the signatures of a payment. It also
-//! does not see whether the payment is confirmed. So it sends each payment several times, to
-//! different peers in turn, and then forgets the payment.
+//! Without UTXOs, a light client can check only the form and the signatures of a transaction. It
+//! also does not see whether the transaction is confirmed. So it sends each transaction several
+//! times, to different peers in turn, and then forgets the transaction.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -18,24 +18,24 @@ use synod_machine::{Out, PeerId, Time};
 use super::{Light, Limits, Timer};
 use crate::{Message, PaymentRoute, SubmitError};
 
-/// For this long after it was first sent, a payment is sent again and again. A full peer may lose
-/// the payment, or may not know yet the payment whose output it spends.
+/// For this long after it was first sent, a transaction is sent again and again. A full node may
+/// lose the transaction, or may not know yet the transaction whose output it spends.
 const RELAY_TIME: Duration = Duration::from_secs(300);
-/// The time after which the payments are sent again.
+/// The time after which the transactions are sent again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(15);
 /// The minimum time between two inventories. A neighbour remembers only the last inventory, so
-/// payments that are submitted shortly after each other go into the same one.
+/// transactions that are submitted shortly after each other go into the same one.
 const INVENTORY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A payment that is being sent to full peers.
+/// A transaction that is being sent to full nodes.
 #[derive(Debug)]
 struct RelayedTx {
     tx: Tx,
-    /// When the payment is forgotten; `None` until it is first sent.
+    /// When the transaction is forgotten; `None` until it is first sent.
     until: Option<Time>,
 }
 
-/// The payments that are being sent, and the peers that receive them.
+/// The transactions that are being sent, and the peers that receive them.
 #[derive(Debug)]
 pub(super) struct TxRelay {
     limits: Limits,
@@ -44,7 +44,7 @@ pub(super) struct TxRelay {
     next_receiver: usize,
     /// When [`Timer::Offer`] is due, if it is set.
     due: Option<Time>,
-    /// When payments were sent last.
+    /// When transactions were sent last.
     last_sent: Option<Time>,
     /// The neighbours that are validators.
     validators: BTreeSet<PeerId>,
@@ -71,10 +71,10 @@ impl TxRelay {
     }
 
     pub(super) fn check(&self) {
-        assert!(self.txs.len() <= self.limits.payments_max, "too many payments are relayed");
+        assert!(self.txs.len() <= self.limits.payments_max, "too many transactions are relayed");
         assert!(
             self.due.is_some() || self.txs.is_empty(),
-            "the timer that sends the payments again must be set"
+            "the timer that sends the transactions again must be set"
         );
     }
 
@@ -136,7 +136,7 @@ impl Light {
         }
     }
 
-    /// Sends payments to the next full peers in turn, if any are connected.
+    /// Sends transactions to the next full nodes in turn, if any are connected.
     fn send_payments(&mut self, now: Time, ids: &[TxId], out: &mut Out<Self>) {
         let full_peers = self.full_peers();
         if full_peers.is_empty() {
@@ -164,8 +164,8 @@ impl Light {
         self.chain().payment_route() == PaymentRoute::Leader
     }
 
-    /// The neighbours that can relay payments: for requests the validators if there are any, and
-    /// otherwise all neighbours that claim a tip, because only full peers do.
+    /// The neighbours that can relay transactions: for requests the validators if there are any,
+    /// and otherwise all neighbours that claim a tip, because only full nodes do.
     fn full_peers(&self) -> Vec<PeerId> {
         if self.sends_requests() && !self.tx_relay.validators.is_empty() {
             return self.tx_relay.validators.iter().copied().collect();

@@ -1,4 +1,4 @@
-//! Validators of added engines that misbehave, and those that need no knowledge of the engine.
+//! Validators of plugin engines that misbehave, and those that need no knowledge of the engine.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -39,7 +39,7 @@ pub trait Adversary<E: Engine>: Debug + Send + Sync {
 /// the pair equivocates. The [host](super::host) does that for real nodes, whose transport cannot
 /// tell two peers with one key apart. A scenario runs two whole peers instead.
 pub(super) const TWINS: &str = "twins";
-/// The adversaries that never lie.
+/// The adversaries that are not Byzantine.
 pub(super) const BENIGN: [&str; 3] = ["replayer", "silent", "slow"];
 
 /// The adversaries of an engine, by name.
@@ -66,7 +66,8 @@ pub(super) fn of<E: Addable>(behaviour: Behaviour) -> Option<Box<dyn Adversary<E
     }
 }
 
-/// Follows each message with an old one to the same receiver. To send it to another would be a lie.
+/// Follows each message with an old one to the same receiver. To send it to another would be a
+/// Byzantine fault.
 #[derive(Debug)]
 struct Replayer<M>(BTreeMap<ValidatorId, VecDeque<M>>);
 

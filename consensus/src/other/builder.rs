@@ -1,5 +1,5 @@
-//! Blocks that every validator derives alike from an agreed list of payments. Nothing here depends
-//! on a replica's mempool or clock.
+//! Blocks that every validator derives alike from an agreed list of transactions. Nothing here
+//! depends on a replica's mempool or clock.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -18,21 +18,21 @@ use super::{EngineEvent, validator};
 use crate::block_template::{BlockTemplate, coinbase};
 use crate::engine::{Context, Request, ValidatorId};
 
-/// A block without a certificate, and the coins after it.
+/// A block without a certificate, and the UTXOs after it.
 #[derive(Clone, Debug)]
 pub struct Executed {
     block: Block,
     connected: Arc<ConnectedBlock>,
 }
 
-/// The payments of a list that go into the next block.
+/// The transactions of a list that go into the next block.
 #[derive(Debug)]
 pub struct Selection {
     parent: Option<Executed>,
     selected: Arc<Selected>,
 }
 
-/// What validators must agree on for a block, besides its payments and its seal.
+/// What validators must agree on for a block, besides its transactions and its seal.
 #[derive(Clone, Copy, Debug)]
 pub struct Stamp {
     maker: ValidatorId,
@@ -48,13 +48,13 @@ impl Executed {
 }
 
 impl Selection {
-    /// Whether no payment of the list is valid.
+    /// Whether no transaction of the list is valid.
     pub fn is_empty(&self) -> bool {
         self.selected.payments.is_empty()
     }
 
-    /// How many payments at the beginning of the list are selected or dropped. The others did not
-    /// fit.
+    /// How many transactions at the beginning of the list are selected or dropped. The others did
+    /// not fit.
     pub fn examined(&self) -> usize {
         self.selected.examined
     }
@@ -69,13 +69,13 @@ impl Stamp {
 }
 
 impl Context<'_> {
-    /// Selects the payments that are valid one after the other, until a block is full. The block
-    /// follows `parent`, which must descend from the tip, or else the tip. Returns `None` while
-    /// coins are read from disk: ask again at the next
+    /// Selects the transactions that are valid one after the other, until a block is full. The
+    /// block follows `parent`, which must descend from the tip, or else the tip. Returns `None`
+    /// while UTXOs are read from disk: ask again at the next
     /// [`StepDone`](crate::engine::ChainEvent::StepDone).
     pub fn select(&mut self, parent: Option<&Executed>, payments: &[Tx]) -> Option<Selection> {
         let state = self.state_after(parent);
-        // With coins on disk, each validator must read its own.
+        // With UTXOs on disk, each validator must read its own.
         let shared = self.chain().selections().filter(|_| state.snapshot().is_none());
         let selected = shared.and_then(|it| it.get(state.tip(), payments)).or_else(|| {
             let selected = Arc::new(self.select_valid(&state, payments)?);
@@ -119,7 +119,7 @@ impl Context<'_> {
         self.costs.add_payments(&block, self.pool.mempool());
         let event = EngineEvent::Decided(block.id());
         self.validator_mut().outputs.push(validator::Output::Emit(event));
-        Executed { block, connected: connected.expect("only valid payments are selected") }
+        Executed { block, connected: connected.expect("only valid transactions are selected") }
     }
 
     fn select_valid(&mut self, state: &State, payments: &[Tx]) -> Option<Selected> {
@@ -133,7 +133,7 @@ impl Context<'_> {
         let mut selected = Selected::default();
         for tx in payments {
             missing.extend(tx.inputs.iter().map(|it| it.coin).filter(|it| !coins.is_loaded(it)));
-            // Once a coin is missing, all payments pass, only to find the other missing ones.
+            // Once a UTXO is missing, all transactions pass, only to find the other missing ones.
             let checked = match missing.is_empty() {
                 true => check_payment(&coins, rules, tx, height),
                 false => Ok(Amount::ZERO),
@@ -161,10 +161,10 @@ impl Context<'_> {
     }
 }
 
-/// The coins after a state and some payments.
+/// The UTXOs after a state and some transactions.
 struct Overlay<'a> {
     state: &'a State,
-    /// `None` for a spent coin.
+    /// `None` for a spent output.
     changed: IdMap<OutPoint, Option<Coin>>,
 }
 

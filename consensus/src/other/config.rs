@@ -1,4 +1,4 @@
-//! What a genesis gives an added engine, and how its parameters are read without knowing them.
+//! What a genesis gives a plugin engine, and how its parameters are read without knowing them.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -56,7 +56,7 @@ impl SwarmSetting {
     }
 }
 
-/// What a genesis gives an added engine.
+/// What a genesis gives a plugin engine.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Config<P> {
@@ -123,7 +123,7 @@ impl<P: Parameters> Config<P> {
     }
 }
 
-/// The parameter that every added engine has besides its own: how far the time of a block may be
+/// The parameter that every plugin engine has besides its own: how far the time of a block may be
 /// ahead of the receiver's clock. Genesis files of earlier releases lack it.
 pub(super) const EARLY_MAX: &str = "early_max_ms";
 

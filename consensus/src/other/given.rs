@@ -1,7 +1,7 @@
-//! Reads the parameters that a genesis or a user gives an added engine.
+//! Reads the parameters that a genesis or a user gives a plugin engine.
 //!
 //! A name belongs to the first that has it: the engine's own [`Parameters`], its [`SharedParams`],
-//! or the two that every added engine has, [`EARLY_MAX`] and [`STAKES`].
+//! or the two that every plugin engine has, [`EARLY_MAX`] and [`STAKES`].
 
 use alloc::format;
 use alloc::string::{String, ToString};

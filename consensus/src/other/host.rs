@@ -1,4 +1,4 @@
-//! Stands between a replica and an added engine.
+//! Stands between a replica and a plugin engine.
 //!
 //! It decodes messages and records, keeps events back until the best chain is active, keeps the
 //! engine's timers, saves before it sends, gossips the engine's blocks, and lets an [`Adversary`]
@@ -123,7 +123,7 @@ impl<E: Addable> Host<E> {
         }
     }
 
-    /// Runs `act` with a context for an added engine.
+    /// Runs `act` with a context for a plugin engine.
     fn lend<T>(
         &mut self,
         cx: &mut Context<'_>,

@@ -1,4 +1,4 @@
-//! The messages of added engines, as the rest of the program carries them.
+//! The messages of plugin engines, as the rest of the program carries them.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -25,7 +25,7 @@ pub(super) const SIGNAL_TAG: Tag = [0, 0];
 /// The kind of a message that is no enum, or whose engine the program does not know.
 const UNNAMED_KIND: &str = "engine";
 
-/// The encoded message of an added engine. A clone only increments a reference count.
+/// The encoded message of a plugin engine. A clone only increments a reference count.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct OtherMessage(Arc<Content>);
 
@@ -107,7 +107,7 @@ impl OtherMessage {
         kind.unwrap_or(UNNAMED_KIND)
     }
 
-    /// The payments and certificates in the message.
+    /// The transactions and certificates in the message.
     pub(crate) fn payload(&self) -> Payload {
         *self.0.payload.call_once(|| {
             let of_engine = || (ENGINES.tagged(self.0.tag)?.payload)(self);
@@ -123,7 +123,7 @@ impl OtherMessage {
 }
 
 impl About {
-    /// Whether the engine has messages of this kind. Those of an added engine are the variants of
+    /// Whether the engine has messages of this kind. Those of a plugin engine are the variants of
     /// its message, and what [`message_kind`](crate::engine::Engine::message_kind) calls the
     /// variants within these.
     #[doc(hidden)]

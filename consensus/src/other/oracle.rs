@@ -1,4 +1,4 @@
-//! What an added engine tells its host, and the judge of its own safety properties.
+//! What a plugin engine tells its host, and the judge of its own safety properties.
 
 use alloc::string::String;
 use alloc::sync::Arc;

@@ -39,7 +39,7 @@ pub fn added() -> impl Iterator<Item = &'static EngineType> {
 
 pub(super) static ENGINES: Registry<EngineType> = Registry::new();
 
-/// Why an added engine cannot run a chain.
+/// Why a plugin engine cannot run a chain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EngineError {
     /// The engine refuses its parameters.
@@ -109,7 +109,7 @@ impl EngineType {
         }
     }
 
-    /// The added engine with this name.
+    /// The plugin engine with this name.
     pub fn named(name: &str) -> Result<&'static Self, EngineError> {
         ENGINES.named(name).ok_or_else(|| {
             let expected = all().map(|about| about.name).collect::<Vec<_>>().join(", ");

@@ -2,7 +2,7 @@
 //!
 //! A block that is sent is executed once in a simulation, because its receivers have clones of it.
 //! A block that each validator [derives](super::builder) would be executed by each, and each would
-//! have coins of its own. So the first leaves its result here, under all that it follows from.
+//! have UTXOs of its own. So the first leaves its result here, under all that it follows from.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
@@ -16,7 +16,7 @@ use synod_ledger::{Amount, Block, BlockId, Tx};
 /// A validator that is further behind the first one does the work itself.
 const SELECTIONS_MAX: usize = 128;
 
-/// The valid payments at the beginning of a list.
+/// The valid transactions at the beginning of a list.
 #[derive(Debug, Default)]
 pub(super) struct Selected {
     pub(super) payments: Vec<Tx>,
@@ -31,7 +31,7 @@ pub(super) struct Selected {
 pub(crate) struct Selections(Mutex<VecDeque<Entry>>);
 
 struct Entry {
-    /// It determines the coins.
+    /// It determines the UTXOs.
     parent: BlockId,
     offered: Vec<Tx>,
     selected: Arc<Selected>,

@@ -1,4 +1,4 @@
-//! The signatures of a certificate in an added engine's message.
+//! The signatures of a certificate in a plugin engine's message.
 
 use alloc::vec::Vec;
 use core::ops::Deref;

@@ -1,4 +1,4 @@
-//! One replica with a small added engine. The engines of `engines/` and the swarm test whole
+//! One replica with a small plugin engine. The engines of `engines/` and the swarm test whole
 //! networks.
 
 use alloc::collections::BTreeMap;

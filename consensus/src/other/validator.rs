@@ -1,4 +1,4 @@
-//! What an added engine can do: send, set timers, save, sign, and make and validate blocks.
+//! What a plugin engine can do: send, set timers, save, sign, and make and validate blocks.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
@@ -19,7 +19,7 @@ use crate::pbft::{ValidatorId, ValidatorIdentity};
 use crate::rule::FUTURE_MIN;
 use crate::store::check_size_and_root;
 
-/// What the [`Context`] of an added engine knows and collects besides that of a built-in one.
+/// What the [`Context`] of a plugin engine knows and collects besides that of a built-in one.
 #[derive(Debug, Default)]
 pub(crate) struct Validator {
     pub(super) identity: Option<ValidatorIdentity>,
@@ -53,7 +53,7 @@ const VALIDATED_MAX: usize = 4;
 /// More than a validator's index and signature take.
 const VOTE_BYTES: usize = 66;
 
-/// These methods are for added engines. What an engine saves while it handles an event is on disk
+/// These methods are for plugin engines. What an engine saves while it handles an event is on disk
 /// before any message or block of that event leaves.
 impl Context<'_> {
     /// This replica's id, unless it only follows the chain.
@@ -124,7 +124,7 @@ impl Context<'_> {
         self.validator_mut().outputs.extend(event);
     }
 
-    /// Names the validator that will put waiting payments into a block
+    /// Names the validator that will put waiting transactions into a block
     /// ([`Engine::leader_timeout`](crate::engine::Engine::leader_timeout)). While there is none,
     /// others get them in turn.
     pub fn set_leader(&mut self, leader: Option<ValidatorId>) {
@@ -178,14 +178,14 @@ impl Context<'_> {
         ))
     }
 
-    /// A block on the tip, with the best payments of the mempool and the reward for this validator.
-    /// Its header has `seal` ([`seal_of`](super::seal_of)), and no signatures yet.
+    /// A block on the tip, with the best transactions of the mempool and the reward for this
+    /// validator. Its header has `seal` ([`seal_of`](super::seal_of)), and no signatures yet.
     pub fn propose(&self, seal: &impl Serialize) -> Block {
         self.propose_within(usize::MAX, seal)
     }
 
-    /// Like [`propose`](Self::propose), with at most this many bytes of payments. If no payment is
-    /// that short, the limit is doubled until one is.
+    /// Like [`propose`](Self::propose), with at most this many bytes of transactions. If no
+    /// transaction is that short, the limit is doubled until one is.
     pub fn propose_within(&self, bytes_max: usize, seal: &impl Serialize) -> Block {
         let payload_max = self.chain().rules().payload_bytes_max();
         let mut bytes_max = bytes_max.clamp(1, payload_max);
@@ -197,14 +197,14 @@ impl Context<'_> {
         self.block_on(self.tip().shared_header(), payments, seal)
     }
 
-    /// Like [`propose`](Self::propose), without payments. The parent need not be known to the
+    /// Like [`propose`](Self::propose), without transactions. The parent need not be known to the
     /// replica.
     pub fn propose_empty(&self, parent: &SharedHeader, seal: &impl Serialize) -> Block {
         self.block_on(parent, Vec::new(), seal)
     }
 
     /// Whether a proposal may follow the tip, apart from what its seal says and the clock. Returns
-    /// `None` while its coins are read from disk: ask again at the next
+    /// `None` while its UTXOs are read from disk: ask again at the next
     /// [`StepDone`](crate::engine::ChainEvent::StepDone).
     pub fn validate(&mut self, block: &Block) -> Option<bool> {
         let rule = self.chain().other()?;
@@ -241,7 +241,7 @@ impl Context<'_> {
         block.header().time <= self.proposal_time_max()
     }
 
-    /// The time of a proposal that is made now. On a chain to play with, it is not the clock's.
+    /// The time of a proposal that is made now. On a devnet, it is not the clock's.
     pub fn proposal_time(&self) -> Time {
         self.time_after(self.tip().shared_header())
     }
@@ -269,10 +269,10 @@ impl Context<'_> {
     }
 
     fn validator(&self) -> &Validator {
-        self.validator.as_deref().expect("only added engines may call this method")
+        self.validator.as_deref().expect("only plugin engines may call this method")
     }
 
     pub(super) fn validator_mut(&mut self) -> &mut Validator {
-        self.validator.as_deref_mut().expect("only added engines may call this method")
+        self.validator.as_deref_mut().expect("only plugin engines may call this method")
     }
 }

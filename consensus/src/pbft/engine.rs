@@ -1,7 +1,7 @@
 //! The engine of a replica whose chain has validators: it hosts [`Agreement`], by which they decide
 //! on blocks.
 //!
-//! It builds and validates proposals, takes their payments in the order of arrival, and
+//! It builds and validates proposals, takes their transactions in the order of arrival, and
 //! gives each decided block with its certificate to the replica, like any other block. Observers,
 //! which do not vote, run the same code without a validator's key.
 
@@ -42,9 +42,9 @@ pub(crate) struct PbftEngine {
     /// The proposal that `agreement` has asked about. The answer waits for the end of a
     /// reorganisation, or until the proposal's time has come.
     unvalidated: Option<Block>,
-    /// The key of this peer, whether it is a validator or not. Proposed blocks pay its address.
+    /// The key of this node, whether it is a validator or not. Proposed blocks pay its address.
     pub(crate) signer: Option<SecretKey>,
-    /// The key that signs replies, if this peer is a validator.
+    /// The key that signs replies, if this node is a validator.
     pub(super) identity: Option<ValidatorIdentity>,
     /// The clients of this validator.
     pub(super) clients: Clients,
@@ -64,7 +64,7 @@ struct RequestReport {
     oldest: Option<RequestId>,
 }
 
-/// A valid proposal that is not yet decided, and the coins after it.
+/// A valid proposal that is not yet decided, and the UTXOs after it.
 #[derive(Debug)]
 struct OpenProposal {
     block: Block,
@@ -112,8 +112,8 @@ impl Parent<Agreement<Block>> for Replica {
 impl Engine for PbftEngine {
     const ABOUT: About = About {
         name: "pbft",
-        summary: "Practical Byzantine fault tolerance: validators vote, and decided blocks are \
-                  final",
+        summary: "Practical Byzantine fault tolerance (BFT): validators vote, and decided blocks \
+                  are final",
         proof: HeaderProof::Finality,
         faults: Faults::Byzantine,
         votes: &["commit", "pre_prepare", "prepare"],
@@ -144,8 +144,8 @@ impl Engine for PbftEngine {
         Some(2.0 * validators * (validators - 1.0))
     }
 
-    /// Half the view timeout. If a payment is not decided by then, all validators receive it, and
-    /// they replace the primary if it ignores the payment.
+    /// Half the view timeout. If a transaction is not decided by then, all validators receive it,
+    /// and they replace the primary if it ignores the transaction.
     fn request_interval(rule: &PbftRule) -> Option<Duration> {
         Some(Duration::from_millis(rule.params().view_timeout_ms) / 2)
     }
@@ -280,7 +280,7 @@ impl PbftEngine {
                     return cx.add_block(proposal.with_certificate(certificate));
                 }
                 Voted::Evidence(evidence) => cx.out.emit(Event::Evidence(Box::new(evidence))),
-                // The replica sends overdue payments to all validators, under every engine.
+                // The replica sends overdue transactions to all validators, under every engine.
                 Voted::Overdue(_) => {}
                 Voted::Primary { view: number, validator } => {
                     self.on_new_view();
@@ -357,7 +357,7 @@ impl PbftEngine {
     }
 
     /// Checks whether the proposal that `agreement` has asked about may follow its parent. Returns
-    /// `None` if there is none, if its time has not come yet, or while its coins are read from
+    /// `None` if there is none, if its time has not come yet, or while its UTXOs are read from
     /// disk.
     ///
     /// "Not yet" is not "invalid", because it may be the local clock that is wrong. No timer waits
@@ -396,7 +396,7 @@ impl PbftEngine {
         self.open_proposals.get(parent).map(|open| open.block.shared_header())
     }
 
-    /// The coins after the parent of a proposal.
+    /// The UTXOs after the parent of a proposal.
     fn parent_state<'a>(&'a self, parent: &BlockId, cx: &Context<'a>) -> Option<Cow<'a, State>> {
         if *parent == cx.tip().id() {
             return Some(Cow::Borrowed(cx.state()));
@@ -444,7 +444,7 @@ impl PbftEngine {
         self.connect_proposal(block.clone(), cx).then_some(block)
     }
 
-    /// The open proposals of the current view. The payments in proposals of earlier views are
+    /// The open proposals of the current view. The transactions in proposals of earlier views are
     /// pending again.
     pub(crate) fn proposals(&self) -> Vec<&Block> {
         self.agreement.last_ordered().map_or_else(Vec::new, |last| self.open_branch(&last))
@@ -457,9 +457,9 @@ impl PbftEngine {
     }
 }
 
-/// The oldest requests whose coins exist in `state`, as many as fit into a block. This leaves out
-/// the payments of the open proposals in `branch` and those that conflict with them, because their
-/// coins are spent.
+/// The oldest requests whose UTXOs exist in `state`, as many as fit into a block. This leaves out
+/// the transactions of the open proposals in `branch` and those that conflict with them, because
+/// their UTXOs are spent.
 fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx> {
     let count_max = cx.chain().pbft().map_or(0, |rule| rule.params().batch_max as usize);
     let bundling = cx.chain().bundling();
@@ -467,7 +467,7 @@ fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx
     let mut payments: Vec<Tx> = Vec::new();
     let mut chosen: IdSet<TxId> = IdSet::default();
     for tx in cx.pool.oldest_after(branch.iter().rev().flat_map(|block| block.payments())) {
-        // A rival of the open proposals may have created the coin.
+        // A rival of the open proposals may have created the UTXO.
         let is_unspent = |coin: &OutPoint| state.is_loaded(coin) && state.coin(coin).is_some();
         let exists = |coin: &OutPoint| chosen.contains(&coin.tx) || is_unspent(coin);
         if !tx.inputs.iter().all(|input| exists(&input.coin)) {

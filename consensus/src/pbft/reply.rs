@@ -1,12 +1,12 @@
 //! Replies of validators to their clients (Castro and Liskov 1999, section 4.1).
 //!
-//! A client is a peer that does not vote and whose user has submitted a payment. It accepts a
+//! A client is a peer that does not vote and whose user has submitted a transaction. It accepts a
 //! result when f + 1 validators report the same one, because at least one of them is honest and has
-//! executed the payment.
+//! executed the transaction.
 //!
-//! The paper names the client in each request. Here a payment belongs to a client by the keys that
-//! sign it: the client registers these keys once on each connection ([`Message::Client`]). A
-//! validator sends one signed reply for all payments of a client in a block.
+//! The paper names the client in each request. Here a transaction belongs to a client by the keys
+//! that sign it: the client registers these keys once on each connection ([`Message::Client`]). A
+//! validator sends one signed reply for all transactions of a client in a block.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -24,20 +24,20 @@ use crate::{Event, Message, TxStatus};
 /// The maximum number of registered keys per connection. When there are more, both ends forget the
 /// oldest key.
 const KEYS_MAX: usize = 256;
-/// The maximum number of executed payments whose replies can be sent again. This is enough for a
-/// few full blocks.
+/// The maximum number of executed transactions whose replies can be sent again. This is enough for
+/// a few full blocks.
 const REPLIED_MAX: usize = 4_096;
 
-/// A validator's report that it executed payments of a client.
+/// A validator's report that it executed transactions of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reply {
     /// The validator's view, from which the client knows the primary.
     pub view: View,
     /// The block's height.
     pub height: Height,
-    /// The block that contains the payments.
+    /// The block that contains the transactions.
     pub block: BlockId,
-    /// The payments.
+    /// The transactions.
     pub payments: Vec<TxId>,
 }
 
@@ -51,12 +51,12 @@ impl Statement for Reply {
     }
 }
 
-/// The block that contains a payment, as reported by f + 1 validators.
+/// The block that contains a transaction, as reported by f + 1 validators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcceptedReply {
     /// The block's height.
     pub height: Height,
-    /// The block that contains the payment.
+    /// The block that contains the transaction.
     pub block: BlockId,
     /// The validators that reported it.
     pub validators: Vec<ValidatorId>,
@@ -101,9 +101,9 @@ impl RegisteredKeys {
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
     keys: RegisteredKeys,
-    /// The payments that were executed last, each with its block.
+    /// The transactions that were executed last, each with its block.
     executed: BTreeMap<TxId, (Height, BlockId)>,
-    /// The payments in `executed`, the oldest first.
+    /// The transactions in `executed`, the oldest first.
     order: VecDeque<TxId>,
 }
 
@@ -129,7 +129,7 @@ impl Clients {
 pub(crate) struct Replies {
     /// The keys that this client has registered with each validator.
     registered: RegisteredKeys,
-    /// For each open payment, the block that each validator reported last.
+    /// For each open transaction, the block that each validator reported last.
     reported: BTreeMap<TxId, BTreeMap<ValidatorId, (Height, BlockId)>>,
     pub(crate) accepted: BTreeMap<TxId, AcceptedReply>,
 }
@@ -139,7 +139,7 @@ impl Replies {
         self.registered.remove(peer);
     }
 
-    /// Removes the replies about payments that are no longer open or no longer stored.
+    /// Removes the replies about transactions that are no longer open or no longer stored.
     pub(super) fn retain(&mut self, status: impl Fn(&TxId) -> Option<TxStatus>) {
         self.reported.retain(|id, _| status(id) == Some(TxStatus::Open));
         self.accepted.retain(|id, _| status(id).is_some());
@@ -147,9 +147,9 @@ impl Replies {
 }
 
 impl PbftEngine {
-    /// Registers the keys that signed these payments with all validators, so that the validators
-    /// reply to this peer. If this peer is a validator, it needs no replies, because it executes
-    /// the payments itself.
+    /// Registers the keys that signed these transactions with all validators, so that the
+    /// validators reply to this node. If this node is a validator, it needs no replies, because it
+    /// executes the transactions itself.
     pub(super) fn register_keys<'a>(
         &mut self,
         payments: impl IntoIterator<Item = &'a Tx>,
@@ -175,7 +175,7 @@ impl PbftEngine {
         self.clients.keys.insert(from, key);
     }
 
-    /// Replies to the clients whose payments are in a decided block, once this validator has
+    /// Replies to the clients whose transactions are in a decided block, once this validator has
     /// connected it.
     pub(super) fn reply_to_clients(&mut self, block: &Block, cx: &mut Context<'_>) {
         let height = block.height();
@@ -204,8 +204,8 @@ impl PbftEngine {
         }
     }
 
-    /// Sends the reply about an executed payment again, because its client requested the payment
-    /// again. Returns whether the payment was executed.
+    /// Sends the reply about an executed transaction again, because its client requested the
+    /// transaction again. Returns whether the transaction was executed.
     pub(super) fn resend_reply(&self, to: PeerId, id: TxId, cx: &mut Context<'_>) -> bool {
         let Some(block) = self.clients.executed.get(&id) else { return false };
         self.send_reply(to, *block, Vec::from([id]), cx);

@@ -1,4 +1,4 @@
-//! The order in which payments arrived, for engines that serve the oldest first.
+//! The order in which transactions arrived, for engines that serve the oldest first.
 
 use alloc::collections::VecDeque;
 
@@ -6,10 +6,10 @@ use synod_ledger::{IdSet, TxId};
 
 #[derive(Debug, Default)]
 pub(super) struct Arrivals {
-    /// The oldest payment first.
+    /// The oldest transaction first.
     order: VecDeque<TxId>,
     known: IdSet<TxId>,
-    /// The number of payments that `order` no longer has.
+    /// The number of transactions that `order` no longer has.
     trimmed: u64,
 }
 
@@ -20,7 +20,7 @@ impl Arrivals {
         }
     }
 
-    /// Removes the oldest payments until one of them is still pending.
+    /// Removes the oldest transactions until one of them is still pending.
     pub(super) fn trim(&mut self, is_pending: impl Fn(&TxId) -> bool) {
         while let Some(id) = self.order.front().filter(|id| !is_pending(id)) {
             self.known.remove(id);
@@ -33,7 +33,7 @@ impl Arrivals {
         self.order.iter()
     }
 
-    /// The payments after the first `cursor`, which then counts them too.
+    /// The transactions after the first `cursor`, which then counts them too.
     pub(super) fn since(&self, cursor: &mut u64) -> impl Iterator<Item = &TxId> + use<'_> {
         let seen = core::mem::replace(cursor, self.trimmed + self.order.len() as u64);
         self.order.iter().skip(seen.saturating_sub(self.trimmed) as usize)

@@ -1,11 +1,12 @@
-//! Joins the payments that are new in the mempool into batches for the neighbours.
+//! Joins the transactions that are new in the mempool into batches for the neighbours.
 //!
-//! As in Nagle's algorithm (RFC 896), a payment leaves at once if none has left lately. Otherwise
-//! it waits for others. Each neighbour gets the payments in the order in which this peer accepted
-//! them. A child can still overtake a parent that comes from another neighbour, and then waits.
+//! As in Nagle's algorithm (RFC 896), a transaction leaves at once if none has left lately.
+//! Otherwise it waits for others. Each neighbour gets the transactions in the order in which this
+//! node accepted them. A child can still overtake a parent that comes from another neighbour, and
+//! then waits.
 //!
 //! A batch names the neighbours of its sender, and a receiver does not pass it on to those. In a
-//! complete graph, a payment thus reaches each peer once.
+//! complete graph, a transaction thus reaches each peer once.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -20,12 +21,12 @@ use crate::{Message, Replica};
 
 /// The least time between two batches that are not full.
 const INTERVAL: Duration = Duration::from_millis(10);
-/// The number of payments at which a batch is full. Larger ones are hardly verified faster.
+/// The number of transactions at which a batch is full. Larger ones are hardly verified faster.
 pub(super) const PAYMENTS_MAX: usize = 512;
 
-/// The maximum number of payments that wait for a parent. The oldest are dropped first.
+/// The maximum number of transactions that wait for a parent. The oldest are dropped first.
 const EARLY_MAX: usize = 512;
-/// Longer payments do not wait. Like dropped ones, they are offered again.
+/// Longer transactions do not wait. Like dropped ones, they are offered again.
 const EARLY_BYTES_MAX: usize = 4_096;
 
 /// The next batch, and what is known of its receivers.
@@ -37,11 +38,11 @@ pub(super) struct Batches {
     /// The earliest time at which it leaves, unless it is full.
     leaves_at: Time,
     keys: BTreeMap<PeerId, KeyBeginning>,
-    /// Received payments whose coins were unknown, each with the neighbours that have it.
+    /// Received transactions whose UTXOs were unknown, each with the neighbours that have it.
     pub(super) early: VecDeque<(Tx, Vec<PeerId>)>,
 }
 
-/// Payments that the same neighbours have already.
+/// Transactions that the same neighbours have already.
 #[derive(Debug)]
 struct Part {
     payments: Vec<Tx>,
@@ -57,13 +58,13 @@ impl Batches {
         self.keys.remove(&peer);
     }
 
-    /// The neighbours that have the payments of a batch.
+    /// The neighbours that have the transactions of a batch.
     pub(super) fn served_by(&self, sender: PeerId, batch: &Batch) -> Vec<PeerId> {
         let named = self.keys.iter().filter(|(_, key)| batch.served.contains(key));
         named.map(|(peer, _)| *peer).chain([sender]).collect()
     }
 
-    /// Adds a payment for all neighbours but those that are `served`.
+    /// Adds a transaction for all neighbours but those that are `served`.
     pub(super) fn push(&mut self, tx: Tx, served: &[PeerId]) {
         if !self.keys.is_empty() && self.keys.keys().all(|peer| served.contains(peer)) {
             return;
@@ -76,7 +77,7 @@ impl Batches {
         }
     }
 
-    /// Keeps a payment whose parent may still be on its way.
+    /// Keeps a transaction whose parent may still be on its way.
     pub(super) fn keep_early(&mut self, tx: Tx, served: &[PeerId]) {
         if tx.len() <= EARLY_BYTES_MAX {
             self.early.push_back((tx, served.to_vec()));
@@ -86,7 +87,7 @@ impl Batches {
         }
     }
 
-    /// When the waiting payments have to leave.
+    /// When the waiting transactions have to leave.
     pub(super) fn deadline(&self, bundling: Bundling) -> Option<Time> {
         let is_full = bundling.transactions(self.count) >= PAYMENTS_MAX
             || self.bytes + TX_BYTES_MAX > PAYMENTS_BYTES_MAX;
@@ -94,7 +95,7 @@ impl Batches {
         (self.count > 0).then_some(deadline)
     }
 
-    /// Sends each of `peers` the payments that it lacks.
+    /// Sends each of `peers` the transactions that it lacks.
     pub(super) fn send(
         &mut self,
         now: Time,
@@ -124,8 +125,8 @@ impl Batches {
     }
 }
 
-/// The payments for as few messages as hold them. One step can add many to a batch that is almost
-/// full.
+/// The transactions for as few messages as hold them. One step can add many to a batch that is
+/// almost full.
 fn split<'a>(payments: impl Iterator<Item = &'a Tx>) -> impl Iterator<Item = Vec<Tx>> {
     let mut payments = payments.peekable();
     core::iter::from_fn(move || {

@@ -1,4 +1,4 @@
-//! The payments that this peer's user submitted, and their status.
+//! The transactions that this node's user submitted, and their status.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -6,19 +6,19 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_ledger::{Block, Height, IdMap, OutPoint, Tx, TxId};
 
-/// The status of an accepted payment on the active chain.
+/// The status of an accepted transaction on the active chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TxStatus {
-    /// The block at this height contains the payment.
+    /// The block at this height contains the transaction.
     Confirmed(Height),
-    /// The block at this height spends a coin that the payment needs.
+    /// The block at this height spends a UTXO that the transaction needs.
     Conflicted(Height),
-    /// The payment waits for a block.
+    /// The transaction waits for a block.
     Open,
 }
 
 impl TxStatus {
-    /// The height of the block that has decided the payment.
+    /// The height of the block that has decided the transaction.
     const fn height(self) -> Option<Height> {
         match self {
             Self::Confirmed(height) | Self::Conflicted(height) => Some(height),
@@ -33,21 +33,21 @@ struct LocalTx {
     status: TxStatus,
 }
 
-/// The accepted payments of this peer's user. A payment stays until the block that confirms it, or
-/// conflicts with it, lies deep below the tip.
+/// The accepted transactions of this node's user. A transaction stays until the block that confirms
+/// it, or conflicts with it, lies deep below the tip.
 #[derive(Debug, Default)]
 pub(crate) struct LocalTxs {
     txs: IdMap<TxId, LocalTx>,
-    /// The payments that spend each coin. There may be several, if the first was not in the mempool
-    /// when the second was accepted.
+    /// The transactions that spend each UTXO. There may be several, if the first was not in the
+    /// mempool when the second was accepted.
     spenders: IdMap<OutPoint, Vec<TxId>>,
-    /// The confirmed payments, by the height of their block.
+    /// The confirmed transactions, by the height of their block.
     confirmed: ByHeight,
-    /// The conflicted payments, by the height that decided them.
+    /// The conflicted transactions, by the height that decided them.
     conflicted: ByHeight,
 }
 
-/// Payments by height, and within one height in the order in which they were added.
+/// Transactions by height, and within one height in the order in which they were added.
 #[derive(Debug, Default)]
 struct ByHeight(VecDeque<(Height, TxId)>);
 
@@ -88,7 +88,7 @@ impl LocalTxs {
         self.txs.insert(id, LocalTx { tx, status: TxStatus::Open });
     }
 
-    /// Removes and returns the payments that were confirmed or conflicted at `height` or below.
+    /// Removes and returns the transactions that were confirmed or conflicted at `height` or below.
     pub(crate) fn remove_decided(&mut self, height: Height) -> Vec<TxId> {
         let ids = self.confirmed.take_up_to(height).chain(self.conflicted.take_up_to(height));
         let ids: Vec<TxId> = ids.collect();
@@ -96,7 +96,7 @@ impl LocalTxs {
         ids
     }
 
-    /// Removes and returns confirmed payments until `count_max` are left.
+    /// Removes and returns confirmed transactions until `count_max` are left.
     pub(crate) fn remove_oldest_confirmed(&mut self, count_max: usize) -> Vec<TxId> {
         let surplus = self.confirmed.0.len().saturating_sub(count_max);
         let ids: Vec<TxId> = self.confirmed.take_lowest(surplus).collect();
@@ -105,7 +105,7 @@ impl LocalTxs {
     }
 
     fn remove(&mut self, id: &TxId) {
-        let local = self.txs.remove(id).expect("the indexes contain only stored payments");
+        let local = self.txs.remove(id).expect("the indexes contain only stored transactions");
         for input in &local.tx.inputs {
             let mut others = self.spenders.remove(&input.coin).unwrap_or_default();
             others.retain(|other| other != id);
@@ -115,7 +115,7 @@ impl LocalTxs {
         }
     }
 
-    /// Changes the status of a payment, if it is stored.
+    /// Changes the status of a transaction, if it is stored.
     fn set_status(&mut self, id: TxId, status: TxStatus) {
         let Some(local) = self.txs.get_mut(&id).filter(|local| local.status != status) else {
             return;
@@ -136,7 +136,7 @@ impl LocalTxs {
         self.txs.len()
     }
 
-    /// The number of payments that are open or conflicted.
+    /// The number of transactions that are open or conflicted.
     pub(crate) fn unconfirmed_count(&self) -> usize {
         self.txs.len() - self.confirmed.0.len()
     }
@@ -149,19 +149,19 @@ impl LocalTxs {
         self.txs.get(id).map(|local| local.status)
     }
 
-    /// Whether a payment waits for a block.
+    /// Whether a transaction waits for a block.
     pub(crate) fn has_open(&self) -> bool {
         self.unconfirmed_count() > self.conflicted.0.len()
     }
 
-    /// The payments that wait for a block, by id.
+    /// The transactions that wait for a block, by id.
     pub(crate) fn open(&self) -> impl Iterator<Item = &Tx> + '_ {
         let mut open: Vec<(&TxId, &Tx)> = self.unsorted_open().collect();
         open.sort_unstable_by_key(|(id, _)| *id);
         open.into_iter().map(|(_, tx)| tx)
     }
 
-    /// One of the payments that wait for a block. Which one depends on the platform.
+    /// One of the transactions that wait for a block. Which one depends on the platform.
     pub(crate) fn any_open(&self) -> Option<&Tx> {
         self.has_open().then(|| self.unsorted_open().next())?.map(|(_, tx)| tx)
     }
@@ -171,7 +171,7 @@ impl LocalTxs {
         open.map(|(id, local)| (id, &local.tx))
     }
 
-    /// The payments that are confirmed or conflicted, with their status.
+    /// The transactions that are confirmed or conflicted, with their status.
     pub(crate) fn decided(&self) -> Vec<(TxId, TxStatus)> {
         let confirmed = self.confirmed.0.iter().map(|&(at, id)| (id, TxStatus::Confirmed(at)));
         let conflicted = self.conflicted.0.iter().map(|&(at, id)| (id, TxStatus::Conflicted(at)));
@@ -179,19 +179,19 @@ impl LocalTxs {
         confirmed.chain(conflicted.take(super::UNCONFIRMED_MAX)).collect()
     }
 
-    /// Restores the status of payments that blocks below the snapshot have decided.
+    /// Restores the status of transactions that blocks below the snapshot have decided.
     pub(crate) fn restore_decided(&mut self, mut decided: Vec<(TxId, TxStatus)>) {
         decided.sort_by_key(|(_, status)| status.height());
         for (id, status) in decided {
-            // A payment that was final long ago is gone.
+            // A transaction that was final long ago is gone.
             self.set_status(id, status);
         }
     }
 
-    /// Updates the payments that a connected block confirms or conflicts with. `conflicted` are the
-    /// payments that the mempool removed because they conflict with the block. After a restart, a
-    /// conflicting payment may not be in the mempool, so such payments are also found by their
-    /// coins.
+    /// Updates the transactions that a connected block confirms or conflicts with. `conflicted` are
+    /// the transactions that the mempool removed because they conflict with the block. After a
+    /// restart, a conflicting transaction may not be in the mempool, so such transactions are also
+    /// found by their UTXOs.
     pub(crate) fn on_connected(&mut self, block: &Block, conflicted: &[TxId]) {
         if self.txs.is_empty() {
             return;
@@ -216,7 +216,7 @@ impl LocalTxs {
         }
     }
 
-    /// Reopens the payments whose status a disconnected block decided.
+    /// Reopens the transactions whose status a disconnected block decided.
     pub(crate) fn on_disconnected(&mut self, block: &Block) {
         let height = block.height();
         for id in self.confirmed.take_at(height).chain(self.conflicted.take_at(height)) {

@@ -1,4 +1,4 @@
-//! Payments of other peers: gossiped ones, batches, and those that new neighbours exchange.
+//! Transactions of other peers: gossiped ones, batches, and those that new neighbours exchange.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -12,8 +12,8 @@ use crate::store::ChainStore;
 use crate::sync::Neighbours;
 use crate::{Event, GossipItem, GossipVerdict, Message, PaymentRoute, Replica};
 
-/// Whether payments are exchanged between neighbours now. On some chains they are sent to those who
-/// make blocks.
+/// Whether transactions are exchanged between neighbours now. On some chains they are sent to those
+/// who make blocks.
 fn is_exchanging(store: &ChainStore) -> bool {
     store.is_settled() && store.headers.chain.payment_route().reaches_all()
 }
@@ -39,7 +39,7 @@ impl PaymentPool {
         }
     }
 
-    /// Passes on a payment that is new in the mempool, on a route that reaches all peers.
+    /// Passes on a transaction that is new in the mempool, if the dissemination reaches all peers.
     pub(crate) fn pass_on(
         &mut self,
         store: &ChainStore,
@@ -54,7 +54,7 @@ impl PaymentPool {
         }
     }
 
-    /// Sends the next batch if it is due. Only full peers get it, and only they have a tip.
+    /// Sends the next batch if it is due. Only full nodes get it, and only they have a tip.
     pub(crate) fn send_batch(
         &mut self,
         now: Time,
@@ -72,8 +72,8 @@ impl PaymentPool {
         }
     }
 
-    /// Tells a new neighbour about the payments of this peer's user, and then about the best of the
-    /// mempool.
+    /// Tells a new neighbour about the transactions of this node's user, and then about the best of
+    /// the mempool.
     pub(crate) fn on_peer_up(&self, peer: PeerId, out: &mut Out<Replica>) {
         let mut ids = self.with_parents(self.local.open(), INVENTORY_MAX);
         let local: BTreeSet<TxId> = ids.iter().copied().collect();
@@ -84,8 +84,8 @@ impl PaymentPool {
         }
     }
 
-    /// Offers the payments of this peer's user to the neighbours again, or those that did not fit
-    /// into the last message.
+    /// Offers the transactions of this node's user to the neighbours again, or those that did not
+    /// fit into the last message.
     pub(crate) fn offer(&mut self, peers: Vec<PeerId>, out: &mut Out<Replica>) {
         if self.unoffered.is_empty() {
             self.unoffered = self.with_parents(self.local.open(), usize::MAX);
@@ -163,7 +163,7 @@ impl PaymentPool {
         }
     }
 
-    /// Adds the waiting payments whose parents have come. Returns whether there were any.
+    /// Adds the waiting transactions whose parents have come. Returns whether there were any.
     fn add_early(&mut self, store: &ChainStore, out: &mut Out<Replica>) -> bool {
         let mut has_added = false;
         for (tx, served) in core::mem::take(&mut self.batches.early) {
@@ -199,7 +199,7 @@ impl PaymentPool {
         let mut is_unsolicited = false;
         for tx in payments {
             if !neighbour.rare_mut().requested_payments.remove(&tx.id()) {
-                // The request may have been replaced by a newer one. The other payments of the
+                // The request may have been replaced by a newer one. The other transactions of the
                 // answer are still processed.
                 is_unsolicited = true;
                 continue;
@@ -208,7 +208,7 @@ impl PaymentPool {
                 continue;
             }
             match self.add(store, tx.clone(), false, out) {
-                // Other neighbours may have missed the payment too.
+                // Other neighbours may have missed the transaction too.
                 Ok(()) => self.pass_on(store, tx, Some(from), out),
                 Err(error) if error.reason().is_fault() => return out.reject(from, error.reason()),
                 Err(_) => {}
@@ -217,9 +217,9 @@ impl PaymentPool {
         if is_unsolicited {
             out.reject(from, Reject::Unsolicited);
         }
-        // The rest is requested only if the answer was full. If it had room for one more payment,
-        // the peer has no others; and a peer that sends payments one by one must not cause a new
-        // request each time.
+        // The rest is requested only if the answer was full. If it had room for one more
+        // transaction, the peer has no others; and a peer that sends transactions one by one must
+        // not cause a new request each time.
         if bytes + TX_BYTES_MAX <= PAYMENTS_BYTES_MAX {
             neighbour.set_requested_payments(BTreeSet::new());
         } else if !neighbour.rare().requested_payments.is_empty() {
@@ -231,7 +231,7 @@ impl PaymentPool {
     }
 }
 
-/// Answers a request for payments with those that `find` returns and that fit into one message.
+/// Answers a request for transactions with those that `find` returns and that fit into one message.
 pub(crate) fn send_payments<'a, P: Protocol<Message = Message>>(
     to: PeerId,
     ids: &[TxId],

@@ -1,5 +1,5 @@
-//! Payments that a replica accepts from its user, by gossip or from a neighbour, and what a restart
-//! keeps.
+//! Transactions that a replica accepts from its user, by gossip or from a neighbour, and what a
+//! restart keeps.
 
 use std::string::String;
 use std::time::Duration;
@@ -27,7 +27,7 @@ fn a_payment_is_on_disk_before_it_is_accepted() {
     let (mut node, branch) = replica_and_branch();
     let tx = pay(&branch.chain, 1, coin(&branch.state, 1, 0), 2, 10);
     node.name("t", tx.id().0);
-    // Effects take place in this order, so the payment is on disk first.
+    // Effects take place in this order, so the transaction is on disk first.
     let expected =
         ["pooled t", "persist payment t", "publish t", "accepted t", "set Offer +15000 ms"];
     assert_eq!(node.submit(&tx), expected);
@@ -120,8 +120,8 @@ fn a_new_neighbour_learns_the_mempool_and_requests_the_missing_payments() {
     assert_eq!(receiver.receive(P2, Message::Payments(answer)), ["reject p2 unsolicited"]);
 }
 
-/// A replica whose payments travel in batches, with two full neighbours and a light one, and four
-/// payments.
+/// A replica whose transactions travel in batches, with two full neighbours and a light one, and
+/// four transactions.
 fn batching_replica() -> (TestReplica, Vec<Tx>) {
     let chain = chain().with_payment_route(Some(PaymentRoute::Batches)).expect("it needs nothing");
     let branch = Branch::new(&chain);
@@ -187,7 +187,7 @@ fn descendants_that_overtake_a_payment_wait_for_it_in_any_order() {
     assert_eq!(effects[..3], ["pooled t0", "pooled child", "pooled grandchild"]);
 }
 
-/// A busy peer cannot keep all payments of a hundred blocks.
+/// A busy peer cannot keep all transactions of a hundred blocks.
 #[test]
 fn a_confirmed_payment_that_was_forgotten_early_is_decided_again_by_a_reorganisation() {
     const COUNT: usize = super::CONFIRMED_MAX + 2;
@@ -259,7 +259,8 @@ fn a_users_payment_is_offered_until_it_is_confirmed_and_then_kept_for_a_hundred_
     assert!(node.peer.tx_status(&tx.id()).is_none());
 }
 
-/// A payment is invalid for a peer that does not have the unconfirmed payments that it depends on.
+/// A transaction is invalid for a peer that does not have the unconfirmed transactions that it
+/// depends on.
 #[test]
 fn payments_are_offered_after_those_that_they_depend_on() {
     let (mut node, branch) = replica_and_branch();
@@ -334,7 +335,7 @@ fn payments_are_refused_while_the_chain_is_being_loaded_from_disk() {
     node.gossip_block(P1, &block);
     let tx = pay(&branch.chain, 1, coin(&branch.state, 1, 0), 2, 10);
     let mut node = node.restarted();
-    assert_eq!(node.submit(&tx), ["refused: the peer is loading its chain; try again in a moment"]);
+    assert_eq!(node.submit(&tx), ["refused: the node is loading its chain; try again in a moment"]);
     assert_eq!(node.gossip_payment(P1, &tx), ["ignore"]);
     node.answer_loads();
     assert_eq!(node.submit(&tx).last().map(String::as_str), Some("set Offer +15000 ms"));
@@ -390,7 +391,7 @@ fn a_stored_payment_that_was_evicted_returns_with_the_next_block() {
     assert!(node.peer.mempool().contains(&parent.id()));
 }
 
-/// A payment with as many outputs as fit into a block of this chain.
+/// A transaction with as many outputs as fit into a block of this chain.
 fn longest_payment(chain: &Chain) -> Tx {
     let owner = key(1);
     let (outpoint, funds) = coin(chain.state(), 1, 0);
@@ -423,7 +424,7 @@ fn the_longest_accepted_payment_is_in_the_next_block() {
     assert!(block.len_without_votes() <= chain.rules().params.block_bytes_max as usize);
 }
 
-/// Validators propose the oldest payment first, so one that never fits would stop their chain.
+/// Validators propose the oldest transaction first, so one that never fits would stop their chain.
 #[test]
 fn the_longest_accepted_payment_is_in_the_next_proposal() {
     let chain = validators::chain();

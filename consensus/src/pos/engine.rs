@@ -186,7 +186,7 @@ impl PosEngine {
     }
 
     /// Checks the headers that build on the block that was just connected and whose own blocks are
-    /// missing. The coins now show their signers' stakes.
+    /// missing. The UTXOs now show their signers' stakes.
     fn check_stakes_of_children(&self, cx: &mut Context<'_>) {
         for child in cx.tree().children(&cx.tip().id()) {
             if child.status() == BlockStatus::Header

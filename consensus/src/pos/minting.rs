@@ -35,7 +35,7 @@ const SEARCH_SECS: u64 = 3_600;
 /// below 0.1 % (Rosenfeld 2014).
 const SILENT_BLOCK_TIMES: u32 = 32;
 
-/// How long a win waits while the coins of another block are read from disk. If that block turns
+/// How long a win waits while the UTXOs of another block are read from disk. If that block turns
 /// out to be invalid, the wallet makes its own.
 const COIN_READ_TIME: Duration = Duration::from_millis(10);
 
@@ -115,7 +115,7 @@ impl Minting {
             ChainEvent::Added(block, Ok(true)) => {
                 cx.out.emit(Event::Publish(GossipItem::Block(block)))
             }
-            // This peer's clock was set back behind the chain's time.
+            // This node's clock was set back behind the chain's time.
             ChainEvent::Added(_, Ok(false) | Err(Reject::BlockTimeFuture)) => {}
             // A block from before a restart is lost if its parent is missing on disk. The wallet
             // mints on the next tip.
@@ -160,7 +160,7 @@ impl Minting {
         }
     }
 
-    /// Sets the timer for the next second in which this peer's stake wins a block on the current
+    /// Sets the timer for the next second in which this node's stake wins a block on the current
     /// tip.
     fn schedule(&mut self, pos: &PosRule, cx: &mut Context<'_>) {
         let parent = cx.tip();

@@ -2,7 +2,7 @@
 //!
 //! **Spreading.** A replica sends new evidence to all neighbours except the one that sent it, and
 //! sends all pending evidence to each new neighbour. So evidence is flooded with its own message,
-//! [`Message::Evidence`], and not gossiped like blocks and payments. There is only one piece of
+//! [`Message::Evidence`], and not gossiped like blocks and transactions. There is only one piece of
 //! half a kilobyte for each slashed stake, so a gossip mesh would cost more than it saves.
 //!
 //! **Restarts.** Evidence is not stored on disk. After a restart the replica searches the stored

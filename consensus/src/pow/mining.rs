@@ -13,7 +13,8 @@ use crate::block_template::BlockTemplate;
 use crate::engine::{About, ChainEvent, Context, Engine, Family, HeaderProof, Profile};
 use crate::{Event, GossipItem, HeaderError, Message, Params, Record, Timer};
 
-/// How often the candidate is replaced, so that it has the current time and the latest payments.
+/// How often the candidate is replaced, so that it has the current time and the latest
+/// transactions.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 /// How many of the last candidates are kept, because a solution may arrive just after its candidate
 /// was replaced.
@@ -56,7 +57,7 @@ pub(crate) struct PowEngine {
 
 impl Engine for PowEngine {
     const ABOUT: About = About {
-        summary: "Proof of work: SHA-256, with a limited hash rate for each peer",
+        summary: "Proof of work: SHA-256, with a limited hash rate for each node",
         proof: HeaderProof::Work,
         ..About::named("pow")
     };
@@ -100,7 +101,7 @@ impl Engine for PowEngine {
         match event {
             ChainEvent::Added(block, result) => match result {
                 Ok(_) => cx.out.emit(Event::Publish(GossipItem::Block(block))),
-                // The host's nonce does not solve the job, so the job stays current. Or this peer's
+                // The host's nonce does not solve the job, so the job stays current. Or this node's
                 // clock was set back behind the chain's time. It can mine again once the clock has
                 // caught up.
                 Err(Reject::BlockSeal | Reject::BlockTimeFuture) => {}

@@ -71,7 +71,7 @@ impl AnyEngine {
         }
     }
 
-    /// The validator that takes payments now.
+    /// The validator that takes transactions now.
     pub(super) fn payee(&self, tip: &SharedHeader) -> Option<ValidatorId> {
         if let Self::Other(engine) = self { engine.payee() } else { self.state(tip).leader }
     }

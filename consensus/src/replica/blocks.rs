@@ -199,7 +199,7 @@ impl Replica {
         self.tell(now, ChainEvent::Disconnected(block), out);
     }
 
-    /// Requests the coins that the pool looks up after a reorganisation. Returns whether all of
+    /// Requests the UTXOs that the pool looks up after a reorganisation. Returns whether all of
     /// them are in memory.
     fn load_coins_of_pool(&mut self, out: &mut Out<Self>) -> bool {
         if !self.store.has_new_tip() || !self.store.has_coins_on_disk() {
@@ -246,7 +246,7 @@ impl Replica {
     }
 
     /// Handles that the host has pruned a block or its undo data. If a reorganisation needs them,
-    /// this peer cannot follow that branch, and stays on its own.
+    /// this node cannot follow that branch, and stays on its own.
     fn on_pruned(&mut self, now: Time, key: Key, out: &mut Out<Self>) {
         self.server.on_pruned(BlockId(key.name), out);
         if let Some(first) = self.store.give_up_branch(&key) {
@@ -268,7 +268,7 @@ impl Replica {
         }
     }
 
-    /// Tells the engine about its blocks that have waited for coins.
+    /// Tells the engine about its blocks that have waited for UTXOs.
     fn report_added(
         &mut self,
         now: Time,

@@ -1,6 +1,6 @@
-//! Inputs with payments wait until the coins that these spend were read from disk. Later ones wait
-//! behind them, because a payment may spend the change of an earlier one. They also wait while a
-//! block waits for its coins.
+//! Inputs with transactions wait until the UTXOs that these spend were read from disk. Later ones
+//! wait behind them, because a transaction may spend the change of an earlier one. They also wait
+//! while a block waits for its UTXOs.
 //!
 //! The host bounds their number ([`Replica::delayed_inputs`]).
 
@@ -13,16 +13,16 @@ use super::{Command, GossipItem, Replica};
 use crate::Record;
 
 impl Replica {
-    /// The number of inputs that wait for coins. They go on once the host has answered
+    /// The number of inputs that wait for UTXOs. They go on once the host has answered
     /// [`Event::Load`](super::Event::Load).
     pub fn delayed_inputs(&self) -> usize {
         self.delayed.len()
     }
 
-    /// Whether an input has to wait for coins on disk. Requests them at once, so that the disk
+    /// Whether an input has to wait for UTXOs on disk. Requests them at once, so that the disk
     /// reads those of many inputs together.
     pub(super) fn must_wait(&mut self, input: &Input<Self>, out: &mut Out<Self>) -> bool {
-        // While the replica starts, it takes no payments.
+        // While the replica starts, it takes no transactions.
         if !self.store.has_coins_on_disk() || payments(input).is_empty() || self.store.is_starting()
         {
             return false;
@@ -43,7 +43,7 @@ impl Replica {
         true
     }
 
-    /// Handles what has waited for a coin.
+    /// Handles what has waited for a UTXO.
     pub(super) fn on_coin_loaded(
         &mut self,
         now: Time,
@@ -68,15 +68,15 @@ impl Replica {
         }
     }
 
-    /// Requests the coins that the payments of an input spend. Returns whether all of them are in
-    /// memory.
+    /// Requests the UTXOs that the transactions of an input spend. Returns whether all of them are
+    /// in memory.
     fn load_coins_of(&mut self, input: &Input<Self>, out: &mut Out<Self>) -> bool {
         let missing = self.store.unloaded_coins(self.pool.mempool(), payments(input));
         self.store.load_for_payments(missing, out)
     }
 }
 
-/// The payments that an input asks the replica to check.
+/// The transactions that an input asks the replica to check.
 fn payments(input: &Input<Replica>) -> &[Tx] {
     match input {
         Input::Command(

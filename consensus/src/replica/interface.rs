@@ -15,7 +15,7 @@ pub type GossipId = Bytes<32>;
 pub enum GossipItem {
     /// A block.
     Block(Block),
-    /// A payment.
+    /// A transaction.
     Payment(Tx),
 }
 
@@ -74,13 +74,13 @@ pub enum Command {
         /// The solution that the host found.
         seen: Solution,
     },
-    /// Makes blocks and moves the time of a chain to play with.
+    /// Makes blocks and moves the time of a devnet.
     Play(play::Command),
-    /// Submits a payment of this peer's user; answered by [`Event::Submitted`].
+    /// Submits a transaction of this node's user; answered by [`Event::Submitted`].
     Submit {
         /// A number that the answer repeats.
         ticket: u64,
-        /// The payment.
+        /// The transaction.
         tx: Tx,
     },
     /// Suspends minting, or resumes it. A host suspends proof of work by not solving
@@ -91,13 +91,13 @@ pub enum Command {
 /// An event for the host.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// Two payments spend the same coin.
+    /// Two transactions spend the same UTXO.
     Conflict(Conflict),
     /// A validator signed two statements that contradict each other.
     Evidence(Box<pbft::Equivocation>),
     /// Read this record from disk and answer with [`Command::Loaded`].
     Load(Key),
-    /// A payment entered the mempool.
+    /// A transaction entered the mempool.
     Pooled(TxId),
     /// Work on this mining job instead of the previous one; `None` means stop mining.
     Mine(Option<MiningJob>),
@@ -115,23 +115,23 @@ pub enum Event {
     },
     /// Gossip this item.
     Publish(GossipItem),
-    /// f + 1 validators reported that they executed a payment of this peer's user, so the payment
-    /// is final. Its block may arrive later.
+    /// f + 1 validators reported that they executed a transaction of this node's user, so the
+    /// transaction is final. Its block may arrive later.
     Replied {
-        /// The payment.
+        /// The transaction.
         id: TxId,
         /// The height of its block.
         height: Height,
         /// Its block.
         block: BlockId,
     },
-    /// This peer cannot follow a chain any further.
+    /// This node cannot follow a chain any further.
     ///
     /// Either the validators decided on an invalid block, so more than f of them are faulty. Or a
     /// neighbour's branch begins too far below the tip: the host has pruned the blocks there or,
     /// with proof of stake, it begins more than
     /// [`STAKE_HISTORY_BLOCKS`](synod_ledger::STAKE_HISTORY_BLOCKS) blocks lower, so that its
-    /// stakes cannot be checked. If the other peers follow that branch, this peer can only join
+    /// stakes cannot be checked. If the other peers follow that branch, this node can only join
     /// them with a new disk.
     Stuck {
         /// The height of the invalid block, or of the branch's first block.
@@ -139,12 +139,12 @@ pub enum Event {
         /// Why the block is invalid.
         reason: Reject,
     },
-    /// Answers [`Command::Submit`]. An accepted payment is on this peer's disk and is sent to
-    /// others again until it is confirmed or conflicts with a confirmed payment.
+    /// Answers [`Command::Submit`]. An accepted transaction is on this node's disk and is sent to
+    /// others again until it is confirmed or conflicts with a confirmed transaction.
     Submitted {
         /// The number given with the command.
         ticket: u64,
-        /// The payment's id, or why it was refused.
+        /// The transaction's id, or why it was refused.
         result: Result<TxId, SubmitError>,
     },
     /// The active chain has a new tip.
@@ -163,37 +163,38 @@ pub enum Event {
         /// What to do with the item.
         verdict: GossipVerdict,
     },
-    /// Two blocks of the same height are final, so too many validators are faulty. This peer stops.
+    /// Two blocks of the same height are final, so too many validators are faulty. This node stops.
     /// It emits the event again after each restart.
     Violation(Box<SafetyViolation>),
 }
 
-/// Why a payment of this peer's user was refused.
+/// Why a transaction of this node's user was refused.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum SubmitError {
-    /// The validators decided on two blocks of the same height, and this peer has stopped.
+    /// The validators decided on two blocks of the same height, and this node has stopped.
     #[error(
-        "this peer has stopped: the validators decided on two blocks of height {height}, so no \
-         payment is final"
+        "this node has stopped: the validators decided on two blocks of height {height}, so no \
+         transaction is final"
     )]
     Halted {
         /// The height of the two blocks.
         height: Height,
     },
     /// The peer is still reading its chain from disk.
-    #[error("the peer is loading its chain; try again in a moment")]
+    #[error("the node is loading its chain; try again in a moment")]
     Loading,
-    /// Too many accepted payments wait for confirmation.
+    /// Too many accepted transactions wait for confirmation.
     #[error(
-        "{got} accepted payments are not yet final, and at most {expected} may be; try again later"
+        "{got} accepted transactions are not yet final, and at most {expected} may be; try again \
+         later"
     )]
     TooMany {
         /// The limit.
         expected: usize,
-        /// How many accepted payments are not yet final.
+        /// How many accepted transactions are not yet final.
         got: usize,
     },
-    /// The payment is invalid.
+    /// The transaction is invalid.
     #[error(transparent)]
     Tx(#[from] TxError),
 }
@@ -215,14 +216,15 @@ pub enum Timer {
     Agreement(ValidatorTimer),
     /// Send the tip to neighbours that may lack it.
     Announce,
-    /// Mint a block: this peer's stake wins the current second.
+    /// Mint a block: this node's stake wins the current second.
     Mint,
-    /// Send the next batch of payments, or the unconfirmed payments of this peer's user again.
+    /// Send the next batch of transactions, or the unconfirmed transactions of this node's user
+    /// again.
     Offer,
-    /// The earliest deadline of an added engine.
+    /// The earliest deadline of a plugin engine.
     Other,
     /// Replace the block candidate by a fresh one. With validators: the earliest deadline of what
-    /// the replica does for them, such as sending payments again.
+    /// the replica does for them, such as sending transactions again.
     Refresh,
     /// Retry the requests that were not answered in time.
     Sync,

@@ -1,9 +1,9 @@
-//! Chains to play with ([`VersionedGenesis::is_play`](synod_ledger::VersionedGenesis::is_play)):
+//! Devnets ([`VersionedGenesis::is_play`](synod_ledger::VersionedGenesis::is_play)):
 //! blocks are made when somebody asks for them, and nobody else makes any.
 //!
 //! The host drafts a block ([`Replica::draft`]) and adds it ([`Command::AddBlock`]). Validators
-//! make theirs by votes as on every chain, but a payment can wait at its peer until the host lets
-//! it go ([`Command::HoldPayments`]).
+//! make theirs by votes as on every chain, but a transaction can wait at its peer until the host
+//! lets it go ([`Command::HoldPayments`]).
 //!
 //! The chain's time moves by its blocks, one second each, and the host can set it forward
 //! ([`Command::SetTime`]). Timers follow the host's clock as always.
@@ -26,12 +26,12 @@ const BLOCK_INTERVAL: Duration = Duration::from_secs(1);
 /// How many nonces are tried. With the easiest target, each has a chance of almost one half.
 const NONCES_MAX: u64 = 10_000;
 
-/// What the host of a chain to play with can do. The commands have no effect on other chains.
+/// What the host of a devnet can do. The commands have no effect on other chains.
 #[derive(Clone, Debug)]
 pub enum Command {
     /// Adds a [drafted](Replica::draft) block and gossips it.
     AddBlock(Block),
-    /// Where blocks are final at once: lets the payments of this peer's user wait, as after the
+    /// Where blocks are final at once: lets the transactions of this node's user wait, as after the
     /// start, or sends them to the validators.
     HoldPayments(bool),
     /// Sets the earliest time of the next block. It is remembered over restarts.
@@ -43,30 +43,30 @@ pub enum Command {
 pub struct Draft {
     /// The parent: the tip, or an earlier block where another branch begins.
     pub parent: BlockId,
-    /// The payments, each after those that it depends on.
+    /// The transactions, each after those that it depends on.
     pub payments: Vec<Tx>,
-    /// Who gets the reward. It contains the fees of payments that are in the mempool.
+    /// Who gets the reward. It contains the fees of transactions that are in the mempool.
     pub to: Address,
 }
 
 /// Why a block cannot be drafted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DraftError {
-    /// A payment is invalid.
-    #[error("the block of height {height} would be invalid, because one of its payments is")]
+    /// A transaction is invalid.
+    #[error("the block of height {height} would be invalid, because one of its transactions is")]
     Invalid {
         /// The new block's height.
         height: Height,
     },
-    /// The chain is not for play.
-    #[error("blocks are made on demand only on a chain whose genesis says `play`")]
+    /// The chain is not a devnet.
+    #[error("blocks are made on demand only on a devnet whose genesis says `play`")]
     NoPlay,
     /// The peer does not know the parent.
-    #[error("this peer does not know the parent")]
+    #[error("this node does not know the parent")]
     Parent,
-    /// This peer's wallet has signed another block, and would lose its stake.
+    /// This node's wallet has signed another block, and would lose its stake.
     #[error(
-        "this peer's wallet has signed another block of height {height} or of the same second, \
+        "this node's wallet has signed another block of height {height} or of the same second, \
          and would lose its stake"
     )]
     Signed {
@@ -74,12 +74,12 @@ pub enum DraftError {
         height: Height,
     },
     /// The peer has no key with a stake.
-    #[error("this peer has no stake")]
+    #[error("this node has no stake")]
     Stake,
     /// Validators vote on each block.
-    #[error("the validators of this chain make blocks from payments only")]
+    #[error("the validators of this chain make blocks from transactions only")]
     Votes,
-    /// No block meets the target, which a chain to play with should have at its easiest.
+    /// No block meets the target, which a devnet should have at its easiest.
     #[error("the genesis has too difficult a target for blocks on demand")]
     Work,
 }
@@ -120,7 +120,7 @@ impl Replica {
                 let seal =
                     rule.unsigned_seal(signer, rule.difficulty_after(self.tree(), &draft.parent));
                 let header = Header { seal, ..header };
-                // A wallet signs only one block of a height, so it should be valid. The coins of
+                // A wallet signs only one block of a height, so it should be valid. The UTXOs of
                 // other branches are unknown.
                 let unsigned = Block::new(header.clone(), coinbase.clone(), draft.payments.clone());
                 if draft.parent == self.tip()
@@ -135,7 +135,7 @@ impl Replica {
         Ok(Block::new(header, coinbase, draft.payments.clone()))
     }
 
-    /// The time of the next block, at the earliest. Only meaningful on a chain to play with.
+    /// The time of the next block, at the earliest. Only meaningful on a devnet.
     pub fn play_time(&self) -> Time {
         next_time(self.store.tip().header(), self.store.play_time)
     }
@@ -166,7 +166,7 @@ impl Replica {
 }
 
 impl Context<'_> {
-    /// The time of a new child of `parent`: the local time, or that of a chain to play with.
+    /// The time of a new child of `parent`: the local time, or that of a devnet.
     pub fn time_after(&self, parent: &Header) -> Time {
         if self.chain().genesis().is_play() {
             next_time(parent, self.store.play_time)

@@ -60,8 +60,9 @@ impl Replica {
         }
     }
 
-    /// Publishes the open payments of this peer's user again. A failed peer may have kept them from
-    /// a whole subtree, where no neighbour can offer them. Gossip drops those that it remembers.
+    /// Publishes the open transactions of this node's user again. A failed peer may have kept them
+    /// from a whole subtree, where no neighbour can offer them. Gossip drops those that it
+    /// remembers.
     pub(super) fn publish_open_payments(&self, out: &mut Out<Self>) {
         if self.is_tree_gossip && self.chain().payment_route() != PaymentRoute::Batches {
             let open = self.pool.local().open().filter(|tx| self.mempool().contains(&tx.id()));

@@ -101,7 +101,7 @@ impl Replica {
         }
     }
 
-    /// Sends a payment that is new in the mempool to the leader.
+    /// Sends a transaction that is new in the mempool to the leader.
     pub(super) fn forward(&self, tx: &Tx, from: Option<PeerId>, out: &mut Out<Self>) {
         let forwarding =
             self.committee.as_ref().and_then(|committee| committee.forwarding.as_ref());
@@ -139,7 +139,7 @@ impl Replica {
         else {
             return;
         };
-        // Gossip may have missed the leader, which alone can put the payment into a block.
+        // Gossip may have missed the leader, which alone can put the transaction into a block.
         let is_responsible =
             self.chain().about().is_final() || self.chain().payment_route() == PaymentRoute::Leader;
         if !is_responsible || self.store.headers.is_halted() {

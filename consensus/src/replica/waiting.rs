@@ -35,15 +35,15 @@ pub enum WaitingFor {
     Disk,
     /// The leader is silent, or there is none.
     Leader,
-    /// This peer makes no blocks.
+    /// This node makes no blocks.
     Others,
-    /// Validators make blocks for payments only, and none is pending.
+    /// Validators make blocks for transactions only, and none is pending.
     Payments,
     /// Too few validators are connected, or vote.
     Quorum,
-    /// Blocks are made on demand, on a chain to play with.
+    /// Blocks are made on demand, on a devnet.
     Request,
-    /// It is not this peer's turn.
+    /// It is not this node's turn.
     Turn,
     /// The miner has not found a block yet.
     Work,
@@ -75,9 +75,9 @@ impl Replica {
             )),
             (_, Role::Recovering) => Some(Waiting::new(
                 WaitingFor::Disk,
-                "this validator has lost its disk, and does not vote until the others have decided \
-                 all that it may have voted for; keep them running and send payments. If too few \
-                 validators are left, create a new network",
+                "this validator has lost its disk, and does not vote until the others have \
+                 decided all that it may have voted for; keep them running and send transactions. \
+                 If too few validators are left, create a new network",
             )),
             (AnyEngine::Other(_), _) if !self.chain().about().is_final() => {
                 // Blocks come anyway, so what can fail is that they become final.
@@ -101,11 +101,11 @@ impl Replica {
             )),
             (AnyEngine::Pos(_), Role::Staker) => Some(Waiting {
                 timer: Some(Timer::Mint),
-                ..Waiting::new(WaitingFor::Turn, "this peer's stake wins its next block")
+                ..Waiting::new(WaitingFor::Turn, "this node's stake wins its next block")
             }),
             (AnyEngine::Pos(_), _) => Some(Waiting::new(
                 WaitingFor::Others,
-                "this peer has no stake, so it waits for blocks from other peers",
+                "this node has no stake, so it waits for blocks from its peers",
             )),
             (AnyEngine::Pow(_), _) => Some(self.waiting_for_work()),
         }
@@ -140,7 +140,7 @@ impl Replica {
     }
 
     fn waiting_for_payments(&self) -> Option<Waiting> {
-        let message = "no payment is pending; validators make a block when one arrives";
+        let message = "no transaction is pending; validators make a block when one arrives";
         self.mempool().is_empty().then(|| Waiting::new(WaitingFor::Payments, message))
     }
 
@@ -160,14 +160,14 @@ impl Replica {
                 ..Waiting::new(WaitingFor::Leader, message)
             });
         }
-        // In an active view, the validator does not wait for payments that are held back.
+        // In an active view, the validator does not wait for transactions that are held back.
         let message = format!("view {view}: waiting for more validators to join the view change");
         (!agreement.is_active()).then(|| Waiting::new(WaitingFor::Leader, message))
     }
 
     fn waiting_for_work(&self) -> Waiting {
         let Some(target) = self.job().and_then(|job| job.target.to_target()) else {
-            let message = "this peer does not mine, so it waits for blocks from other peers";
+            let message = "this node does not mine, so it waits for blocks from its peers";
             return Waiting::new(WaitingFor::Others, message);
         };
         let hashes = to_f64(U256::MAX / target.saturating_add(U256::from(1)));

@@ -1,10 +1,10 @@
-//! Coins on disk. Memory has the changes since the last snapshot and the coins that were read;
-//! before a block is connected or a payment is checked, the coins that it spends are requested from
-//! the host ([`Event::Load`]).
+//! UTXOs on disk. Memory has the changes since the last snapshot and the UTXOs that were read;
+//! before a block is connected or a transaction is checked, the UTXOs that it spends are requested
+//! from the host ([`Event::Load`]).
 //!
 //! The snapshot on disk is replaced by a later one after a bounded number of changes. With it goes
-//! the status of this user's payments, which the replica otherwise learns by connecting the blocks
-//! again after a restart.
+//! the status of this user's transactions, which the replica otherwise learns by connecting the
+//! blocks again after a restart.
 
 #[cfg(test)]
 mod tests;
@@ -24,37 +24,37 @@ use super::ChainStore;
 use crate::pool::PaymentPool;
 use crate::{Event, Record, Replica, StoredCoin, TxStatus};
 
-/// The memory of a coin in a hash table, in bytes. It converts the limit on the bytes of recent
-/// blocks, which also applies to coins. Fewer coins would cost speed: a coin that is spent before
+/// The memory of a UTXO in a hash table, in bytes. It converts the limit on the bytes of recent
+/// blocks, which also applies to UTXOs. Fewer UTXOs would cost speed: a UTXO that is spent before
 /// the next snapshot is never written.
 const COIN_BYTES: usize = 160;
 
-/// After this many blocks a snapshot is due even if they have changed few coins, because a restart
+/// After this many blocks a snapshot is due even if they have changed few UTXOs, because a restart
 /// reads all blocks after the snapshot. It does so in less than a second.
 const SNAPSHOT_BLOCKS: u64 = 256;
 /// The number of blocks whose states stay in memory: the tip and its parent. Deeper reorganisations
-/// read undo data. A state keeps alive the coin tables that later states have merged, so each can
+/// read undo data. A state keeps alive the UTXO tables that later states have merged, so each can
 /// take megabytes.
 const STATES_KEPT: u64 = 2;
 
-/// The coins that are being read from disk, and who waits for them. The state gets all of them at
+/// The UTXOs that are being read from disk, and who waits for them. The state gets all of them at
 /// once.
 #[derive(Debug, Default)]
 pub(crate) struct CoinReads {
     requested: BTreeSet<OutPoint>,
-    /// What the disk has under the keys of these coins, once it has answered. Two coins may have
+    /// What the disk has under the keys of these UTXOs, once it has answered. Two UTXOs may have
     /// the same key.
     answers: BTreeMap<Key, Option<Option<StoredCoin>>>,
     /// The number of answers that have not arrived.
     open: usize,
-    /// Whether a block waits for coins.
+    /// Whether a block waits for UTXOs.
     is_chain_waiting: bool,
-    /// Whether the next payments wait for coins.
+    /// Whether the next transactions wait for UTXOs.
     are_payments_waiting: bool,
 }
 
 impl CoinReads {
-    /// Whether a block waits for coins.
+    /// Whether a block waits for UTXOs.
     pub(super) const fn is_chain_waiting(&self) -> bool {
         self.is_chain_waiting
     }
@@ -71,7 +71,7 @@ impl CoinReads {
         }
     }
 
-    /// Takes what the disk has for the requested coins.
+    /// Takes what the disk has for the requested UTXOs.
     fn take(&mut self) -> impl Iterator<Item = (OutPoint, Option<Coin>)> + use<> {
         let answers = core::mem::take(&mut self.answers);
         core::mem::take(&mut self.requested).into_iter().map(move |outpoint| {
@@ -86,40 +86,40 @@ impl CoinReads {
 }
 
 impl ChainStore {
-    /// Whether coins are on disk. Otherwise all are in memory.
+    /// Whether UTXOs are on disk. Otherwise all are in memory.
     pub(crate) fn has_coins_on_disk(&self) -> bool {
         self.state.snapshot().is_some()
     }
 
-    /// Requests the coins that a block spends. Returns whether all of them are in memory.
+    /// Requests the UTXOs that a block spends. Returns whether all of them are in memory.
     pub(super) fn load_coins_of(&mut self, block: &Block, out: &mut Out<Replica>) -> bool {
         !self.has_coins_on_disk() || self.load_for_chain(unloaded_coins_of(&self.state, block), out)
     }
 
-    /// Whether coins were requested that have not arrived.
+    /// Whether UTXOs were requested that have not arrived.
     pub(crate) const fn is_reading_coins(&self) -> bool {
         self.coin_reads.open > 0
     }
 
-    /// Whether a block waits for coins.
+    /// Whether a block waits for UTXOs.
     pub(crate) const fn is_chain_waiting_for_coins(&self) -> bool {
         self.coin_reads.is_chain_waiting()
     }
 
-    /// The coins that payments spend and that have to be read from disk.
+    /// The UTXOs that transactions spend and that have to be read from disk.
     pub(crate) fn unloaded_coins<'a>(
         &self,
         mempool: &Mempool,
         txs: impl IntoIterator<Item = &'a Tx>,
     ) -> BTreeSet<OutPoint> {
-        // A payment that is too long is refused before its coins are looked up.
+        // A transaction that is too long is refused before its UTXOs are looked up.
         let txs = txs.into_iter().filter(|tx| tx.len() <= TX_BYTES_MAX);
         let coins = txs.flat_map(|tx| &tx.inputs).map(|input| input.coin);
-        // The outputs of an unconfirmed payment are not on disk.
+        // The outputs of an unconfirmed transaction are not on disk.
         coins.filter(|coin| !mempool.contains(&coin.tx) && !self.state.is_loaded(coin)).collect()
     }
 
-    /// Requests coins without which the reorganisation cannot go on. Returns whether there are
+    /// Requests UTXOs without which the reorganisation cannot go on. Returns whether there are
     /// none.
     pub(crate) fn load_for_chain(
         &mut self,
@@ -131,13 +131,13 @@ impl ChainStore {
         missing.is_empty()
     }
 
-    /// Requests coins that will be needed soon.
+    /// Requests UTXOs that will be needed soon.
     pub(crate) fn request_coins(&mut self, coins: &BTreeSet<OutPoint>, out: &mut Out<Replica>) {
         self.coin_reads.request(coins, out);
     }
 
-    /// Requests coins without which the next payments cannot be checked. Returns whether there are
-    /// none.
+    /// Requests UTXOs without which the next transactions cannot be checked. Returns whether there
+    /// are none.
     pub(crate) fn load_for_payments(
         &mut self,
         missing: BTreeSet<OutPoint>,
@@ -148,12 +148,12 @@ impl ChainStore {
         missing.is_empty()
     }
 
-    /// Whether a block or the next payments wait for coins.
+    /// Whether a block or the next transactions wait for UTXOs.
     pub(crate) const fn is_waiting_for_coins(&self) -> bool {
         self.coin_reads.is_chain_waiting || self.coin_reads.are_payments_waiting
     }
 
-    /// Takes the answer to a request. After the last one, adds all coins that were read, and
+    /// Takes the answer to a request. After the last one, adds all UTXOs that were read, and
     /// returns whether a block has waited for them.
     pub(crate) fn on_coin_loaded(&mut self, key: Key, record: Option<Record>) -> bool {
         let reads = &mut self.coin_reads;
@@ -168,8 +168,8 @@ impl ChainStore {
         core::mem::take(&mut reads.is_chain_waiting)
     }
 
-    /// Bounds the coins in memory after a block was connected: writes changes to disk, and forgets
-    /// coins that were read. Returns whether a snapshot was written.
+    /// Bounds the UTXOs in memory after a block was connected: writes changes to disk, and forgets
+    /// UTXOs that were read. Returns whether a snapshot was written.
     pub(crate) fn limit_coins(&mut self, pool: &PaymentPool, out: &mut Out<Replica>) -> bool {
         if !self.has_coins_on_disk() {
             return false;
@@ -180,7 +180,7 @@ impl ChainStore {
         {
             self.cache.forget_states_at(Height(height));
         }
-        // The payments of disconnected blocks are in memory only until the reorganisation has
+        // The transactions of disconnected blocks are in memory only until the reorganisation has
         // ended. After a crash, the replica finds them by connecting these blocks again, which it
         // does if they are above the snapshot.
         let blocks = self
@@ -189,14 +189,14 @@ impl ChainStore {
             .0
             .saturating_sub(self.state.snapshot().map_or(0, |last| last.height().0));
         let is_due = self.state.change_count_max() >= self.coins_max || blocks >= SNAPSHOT_BLOCKS;
-        // After a reorganisation below the snapshot, a restart would not learn which payments
+        // After a reorganisation below the snapshot, a restart would not learn which transactions
         // returned.
         let is_due = (is_due || self.has_left_snapshot) && !self.reorg.has_disconnected();
         let is_written = is_due && self.state.stored_stakes().is_none_or(|stakes| fits(&stakes));
         if is_written {
             self.trim_loaded(pool);
             self.has_left_snapshot = false;
-            // The states in the cache build on the coins that are replaced. Undo data takes their
+            // The states in the cache build on the UTXOs that are replaced. Undo data takes their
             // place.
             self.cache.forget_states();
             persist(self.state.write_snapshot(), pool.local().decided(), out);
@@ -205,17 +205,17 @@ impl ChainStore {
         is_written
     }
 
-    /// Forgets coins that were read, if there are too many.
+    /// Forgets UTXOs that were read, if there are too many.
     pub(crate) fn limit_loaded(&mut self, pool: &PaymentPool) {
         if self.state.loaded_count_max() > self.loaded_max {
             self.trim_loaded(pool);
         }
     }
 
-    /// Forgets coins that were read, except those that payments in the mempool spend.
+    /// Forgets UTXOs that were read, except those that transactions in the mempool spend.
     fn trim_loaded(&mut self, pool: &PaymentPool) {
         let Self { state, coin_reads, .. } = self;
-        // An answer may be older than what is known about its coin, so this must not be forgotten
+        // An answer may be older than what is known about its UTXO, so this must not be forgotten
         // before the answer is used.
         state.trim_loaded(|coin| {
             pool.mempool().spender(coin).is_some() || coin_reads.requested.contains(coin)
@@ -225,7 +225,7 @@ impl ChainStore {
     }
 }
 
-/// The coins that a child of `state` spends and that have to be read from disk.
+/// The UTXOs that a child of `state` spends and that have to be read from disk.
 pub(crate) fn unloaded_coins_of(state: &State, block: &Block) -> BTreeSet<OutPoint> {
     let mut output_counts = IdMap::default();
     output_counts.reserve(block.payments().len());
@@ -241,7 +241,7 @@ pub(crate) fn unloaded_coins_of(state: &State, block: &Block) -> BTreeSet<OutPoi
     missing
 }
 
-/// The number of changed coins, and of coins that were read lately, that take as many bytes as the
+/// The number of changed UTXOs, and of UTXOs that were read lately, that take as many bytes as the
 /// recent blocks may.
 pub(super) fn coins_max(bodies_bytes_max: usize) -> usize {
     bodies_bytes_max / COIN_BYTES
@@ -253,7 +253,7 @@ pub(crate) fn fits(value: &impl Serialize) -> bool {
     wire::encoded_len(value) < Record::BYTES_MAX
 }
 
-/// Writes a snapshot. The host writes the records of a step all or none, so that the coins always
+/// Writes a snapshot. The host writes the records of a step all or none, so that the UTXOs always
 /// belong to the snapshot.
 fn persist(update: SnapshotUpdate, decided: Vec<(TxId, TxStatus)>, out: &mut Out<Replica>) {
     for (outpoint, coin) in update.coins {

@@ -25,8 +25,8 @@ pub(super) struct Reorg {
     /// The block to which the steps below lead.
     target: BlockId,
     /// The tips before a restart, the last one first. The replica connects them again before it
-    /// follows a better chain, so that the payments of disconnected blocks return to the mempool;
-    /// accepted payments may depend on them.
+    /// follows a better chain, so that the transactions of disconnected blocks return to the
+    /// mempool; accepted transactions may depend on them.
     previous_tips: Vec<BlockId>,
     /// Blocks to disconnect, the tip first.
     disconnect: VecDeque<BlockId>,
@@ -191,7 +191,7 @@ impl ChainStore {
         Change::Connected(block)
     }
 
-    /// Disconnects the tip. The coins before that block come from its parent if the parent is in
+    /// Disconnects the tip. The UTXOs before that block come from its parent if the parent is in
     /// memory, and otherwise from undo data.
     fn disconnect(&mut self, id: BlockId, out: &mut Out<Replica>) -> Change {
         let height = self.state.height();
@@ -225,8 +225,8 @@ impl ChainStore {
 
     fn set_tip(&mut self, index: NodeIndex, mut state: State) {
         let node = self.tree().at(index);
-        assert!(node.id() == state.tip(), "the coins must belong to the new tip");
-        assert!(node.height() == state.height(), "coins and block tree must agree on the height");
+        assert!(node.id() == state.tip(), "the UTXOs must belong to the new tip");
+        assert!(node.height() == state.height(), "UTXOs and block tree must agree on the height");
         state.build_on(&self.state);
         self.tip_index = index;
         self.state = state;

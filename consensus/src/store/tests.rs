@@ -50,7 +50,7 @@ fn blocks_that_are_not_in_memory_are_disconnected_with_undo_data_from_disk() {
         assert_eq!(node.peer.tip(), second.state.tip());
         assert!(*node.peer.state() == second.state, "undo data must restore the right coins");
         assert_eq!(node.peer.state().audit(), node.peer.state().supply());
-        // All payments must return to the mempool.
+        // All transactions must return to the mempool.
         assert!(payments.iter().all(|tx| node.peer.mempool().contains(&tx.id())));
         node.peer.mempool().check();
     }
@@ -177,8 +177,8 @@ fn an_invalid_block_stays_invalid_after_a_restart() {
     );
 }
 
-/// The payment was not submitted to this replica. It is stored all the same, because its user may
-/// have seen it confirmed, and other payments may depend on it.
+/// The transaction was not submitted to this replica. It is stored all the same, because its user
+/// may have seen it confirmed, and other transactions may depend on it.
 #[test]
 fn the_payments_of_disconnected_blocks_are_stored_before_the_new_tip_is_reported() {
     let (mut node, mut first, mut second) = replica_and_branches(|_| {});
@@ -231,7 +231,7 @@ fn a_full_mempool_keeps_the_disconnected_parent_of_an_accepted_payment() {
     let change = output_coin(&parent, 1, chain.state());
     let accepted = pay(&chain, 1, change, 2, 10);
     node.submit(&accepted);
-    // The first branch spends the same coin, in a payment that is invalid on the second branch.
+    // The first branch spends the same UTXO, in a transaction that is invalid on the second branch.
     let other_coin = coin(chain.state(), 1, 3);
     let owner = key(1);
     let builder = PaymentBuilder::new(chain.rules().chain).spend(change.0, change.1, &owner);
@@ -248,7 +248,7 @@ fn a_full_mempool_keeps_the_disconnected_parent_of_an_accepted_payment() {
     node.gossip_blocks(P1, &[second.append(&[pay(&chain, 1, other_coin, 4, 10)])]);
     node.gossip_blocks(P1, &second.append_empty(2));
     assert!(node.peer.mempool().contains(&parent.id()), "another payment must be evicted instead");
-    // There is room for the accepted payment once a block contains the others.
+    // There is room for the accepted transaction once a block contains the others.
     node.gossip_blocks(P1, &[second.append(&others)]);
     assert!(node.peer.mempool().is_pinned(&accepted.id()));
 }

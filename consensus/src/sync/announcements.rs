@@ -13,7 +13,8 @@
 //! no neighbour behind, the next ones go to one neighbour only. Such a *sample* is also a
 //! question: a replica that hears of less work than its own announces at once, and to all. So a
 //! peer that has missed a block learns of it by its own claim, which on average is due before those
-//! of its neighbours. Neighbours that do not ask in this way, such as light peers, get every claim.
+//! of its neighbours. Neighbours that do not ask in this way, such as light clients, get every
+//! claim.
 //!
 //! Claims can be lost as well:
 //!
@@ -45,13 +46,13 @@ const DELAY_MIN: Duration = Duration::from_secs(2);
 /// gossip does not reach would never hear of them.
 const POSTPONED_BLOCKS_MAX: u32 = 4;
 /// After that, the announcement waits at most this long for [`DELAY_MIN`] without a new tip. Where
-/// blocks come faster, a light peer would otherwise hear of none.
+/// blocks come faster, a light client would otherwise hear of none.
 const QUIET_WAIT_MAX: Duration = Duration::from_secs(6);
 /// An unchanged tip is announced again after this time or after [`REPEAT_BLOCKS`] block times,
 /// whichever is longer.
 const REPEAT_DELAY_MIN: Duration = Duration::from_secs(30);
 const REPEAT_BLOCKS: u32 = 2;
-/// The same where blocks are final at once. They come only with payments, so no later block may
+/// The same where blocks are final at once. They come only with transactions, so no later block may
 /// show a neighbour what it has missed.
 const REPEAT_DELAY_FINAL: Duration = Duration::from_secs(5);
 
@@ -273,7 +274,7 @@ impl Announcer<'_> {
         REPEAT_DELAY_MIN.max(self.block_time() * REPEAT_BLOCKS)
     }
 
-    /// The time from one block to the next, or zero if blocks come with payments.
+    /// The time from one block to the next, or zero if blocks come with transactions.
     fn block_time(&self) -> Duration {
         let chain = &self.store.headers.chain;
         if chain.about().is_final() { Duration::ZERO } else { chain.block_time() }

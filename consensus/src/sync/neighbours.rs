@@ -59,7 +59,7 @@ pub(crate) struct RareState {
     /// A block that the neighbour announced and did not send in time. Until the neighbour sends a
     /// block, it gets no more requests for headers.
     pub(crate) withheld_block: Option<BlockId>,
-    /// Payments that were requested from the neighbour and have not arrived.
+    /// Transactions that were requested from the neighbour and have not arrived.
     pub(crate) requested_payments: BTreeSet<TxId>,
 }
 
@@ -191,7 +191,7 @@ impl Neighbour {
         }
     }
 
-    /// Replaces the set of payments that are requested from the neighbour.
+    /// Replaces the set of transactions that are requested from the neighbour.
     pub(crate) fn set_requested_payments(&mut self, payments: BTreeSet<TxId>) {
         if self.rare.is_some() || !payments.is_empty() {
             self.rare_mut().requested_payments = payments;

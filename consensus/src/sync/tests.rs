@@ -1,5 +1,5 @@
 //! Header synchronisation and block download: which peers are asked for what, and which answers are
-//! accepted. The last tests are for replicas and light peers.
+//! accepted. The last tests are for replicas and light clients.
 
 mod announcements;
 mod neighbourhood;

@@ -1,6 +1,6 @@
 //! Withheld blocks: blocks whose headers are known but which no peer sends.
 //!
-//! With proof of stake, only the first headers of a branch can be checked with the coins below it.
+//! With proof of stake, only the first headers of a branch can be checked with the UTXOs below it.
 //! The signer of later headers can give them any weight. With proof of work, a miner can keep a
 //! block to itself, or a crash can lose an invalid block after its header was stored. So the
 //! heaviest chain of headers may have no blocks, and a replica must not wait for them for ever.

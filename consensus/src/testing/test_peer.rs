@@ -1,5 +1,6 @@
-//! A test harness for a single replica or light peer. A test gives inputs to the peer, and compares
-//! the effects as short texts. These contain the names that the test gave to blocks and payments.
+//! A test harness for a single replica or light client. A test gives inputs to the peer, and
+//! compares the effects as short texts. These contain the names that the test gave to blocks and
+//! transactions.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -24,7 +25,7 @@ pub(crate) const P2: PeerId = PeerId(2);
 pub(crate) const P3: PeerId = PeerId(3);
 pub(crate) const P4: PeerId = PeerId(4);
 
-/// The ticket of all submitted payments.
+/// The ticket of all submitted transactions.
 const TICKET: u64 = 5;
 
 /// A kind of peer that the harness can test.
@@ -173,7 +174,7 @@ impl<P: Tested> TestPeer<P> {
         &self.effects
     }
 
-    /// Names a block or payment in the texts.
+    /// Names a block or transaction in the texts.
     pub(crate) fn name(&mut self, name: &str, id: Bytes<32>) {
         self.names.0.insert(id, name.to_string());
     }
@@ -262,7 +263,7 @@ impl<P: Tested> TestPeer<P> {
     }
 
     /// Gossips a block and returns the peer's verdict, which is the last effect unless a light
-    /// peer's tip changes.
+    /// client's tip changes.
     pub(crate) fn gossip_verdict(&mut self, from: PeerId, block: &Block) -> String {
         self.gossip_block(from, block).pop().unwrap_or_default()
     }
@@ -420,7 +421,7 @@ impl<P: Tested> TestPeer<P> {
     }
 }
 
-/// The names that a test gave to blocks and payments.
+/// The names that a test gave to blocks and transactions.
 #[derive(Clone, Default)]
 struct Names(BTreeMap<Bytes<32>, String>);
 

@@ -121,7 +121,7 @@ fn a_valid_block_is_accepted_after_its_header_arrived_with_another_body() {
     let valid = branch.append(core::slice::from_ref(&payment));
     let stripped = Block::new(valid.header().clone(), valid.coinbase().clone(), vec![]);
     assert_eq!(node.gossip_block(P1, &stripped), ["reject p1 block_root", "reject"]);
-    // The Merkle root covers the signatures, although a payment's id does not.
+    // The Merkle root covers the signatures, although a transaction's id does not.
     let mut badly_signed = (*payment).clone();
     badly_signed.inputs[0].signature.0.0[3] ^= 1;
     let changed =
@@ -143,7 +143,7 @@ fn a_block_that_is_too_large_is_rejected_and_not_stored() {
         .flat_map(coins_of)
         .map(|(user, coin)| pay(&branch.chain, user, coin, 2, 10))
         .collect();
-    // The number of payments with which a block exceeds the 20,000 bytes that the test genesis
+    // The number of transactions with which a block exceeds the 20,000 bytes that the test genesis
     // allows.
     let count =
         (0..160).find(|&count| branch.changed_block(&payments[..count], |_, _| {}).len() > 20_000);

@@ -329,7 +329,7 @@ impl Chord {
             self.handover.misplaced_from = None;
             return;
         }
-        // Provider records are left to expire, because the answer may be a lie.
+        // Provider records are left to expire, because the answer may be false.
         let deletes = self.store.providers.is_none() && more.iter().all(|node| node.id != own);
         self.add_transfer(Transfer { to: owner, cursor, end: owner.id, deletes });
         self.start_transfer(now, out);

@@ -249,7 +249,7 @@ impl Chord {
     }
 
     /// Queries the node that `Next` names. That node must lie between the sender and the key, so
-    /// that every path ends, even one of dishonest nodes.
+    /// that every path ends, even one of Byzantine nodes.
     pub(super) fn on_next(
         &mut self,
         now: Time,

@@ -20,7 +20,7 @@ pub const OPEN_PUTS_MAX: usize = 8;
 const RETRY_DELAY_BASE: Duration = Duration::from_millis(500);
 /// The maximum of n.
 const DOUBLINGS_MAX: u32 = 6;
-/// The ids of this module's own requests to the tables are greater than this. The host's ids are
+/// The ids of this module's own requests to the DHTs are greater than this. The host's ids are
 /// smaller.
 const OWN_QUERIES: u64 = 1 << 63;
 
@@ -149,7 +149,7 @@ impl ContentRouting {
         self.publish(now, out);
     }
 
-    /// Stops sharing an item. Its records stay in the tables until they expire, and this peer
+    /// Stops sharing an item. Its records stay in the DHTs until they expire, and this peer
     /// denies having it.
     pub(super) fn on_remove(&mut self, now: Time, hash: Bytes<32>, out: &mut Out<Self>) {
         let Some(keys) = self.publisher.items.remove(&hash) else { return };
@@ -182,7 +182,7 @@ impl ContentRouting {
         chord.into_iter().chain(self.kademlia.is_some().then_some(Dht::Kademlia))
     }
 
-    /// Immediately writes the records that have waited for this peer to join the table.
+    /// Immediately writes the records that have waited for this peer to join the DHT.
     pub(super) fn publish_waiting(&mut self, now: Time, table: Dht, out: &mut Out<Self>) {
         let is_waiting = |record: &ProviderRecord| !record.is_written && record.due.is_some();
         let waiting = self
@@ -196,8 +196,9 @@ impl ContentRouting {
         self.publish(now, out);
     }
 
-    /// Writes Kademlia's records again if its table has grown by half since. A node that knew only
-    /// a part of the network, at its start or in a partition, may have chosen far-away replicas.
+    /// Writes Kademlia's records again if its routing table has grown by half since. A node that
+    /// knew only a part of the network, at its start or in a partition, may have chosen far-away
+    /// replicas.
     pub(super) fn publish_if_grown(&mut self, now: Time, out: &mut Out<Self>) {
         let fewest = u32::from(self.publisher.fewest_contacts);
         if 2 * u32::from(self.kademlia_contacts()) <= 3 * fewest {

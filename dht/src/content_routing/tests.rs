@@ -14,7 +14,7 @@ use crate::testing::{assert_encodings, item, step};
 
 const START: Time = Time::from_secs(100);
 
-/// A peer with both tables.
+/// A peer with both DHTs.
 fn params() -> Params {
     let contact = Contact { identity: Identity(Bytes([1; 32])), addresses: vec![] };
     let own = Node { id: contact.identity.id(), peer: PeerId(0) };

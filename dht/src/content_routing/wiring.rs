@@ -1,5 +1,5 @@
 //! How a peer's overlays are configured. Real nodes and simulated peers both take their parameters
-//! from a [`Wiring`], in which one interval, the *round*, sets the pace of all upkeep.
+//! from a [`Wiring`], in which one interval, the *round*, sets the pace of all maintenance traffic.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -30,13 +30,13 @@ pub struct Wiring {
     pub kademlia: bool,
     /// Whether peers search at superpeers.
     pub superpeer: bool,
-    /// The interval of Chord's upkeep. The others are multiples of it.
+    /// The interval of Chord's maintenance. The others are multiples of it.
     pub round: Duration,
     /// The time after which an unanswered request has failed.
     pub timeout: Duration,
     /// The longest delay from one peer to the next.
     pub hop: Duration,
-    /// The number of nodes of a table that store a provider record. One must confirm it.
+    /// The number of nodes of a DHT that store a provider record. One must confirm it.
     pub replicas: u8,
     /// The maximum number of leaves of a superpeer.
     pub leaves: u16,

@@ -16,7 +16,7 @@ use crate::overlay::{Cost, Id, Node};
 /// that fail.
 // 4·k: if three of four nodes have failed, there are still k live ones.
 pub const CANDIDATES_MAX: usize = 80;
-/// The maximum number of requests of one lookup. Only a lookup that dishonest nodes mislead needs
+/// The maximum number of requests of one lookup. Only a lookup that Byzantine nodes mislead needs
 /// more.
 pub const LOOKUP_REQUESTS_MAX: u32 = 256;
 /// The longest path of a lookup. Each hop comes at least one bit closer to the target, and a

@@ -70,7 +70,7 @@ impl Kademlia {
     }
 
     /// Returns the number of closest nodes that must have answered before a lookup ends. The paper
-    /// has k. A table of provider records takes fewer: each node that is asked costs a connection,
+    /// has k. A DHT of provider records takes fewer: each node that is asked costs a connection,
     /// and a record has few replicas.
     fn lookup_width(&self, target: Id, purpose: &LookupPurpose) -> u8 {
         match purpose {

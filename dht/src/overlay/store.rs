@@ -40,7 +40,7 @@ pub struct Store {
 struct KeyEntries {
     entries: Vec<Entry>,
     leases: Vec<Lease>,
-    /// When this node sends the entries to the other replicas, if its table does that on a
+    /// When this node sends the entries to the other replicas, if its DHT does that on a
     /// schedule.
     republish_at: Time,
 }

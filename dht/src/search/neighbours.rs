@@ -78,8 +78,8 @@ impl SampledView {
 impl SearchNeighbours {
     pub(super) fn new(own: Node, sampling: Option<Sampling>, rng: &mut Rng) -> Self {
         let sampled = sampling.map(|sampling| {
-            assert!(sampling.view_max > 0, "the view must have room for a peer");
-            assert!(sampling.length > 0, "a shuffle must at least send the peer's own descriptor");
+            assert!(sampling.view_max > 0, "the view must have room for a node");
+            assert!(sampling.length > 0, "a shuffle must at least send the node's own descriptor");
             assert!(sampling.length <= DESCRIPTORS_MAX, "a shuffle must fit into a message");
             let mut view = PartialView::new(own, sampling.view_max);
             sampling.bootstrap.iter().for_each(|&node| view.add_neighbour(node, rng));

@@ -166,7 +166,7 @@ impl<P: Ordering> Engine for Ordered<P> {
         self.handle(event, |_, _| {}, cx);
     }
 
-    /// Each validator is the leader for the payments of its own clients.
+    /// Each validator is the leader for the transactions of its own clients.
     fn request_interval(config: &Self::Rule) -> Option<Duration> {
         Some(P::timeout(&config.params) * 2)
     }
@@ -281,12 +281,12 @@ impl<P: Ordering> Core<P> {
         }
     }
 
-    /// For how many rounds a payment may have to wait until its validator proposes.
+    /// For how many rounds a transaction may have to wait until its validator proposes.
     pub(crate) fn rounds_until_turn(&self) -> u64 {
         rounds_until_turn::<P>(&self.policy, &self.leaders)
     }
 
-    /// Whether payments that are in no batch would leave with a proposal of their validator.
+    /// Whether transactions that are in no batch would leave with a proposal of their validator.
     pub(crate) fn has_payments_for_a_proposal(&self) -> bool {
         self.policy.batches_on_proposal > 0 && self.maker.is_ready()
             || self.spreading.is_turn_awaited()

@@ -1,4 +1,4 @@
-//! Batches of payments, and those that a validator holds.
+//! Batches of transactions, and those that a validator holds.
 //!
 //! A batch is in memory from its arrival, and on disk while a stored vertex refers to it.
 
@@ -31,11 +31,11 @@ const FETCHED_BYTES_MAX: usize = 64 << 20;
 /// Another's batch is dropped if no vertex refers to it after this many timeouts.
 const AGE_MAX: u32 = 120;
 
-/// Payments that are ordered together. A clone only increments a reference count.
+/// Transactions that are ordered together. A clone only increments a reference count.
 #[derive(Clone)]
 pub struct Batch {
     pub(crate) id: BatchId,
-    /// Gives payments that are batched again a new id.
+    /// Gives transactions that are batched again a new id.
     nonce: u64,
     pub(crate) payments: Arc<[Tx]>,
     bytes: usize,
@@ -248,7 +248,8 @@ impl Batches {
         });
     }
 
-    /// Stops proposing own batches that are overdue, but whose payments are confirmed or invalid.
+    /// Stops proposing own batches that are overdue, but whose transactions are confirmed or
+    /// invalid.
     pub(crate) fn close_needless(&mut self, cx: &Context<'_>) -> Vec<Batch> {
         let is_needless = |held: &&Held| {
             let mut payments = held.batch.payments.iter();

@@ -1,6 +1,6 @@
 //! Turns commits into ledger blocks.
 //!
-//! A large commit becomes several blocks, and one without valid payments none.
+//! A large commit becomes several blocks, and one without valid transactions none.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -21,7 +21,7 @@ const ROUNDS_WITHOUT_BLOCK_MAX: u64 = 64;
 pub(crate) struct Position {
     /// The frontier of the last commit that is in blocks as a whole.
     pub(crate) frontier: Frontier,
-    /// How many payments of the next commit are in blocks or dropped.
+    /// How many transactions of the next commit are in blocks or dropped.
     examined: u64,
 }
 

@@ -2,11 +2,11 @@
 //!
 //! An [`Ordering`] protocol makes [vertices](Vertex), votes on them and commits them. A vertex is
 //! what its paper calls a block or a header: it has a round, parents, and references to batches of
-//! payments. [`Ordered`] does everything else:
+//! transactions. [`Ordered`] does everything else:
 //!
 //! - It makes and spreads the batches, and shows a vertex to the protocol only when its batches and
 //!   ancestors are on disk. It fetches what is missing.
-//! - It runs the round's timer while payments wait, and wakes the other validators.
+//! - It runs the round's timer while transactions wait, and wakes the other validators.
 //! - It derives the same ledger blocks from each commit at every validator, and has them certified.
 //! - It lets a validator that was away resume from the last certified block.
 //!
@@ -138,7 +138,7 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// How many of these validators may lie. By default, fewer than a third.
+    /// How many of these validators may be Byzantine. By default, fewer than a third.
     fn faulty_max(validators: usize) -> usize {
         Faults::Byzantine.faulty_max(validators)
     }

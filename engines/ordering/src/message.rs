@@ -21,7 +21,7 @@ pub enum Message<M, D: Serialize> {
     Protocol(M),
     /// The sender has blocks that the receiver lacks.
     Ahead,
-    /// The sender's new payments, or a batch that was fetched.
+    /// The sender's new transactions, or a batch that was fetched.
     Batch(Batch),
     /// The sender has executed these blocks.
     Endorsement(Arc<[Endorsement]>),
@@ -37,7 +37,7 @@ pub enum Message<M, D: Serialize> {
     BatchAvailable(Vec<BatchId>),
     /// The certificate of a block, from its collector.
     EndorsedBlock(Certified),
-    /// The sender has payments for its next proposal. Its last one was in this round.
+    /// The sender has transactions for its next proposal. Its last one was in this round.
     TurnRequest(u64),
     /// The sender has executed these blocks, and no certificate has come.
     LateEndorsement(Arc<[Endorsement]>),

@@ -14,11 +14,11 @@ use crate::adapter::Timer;
 const FAILURES_EXCUSED: u32 = 3;
 /// The most doublings of the time between two timeouts of one round.
 const DOUBLINGS_MAX: u32 = 2;
-/// After this many rounds without a new or a committed batch, a validator rests. Payments that
+/// After this many rounds without a new or a committed batch, a validator rests. Transactions that
 /// cannot be ordered would otherwise keep the rounds going at the network's speed.
 const FRUITLESS_ROUNDS_MAX: u64 = 12;
-/// A rest lasts as long as rounds have been fruitless, from this time up to a timeout. A payment
-/// that only waits for a distant validator thus takes at most twice as long.
+/// A rest lasts as long as rounds have been fruitless, from this time up to a timeout. A
+/// transaction that only waits for a distant validator thus takes at most twice as long.
 const REST_MIN: Duration = Duration::from_millis(1);
 const TIMEOUT_MS_MAX: u64 = 86_400_000;
 
@@ -83,7 +83,7 @@ pub(crate) struct Pacemaker {
 }
 
 impl Pacemaker {
-    /// A payment may have to wait for `rounds_until_turn` before it is proposed.
+    /// A transaction may have to wait for `rounds_until_turn` before it is proposed.
     pub(crate) fn new(base: Duration, grows: bool, rounds_until_turn: u64) -> Self {
         let fruitless_rounds_max = FRUITLESS_ROUNDS_MAX + rounds_until_turn;
         Self { base, grows, fruitless_rounds_max, ..Self::default() }

@@ -156,8 +156,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
     }
 
     /// Whether any validator waits for a commit. Propose only then, so that an idle network is
-    /// silent. It stays the same during a call: a leader that commits the last payment still tells
-    /// others.
+    /// silent. It stays the same during a call: a leader that commits the last transaction still
+    /// tells others.
     pub const fn has_work(&self) -> bool {
         self.core.has_work
     }
@@ -244,7 +244,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.dag.decided().covers(&vertex)
     }
 
-    /// Whether a vertex on these parents would have any payments, or pass the turn on to a
+    /// Whether a vertex on these parents would have any transactions, or pass the turn on to a
     /// validator that has some.
     pub fn has_payments_after(&self, parents: &[Ref]) -> bool {
         self.core.has_payments_for_a_proposal() || !self.batches_after(parents).is_empty()

@@ -3,8 +3,8 @@
 //! believe each other.
 //!
 //! An entry of the log is a block, and its index is the block's height. The state machine is the
-//! replica's chain. The leader has one block with payments under way at a time, because the next
-//! one needs the coins after it.
+//! replica's chain. The leader has one block with transactions under way at a time, because the
+//! next one needs the UTXOs after it.
 //!
 //! Two additions are from Ongaro's thesis ("Consensus: Bridging Theory and Practice", 2014): a
 //! leader that hears no majority steps down (section 6.2), and a candidate first asks whether it
@@ -165,7 +165,7 @@ impl Engine for Raft {
     const ABOUT: About = About {
         name: "raft",
         summary: "Raft: a leader replicates final blocks to a majority; tolerates crashes, but no \
-                  lies",
+                  Byzantine faults",
         proof: HeaderProof::Finality,
         faults: Faults::Crashes,
         votes: &["append_entries", "appended"],

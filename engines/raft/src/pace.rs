@@ -1,8 +1,8 @@
 //! How large the leader's next entry may be.
 //!
 //! Raft needs a broadcast time far below the election timeout (section 5.6). Heartbeats wait behind
-//! entries on the leader's line, so a large block on a slow line would depose its own leader. The
-//! limit therefore follows how much longer an entry takes than the quickest one of the term.
+//! entries on the leader's uplink, so a large block on a slow uplink would depose its own leader.
+//! The limit therefore follows how much longer an entry takes than the quickest one of the term.
 
 use core::time::Duration;
 

@@ -111,7 +111,7 @@ pub enum Message {
 impl Engine for Slots {
     const ABOUT: About = About {
         summary: "Slots with final checkpoints: a leader by stake for each slot, and votes of two \
-                  thirds (simplified Gasper)",
+                  thirds (Ethereum's Gasper, simplified)",
         faults: Faults::Byzantine,
         votes: &["checkpoint_vote"],
         votes_formula: "n(n − 1) an epoch, a vote of each to all (Buterin and Griffith 2017)",
@@ -209,7 +209,7 @@ impl Engine for Slots {
         Some(validators * (validators - 1.0) / config.params.epoch_slots as f64)
     }
 
-    /// A payment that misses its slot goes to the leader of the next one anyway.
+    /// A transaction that misses its slot goes to the leader of the next one anyway.
     fn leader_timeout(config: &Rule) -> Option<Duration> {
         Some(config.block_time * 2)
     }

@@ -70,7 +70,8 @@ pub enum Message {
 
 impl Ordering for Snowman {
     const ABOUT: About = About {
-        summary: "Snowman: validators poll random samples until these agree; a tenth may be faulty",
+        summary: "Snowman (Avalanche): validators poll random samples until these agree; a tenth \
+                  may be faulty",
         votes: &["chits", "proposal", "query"],
         // The batch, the proposal, and twenty polls of two delays, four at once.
         message_delays: Some(12),

@@ -32,7 +32,7 @@ pub(crate) struct Polls {
 
 #[derive(Debug, Default)]
 struct Poll {
-    /// It is random, so that a liar cannot answer ahead.
+    /// It is random, so that a Byzantine validator cannot answer ahead.
     number: u64,
     /// Those that have not answered, and how often each was drawn.
     awaited: BTreeMap<ValidatorId, u32>,

@@ -3,7 +3,7 @@
 //!
 //! The paper assumes that gossip brings every message to everybody in the end. Here validators send
 //! their messages directly. One that waits passes on the votes of its last two rounds, and a
-//! proposal carries the prevotes that it refers to. A height begins only when a payment waits.
+//! proposal carries the prevotes that it refers to. A height begins only when a transaction waits.
 //!
 //! Votes weigh as much as their validators' stakes. Proposers take turns in proportion to stake.
 
@@ -94,8 +94,8 @@ pub struct Tendermint {
     resends: u32,
     /// The validator that gets all known votes first at the next time.
     next_informed: usize,
-    /// How many bytes of payments a proposal may have. Proposals that outlast a round's timeout on
-    /// slow lines would fail in one round after the other.
+    /// How many bytes of transactions a proposal may have. Proposals that outlast a round's timeout
+    /// on slow uplinks would fail in one round after the other.
     bytes_max: usize,
 }
 
@@ -118,7 +118,7 @@ pub struct State {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Step {
-    /// No payment waits.
+    /// No transaction waits.
     Idle,
     Propose,
     Prevote,
@@ -175,7 +175,7 @@ pub enum Record {
 /// Messages of rounds that are further ahead only count for line 55. They come again.
 const ROUNDS_AHEAD_MAX: u64 = 2;
 /// How many votes of others a waiting validator passes on at a time, to all receivers together.
-/// With 128 validators, all votes to all would fill its line for seconds.
+/// With 128 validators, all votes to all would fill its uplink for seconds.
 const PASSED_ON_MAX: usize = 512;
 /// The maximum number of doublings of the time between [`Timer::Resend`]s.
 const RESEND_DOUBLINGS_MAX: u32 = 2;
@@ -185,14 +185,14 @@ const PROPOSAL_BYTES_MIN: usize = 8 << 10;
 impl Engine for Tendermint {
     const ABOUT: About = About {
         name: "tendermint",
-        summary: "Tendermint: validators propose in turn and vote twice, and decided blocks are \
-                  final",
+        summary: "Tendermint BFT: validators propose in turn and vote twice, and decided blocks \
+                  are final",
         proof: HeaderProof::Finality,
         faults: Faults::Byzantine,
         votes: &["precommit", "prevote", "proposal"],
         votes_formula: "(n − 1)(2n + 1), a proposal and two votes of each to all (Buchman et al. \
                         2018, Algorithm 1)",
-        // The payment, the proposal, prevotes and precommits.
+        // The transaction, the proposal, prevotes and precommits.
         message_delays: Some(4),
     };
     const PROFILE: Profile = Profile::new(Family::Classic, "(n − 1)(2n + 1)");

@@ -177,7 +177,7 @@ impl Tendermint {
     }
 
     /// Sends this validator's proposal again to those whose prevotes are missing. If these are
-    /// most, the line is slow, and more copies would only fill it.
+    /// most, the uplink is slow, and more copies would only fill it.
     fn repeat_proposal(&self, me: ValidatorId, cx: &mut Context<'_>) {
         let State { height, round, .. } = self.state;
         let own = self.proposals.get(&(height, round));

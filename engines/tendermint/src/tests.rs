@@ -12,7 +12,7 @@ fn the_swarm_finds_no_failure() {
     }
 }
 
-/// In this run, a validator that has lost its disk is the only one that has some payments.
+/// In this run, a validator that has lost its disk is the only one that has some transactions.
 #[test]
 fn nobody_waits_for_the_payments_of_a_retired_validator() {
     let swarm = SwarmTest::of_engine(Swarm::Other(register::<Tendermint>().about().name));

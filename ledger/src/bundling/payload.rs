@@ -1,4 +1,4 @@
-//! Finds the payments and certificates in any value, such as the message of a user's engine.
+//! Finds the transactions and certificates in any value, such as the message of a user's engine.
 //!
 //! [`Tx`](crate::Tx), [`TxId`](crate::TxId) and lists of signatures tell serde their names, which
 //! no encoding keeps. A serializer that writes nothing counts these names.
@@ -20,11 +20,11 @@ const SIGNATURES_NAME: &str = "synod signatures";
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Payload {
-    /// The number of its payments.
+    /// The number of its transactions.
     pub payments: usize,
     /// The length of their encodings.
     pub bytes: usize,
-    /// The number of ids of payments beside them.
+    /// The number of ids of transactions beside them.
     pub ids: usize,
     /// The number of its lists of signatures that could be aggregated.
     pub certificates: usize,

@@ -1,15 +1,15 @@
-//! The part of a set of coins that lies on disk. Some of these coins are in memory too, and only
-//! they can be looked up: a caller loads what a block or payment names before it validates it.
+//! The part of a UTXO set that lies on disk. Some of these UTXOs are in memory too, and only
+//! they can be looked up: a caller loads what a block or transaction names before it validates it.
 
 use super::tables::{CoinTable, CoinTables, TableIds};
 use crate::{Coin, OutPoint, OutputKind, Snapshot};
 
-/// The coins on disk.
+/// The UTXOs on disk.
 #[derive(Clone)]
 pub(super) struct CoinsOnDisk {
-    /// The state whose coins are on disk.
+    /// The state whose UTXOs are on disk.
     pub(super) snapshot: Snapshot,
-    /// What is known about outputs after that state. `None` means that no coin is on disk.
+    /// What is known about outputs after that state. `None` means that no UTXO is on disk.
     pub(super) loaded: CoinTables,
     /// The changes that the snapshot has added to the disk.
     pub(super) written: TableIds,
@@ -33,7 +33,7 @@ impl CoinsOnDisk {
         Self { loaded, ..self.clone() }
     }
 
-    /// Forgets the loaded coins except those that `is_needed`, and except stakes, which evidence
+    /// Forgets the loaded UTXOs except those that `is_needed`, and except stakes, which evidence
     /// may slash.
     #[must_use]
     pub(super) fn trimmed(&self, is_needed: impl Fn(&OutPoint) -> bool) -> Self {

@@ -1,4 +1,4 @@
-//! A persistent map from outpoints to coins: copies share their data, and a change costs time and
+//! A persistent map from outpoints to UTXOs: copies share their data, and a change costs time and
 //! memory in proportion to its size.
 //!
 //! The map is a stack of immutable hash tables with the oldest and largest at the bottom, similar
@@ -17,7 +17,7 @@ use once_cell::race::OnceBox;
 
 use crate::{Address, Coin, IdMap, OutPoint};
 
-/// What is known about some outputs: the coin, or `None` if the output is spent or never existed.
+/// What is known about some outputs: the UTXO, or `None` if the output is spent or never existed.
 pub(super) type CoinTable = IdMap<OutPoint, Option<Coin>>;
 
 /// The persistent map. A clone only increments a reference count.
@@ -28,7 +28,7 @@ pub(super) struct CoinTables(Arc<[Arc<IndexedTable>]>);
 #[derive(Clone, Default)]
 pub(super) struct TableIds(Vec<Weak<IndexedTable>>);
 
-/// An immutable table. The first search for an owner's coins sorts it by owner.
+/// An immutable table. The first search for an owner's UTXOs sorts it by owner.
 struct IndexedTable {
     coins: CoinTable,
     by_owner: OnceBox<Vec<(Address, OutPoint)>>,
@@ -88,7 +88,7 @@ impl CoinTables {
         })
     }
 
-    /// Returns the coins of `owner`, in no particular order. This takes time in proportion to their
+    /// Returns the UTXOs of `owner`, in no particular order. This takes time in proportion to their
     /// number, and once for each change in proportion to its size.
     pub(super) fn iter_of<'a>(
         &'a self,
@@ -112,7 +112,7 @@ impl CoinTables {
     }
 
     /// Returns the map with new entries, which replace those of the same outputs. If `is_complete`,
-    /// outputs without an entry are known not to be coins, and the map drops entries that say no
+    /// outputs without an entry are known not to be UTXOs, and the map drops entries that say no
     /// more than that.
     #[must_use]
     pub(super) fn with(&self, entries: CoinTable, is_complete: bool) -> Self {
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn the_number_of_tables_is_logarithmic() {
-        // The limits are about log2 of the number of coins.
+        // The limits are about log2 of the number of UTXOs.
         assert_few_tables((0..1_000).map(|_| 1), 10);
         assert_few_tables((1..=500).rev(), 17);
     }

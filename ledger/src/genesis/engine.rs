@@ -20,7 +20,7 @@ pub const VALIDATORS_MIN: usize = 4;
 /// The maximum number of validators. All of them vote on every block.
 pub const VALIDATORS_MAX: usize = VOTES_MAX;
 
-/// The highest valid `stake_depth`. Peers keep the stakes after each of the last `stake_depth` + 1
+/// The highest valid `stake_depth`. Nodes keep the stakes after each of the last `stake_depth` + 1
 /// blocks in memory.
 pub const STAKE_DEPTH_MAX: u32 = 1_024;
 
@@ -86,7 +86,7 @@ impl Engine {
     }
 
     /// Returns the intended time between blocks. Returns `None` for PBFT, which produces a block
-    /// when there are payments.
+    /// when there are transactions.
     pub const fn block_time_ms(&self) -> Option<u64> {
         match self {
             Self::Other(other) => Some(other.block_time_ms),
@@ -149,14 +149,14 @@ pub struct PosParams {
 pub struct PbftParams {
     /// The validators. Votes identify them by their index in this list.
     pub validators: Vec<Validator>,
-    /// How long a payment may wait before validators replace the primary. The timeout doubles with
-    /// each further view change until a primary makes progress.
+    /// How long a transaction may wait before validators replace the primary. The timeout doubles
+    /// with each further view change until a primary makes progress.
     #[serde(default = "view_timeout_ms")]
     pub view_timeout_ms: u64,
-    /// How long the primary waits for more payments before it proposes a small block.
+    /// How long the primary waits for more transactions before it proposes a small block.
     #[serde(default = "batch_delay_ms")]
     pub batch_delay_ms: u64,
-    /// The number of waiting payments at which the primary proposes a block at once.
+    /// The number of waiting transactions at which the primary proposes a block at once.
     #[serde(default = "batch_max")]
     pub batch_max: u32,
     /// The number of blocks between checkpoints, at which validators compare their states and
@@ -427,14 +427,14 @@ const fn view_timeout_ms() -> u64 {
     2_000
 }
 
-/// Long enough for a primary under load to collect several payments, and short compared to three
-/// message delays in a wide-area network.
+/// Long enough for a primary under load to collect several transactions, and short compared to
+/// three message delays in a wide-area network.
 const fn batch_delay_ms() -> u64 {
     10
 }
 
-/// About BFT-SMaRt's `maxbatchsize` of 1,024. A thousand payments with one input and two outputs
-/// take 250 kB.
+/// About BFT-SMaRt's `maxbatchsize` of 1,024. A thousand transactions with one input and two
+/// outputs take 250 kB.
 const fn batch_max() -> u32 {
     1_000
 }

@@ -63,8 +63,8 @@ impl<'de> Deserialize<'de> for Engine {
                 OtherParams::deserialize(&table).map(Self::Other)
             }
             Some(name) => Err(de::Error::custom(format!(
-                "unknown engine `{name}`; expected one of {}, or an added engine with its \
-                 `validators`",
+                "unknown engine `{name}`; expected one of {}, or a plugin engine with \
+                 its `validators`",
                 Self::BUILT_IN.join(", ")
             ))),
         };

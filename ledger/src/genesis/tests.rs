@@ -169,7 +169,7 @@ fn each_invalid_genesis_is_rejected_with_its_own_error() {
                 genesis.balances[0].amount = Amount(1 << 22);
                 genesis.balances[0].coins = 1 << 22;
             },
-            // The other three users have ten coins each.
+            // The other three users have ten UTXOs each.
             GenesisError::CoinCount { expected: 1 << 22, got: (1 << 22) + 30 },
         ),
     ];

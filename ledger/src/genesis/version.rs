@@ -131,7 +131,7 @@ impl VersionedGenesis {
         self
     }
 
-    /// Returns the same genesis for a chain to play with.
+    /// Returns the same genesis for a devnet.
     pub const fn for_play(mut self) -> Self {
         self.is_play = true;
         self
@@ -150,7 +150,7 @@ impl VersionedGenesis {
         &self.further_params
     }
 
-    /// Returns whether this is a chain to play with, as tests and demonstrations do: its blocks are
+    /// Returns whether this is a devnet, as for tests and demonstrations: its blocks are
     /// made when somebody asks for them, and its time moves by its blocks instead of by a clock.
     pub const fn is_play(&self) -> bool {
         self.is_play
@@ -167,7 +167,7 @@ impl VersionedGenesis {
     }
 
     /// Returns the digest of all fields, the version, the lottery, the further parameters, and
-    /// whether it is for play.
+    /// whether it is a devnet.
     pub fn digest(&self) -> Bytes<32> {
         let mut digest = self.rules_digest();
         if !self.further_params.is_empty() {

@@ -7,27 +7,27 @@ use super::{Admission, Conflict, Mempool};
 use crate::check::check_coins;
 use crate::{Block, Evidence, PublicKey, Rules, State, Tx, TxId};
 
-/// The payments that left the mempool because a block was connected.
+/// The transactions that left the mempool because a block was connected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RemovedPayments {
-    /// Payments that the block contains.
+    /// Transactions that the block contains.
     pub confirmed: Vec<TxId>,
-    /// Payments that can no longer be confirmed: they spend a coin that the block spent or slashed,
-    /// or depend on such a payment.
+    /// Transactions that can no longer be confirmed: they spend a UTXO that the block spent or
+    /// slashed, or depend on such a transaction.
     pub conflicted: Vec<TxId>,
 }
 
 /// The changes of the mempool after a reorganisation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Revalidated {
-    /// Payments of disconnected blocks that are in the mempool again.
+    /// Transactions of disconnected blocks that are in the mempool again.
     pub returned: Vec<TxId>,
-    /// Payments that left the mempool because they are no longer valid or were evicted.
+    /// Transactions that left the mempool because they are no longer valid or were evicted.
     pub dropped: Vec<TxId>,
 }
 
 impl Mempool {
-    /// Removes the payments that a connected block contains or makes invalid.
+    /// Removes the transactions that a connected block contains or makes invalid.
     pub fn remove_for_block(&mut self, block: &Block) -> RemovedPayments {
         let mut result = RemovedPayments::default();
         if self.is_empty() {
@@ -52,8 +52,8 @@ impl Mempool {
         result
     }
 
-    /// Removes the payments that spend slashed stake of `key`. Stake that a payment in the mempool
-    /// creates is not slashed, because it is not confirmed yet.
+    /// Removes the transactions that spend slashed stake of `key`. Stake that a transaction in the
+    /// mempool creates is not slashed, because it is not confirmed yet.
     fn drop_slashed_stakes(&mut self, key: PublicKey) -> Vec<TxId> {
         let is_slashed = |id: &TxId| {
             let entry = self.entry(id);
@@ -64,7 +64,7 @@ impl Mempool {
         let slashed: Vec<TxId> = self.ids().filter(is_slashed).collect();
         let mut dropped = Vec::new();
         for id in slashed {
-            // The payment may have been removed before, as a descendant of another payment.
+            // The transaction may have been removed before, as a descendant of another transaction.
             if self.contains(&id) {
                 dropped.extend(self.remove_with_descendants(id));
             }
@@ -74,10 +74,11 @@ impl Mempool {
 
     /// Updates the mempool for `state` after a reorganisation.
     ///
-    /// `disconnected` contains the payments of the disconnected blocks, in chain order. Those that
-    /// are still valid are added again, and pinned if `is_pinned` returns true. Then payments that
-    /// are no longer valid are removed, for example because the coinbase that they spend was
-    /// disconnected. At the end payments are evicted until the limits on size are met.
+    /// `disconnected` contains the transactions of the disconnected blocks, in chain order. Those
+    /// that are still valid are added again, and pinned if `is_pinned` returns true. Then
+    /// transactions that are no longer valid are removed, for example because the coinbase that
+    /// they spend was disconnected. At the end transactions are evicted until the limits on size
+    /// are met.
     pub fn revalidate(
         &mut self,
         state: &State,
@@ -89,8 +90,8 @@ impl Mempool {
         for tx in disconnected {
             let id = tx.id();
             let is_known = self.contains(&id);
-            // Errors are ignored: a payment that was valid on the previous chain may be invalid on
-            // the new one.
+            // Errors are ignored: a transaction that was valid on the previous chain may be invalid
+            // on the new one.
             if self.admit(state, rules, tx, is_pinned(&id), Admission::Disconnected).is_ok()
                 && !is_known
             {
@@ -114,7 +115,7 @@ impl Mempool {
         let invalid: Vec<TxId> = self.ids().filter(is_invalid).collect();
         let mut dropped = Vec::new();
         for id in invalid {
-            // The payment may have been removed before, as a descendant of another payment.
+            // The transaction may have been removed before, as a descendant of another transaction.
             if self.contains(&id) {
                 dropped.extend(self.remove_with_descendants(id));
             }
@@ -122,7 +123,8 @@ impl Mempool {
         dropped
     }
 
-    /// Evicts payments until the limits on size are met or only protected payments are left.
+    /// Evicts transactions until the limits on size are met or only protected transactions are
+    /// left.
     fn trim(&mut self) -> Vec<TxId> {
         let mut dropped = Vec::new();
         while self.bytes > self.limits.bytes_max || self.len() > self.limits.payments_max {

@@ -4,14 +4,14 @@ use alloc::collections::VecDeque;
 
 use crate::{OutPoint, Tx, TxId};
 
-/// A double spend: two signed payments that spend the same coin.
+/// A double spend: two signed transactions that spend the same UTXO.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conflict {
-    /// The coin.
+    /// The UTXO.
     pub coin: OutPoint,
-    /// The payment that was kept, because it came first or was confirmed.
+    /// The transaction that was kept, because it came first or was confirmed.
     pub kept: TxId,
-    /// The other payment, which was seen but rejected or removed. Its signatures are valid.
+    /// The other transaction, which was seen but rejected or removed. Its signatures are valid.
     pub seen: Tx,
 }
 

@@ -1,7 +1,7 @@
-//! The relations between the mempool's payments.
+//! The relations between the mempool's transactions.
 //!
-//! Parents and children are not stored. A payment's inputs name its parents, and the spenders of
-//! its outputs are its children.
+//! Parents and children are not stored. A transaction's inputs name its parents, and the spenders
+//! of its outputs are its children.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ use crate::{Tx, TxError, TxId};
 
 impl Mempool {
     pub(super) fn entry(&self, id: &TxId) -> &Entry {
-        self.entries.get(id).expect("the indexes contain only payments in the mempool")
+        self.entries.get(id).expect("the indexes contain only transactions in the mempool")
     }
 
     /// The parent in the mempool of each input that has one.
@@ -26,13 +26,14 @@ impl Mempool {
         tx.created_outputs().filter_map(|(coin, _)| self.spender(&coin))
     }
 
-    /// At least the number of unconfirmed payments on which `tx` depends.
+    /// At least the number of unconfirmed transactions on which `tx` depends.
     pub(super) fn ancestors_bound(&self, tx: &Tx) -> usize {
         let bounds = self.parents(tx).map(|parent| parent.ancestors_bound().saturating_add(1));
         bounds.fold(0, usize::saturating_add)
     }
 
-    /// Returns the unconfirmed payments on which `tx` depends, or an error if there are too many.
+    /// Returns the unconfirmed transactions on which `tx` depends, or an error if there are too
+    /// many.
     pub(super) fn ancestors(&self, tx: &Tx) -> Result<BTreeSet<TxId>, TxError> {
         let mut found = BTreeSet::new();
         let mut stack: Vec<&Entry> = self.parents(tx).collect();
@@ -51,7 +52,7 @@ impl Mempool {
         Ok(found)
     }
 
-    /// Returns a payment, followed by all its descendants in breadth-first order.
+    /// Returns a transaction, followed by all its descendants in breadth-first order.
     pub(super) fn with_descendants(&self, id: TxId) -> Vec<TxId> {
         let mut found = BTreeSet::from([id]);
         let mut order = alloc::vec![id];
@@ -64,8 +65,8 @@ impl Mempool {
         order
     }
 
-    /// Adds a payment to the indexes. If it comes from a disconnected block, its children may be in
-    /// the mempool already.
+    /// Adds a transaction to the indexes. If it comes from a disconnected block, its children may
+    /// be in the mempool already.
     pub(super) fn add_entry(&mut self, mut entry: Entry) {
         let tx = entry.tx.clone();
         let children: Vec<TxId> = self.children(&tx).collect();
@@ -87,7 +88,7 @@ impl Mempool {
         }
     }
 
-    /// Removes a payment, but not its children.
+    /// Removes a transaction, but not its children.
     pub(super) fn remove_entry(&mut self, id: &TxId) -> Option<Tx> {
         let entry = self.entries.remove(id)?;
         self.bytes -= entry.tx.len();
@@ -109,7 +110,7 @@ impl Mempool {
         }
     }
 
-    /// Tells the ancestors of a payment that it has gained (1) or lost (-1) its protection.
+    /// Tells the ancestors of a transaction that it has gained (1) or lost (-1) its protection.
     fn count_in_parents(&mut self, tx: Tx, change: i32) {
         let count = |parent: &mut Entry| {
             parent.protected_outputs = parent.protected_outputs.saturating_add_signed(change);
@@ -123,8 +124,8 @@ impl Mempool {
         }
     }
 
-    /// Changes a payment's entry, if it has one. Returns the payment if it has thereby gained or
-    /// lost its protection.
+    /// Changes a transaction's entry, if it has one. Returns the transaction if it has thereby
+    /// gained or lost its protection.
     fn change_protection(&mut self, id: &TxId, change: impl FnOnce(&mut Entry)) -> Option<Tx> {
         let entry = self.entries.get_mut(id)?;
         let was_protected = entry.is_protected();
@@ -139,7 +140,7 @@ impl Mempool {
         Some(entry.tx.clone())
     }
 
-    /// A payment and its descendants have got further ancestors.
+    /// A transaction and its descendants have got further ancestors.
     fn forget_ancestors_bounds(&mut self, id: TxId) {
         for id in self.with_descendants(id) {
             if let Some(entry) = self.entries.get_mut(&id) {

@@ -1,11 +1,11 @@
-//! Fee rates: the order in which payments are selected for blocks and evicted.
+//! Fee rates: the order in which transactions are selected for blocks and evicted.
 
 use core::cmp::Ordering;
 
 use crate::Amount;
 
-/// The fee rate of a payment, with its order of arrival as a tie-breaker. Higher rates are sorted
-/// first: they are less than lower rates.
+/// The fee rate of a transaction, with its order of arrival as a tie-breaker. Higher rates are
+/// sorted first: they are less than lower rates.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FeeRate {
     fee: Amount,

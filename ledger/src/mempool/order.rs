@@ -1,7 +1,7 @@
-//! The order of the mempool's payments by fee rate.
+//! The order of the mempool's transactions by fee rate.
 //!
-//! It is needed only when a block is built, or room. A small mempool sorts its payments then, which
-//! saves each of them an insertion into a tree. A large or full one keeps the order.
+//! It is needed only when a block is built, or room. A small mempool sorts its transactions then,
+//! which saves each of them an insertion into a tree. A large or full one keeps the order.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -10,19 +10,19 @@ use super::table::Entry;
 use super::{FeeRate, Mempool};
 use crate::Tx;
 
-/// The most payments that are sorted anew for each block.
+/// The most transactions that are sorted anew for each block.
 pub(super) const UNORDERED_MAX: usize = 4_096;
 
-/// All payments of a mempool, highest fee rate first.
+/// All transactions of a mempool, highest fee rate first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Order {
-    /// The payments that must not be evicted.
+    /// The transactions that must not be evicted.
     protected: BTreeMap<FeeRate, Tx>,
     evictable: BTreeMap<FeeRate, Tx>,
 }
 
 impl Order {
-    /// The payments that are protected, or those that are not.
+    /// The transactions that are protected, or those that are not.
     pub(super) const fn part(&mut self, is_protected: bool) -> &mut BTreeMap<FeeRate, Tx> {
         if is_protected { &mut self.protected } else { &mut self.evictable }
     }
@@ -34,12 +34,12 @@ impl Order {
             let part = if entry.is_protected() { &self.protected } else { &self.evictable };
             assert!(
                 part.get(&entry.rate) == Some(&entry.tx),
-                "a payment must be evictable if and only if it is not protected"
+                "a transaction must be evictable if and only if it is not protected"
             );
             count += 1;
         }
         let len = self.protected.len() + self.evictable.len();
-        assert!(len == count, "the order must contain every payment once");
+        assert!(len == count, "the order must contain every transaction once");
     }
 
     fn iter(&self) -> impl Iterator<Item = (&FeeRate, &Tx)> {
@@ -54,12 +54,12 @@ impl Order {
 }
 
 impl Mempool {
-    /// All payments, highest fee rate first.
+    /// All transactions, highest fee rate first.
     pub(super) fn by_fee_rate(&self) -> impl Iterator<Item = (&FeeRate, &Tx)> {
         self.sorted_now(|_| true).into_iter().chain(self.order.iter().flat_map(Order::iter))
     }
 
-    /// The payments that may be evicted, lowest fee rate first.
+    /// The transactions that may be evicted, lowest fee rate first.
     pub(super) fn evictable(&self) -> impl Iterator<Item = (&FeeRate, &Tx)> {
         let kept = self.order.iter().flat_map(|order| &order.evictable);
         self.sorted_now(|entry| !entry.is_protected()).into_iter().chain(kept).rev()
@@ -76,7 +76,7 @@ impl Mempool {
         });
     }
 
-    /// The wanted payments in order, or none if the order is kept.
+    /// The wanted transactions in order, or none if the order is kept.
     fn sorted_now(&self, is_wanted: impl Fn(&&Entry) -> bool) -> Vec<(&FeeRate, &Tx)> {
         if self.order.is_some() {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! Selecting payments for a block.
+//! Selecting transactions for a block.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -7,23 +7,23 @@ use super::{FeeRate, Mempool};
 use crate::{IdMap, IdSet, Tx, TxId};
 
 impl Mempool {
-    /// The bytes of blocks that all payments would fill.
+    /// The bytes of blocks that all transactions would fill.
     pub fn room_needed(&self) -> usize {
         self.bundling.room_for_all(self.len(), self.bytes)
     }
 
-    /// Selects payments for a block, with at most `bytes_max` bytes in total. Bundles count with
-    /// their [weighed lengths](crate::Bundling).
+    /// Selects transactions for a block, with at most `bytes_max` bytes in total. Bundles count
+    /// with their [weighed lengths](crate::Bundling).
     ///
-    /// A payment becomes available when all its parents in the mempool are selected. Repeatedly
-    /// takes the available payment with the highest fee rate. Skips payments that do not fit, and
-    /// stops after many of them in a row.
+    /// A transaction becomes available when all its parents in the mempool are selected. Repeatedly
+    /// takes the available transaction with the highest fee rate. Skips transactions that do not
+    /// fit, and stops after many of them in a row.
     pub fn select(&self, bytes_max: usize) -> Vec<Tx> {
         let mut selected = Vec::new();
         let mut selected_ids: IdSet<TxId> = IdSet::default();
         let mut bytes_left = bytes_max;
         let mut misses = 0;
-        // Payments that were reached too early, by a parent that is not selected yet.
+        // Transactions that were reached too early, by a parent that is not selected yet.
         let mut waiting: IdMap<TxId, Vec<(&FeeRate, &Tx)>> = IdMap::default();
         // Those whose parent is selected now. They have higher fee rates than the `rest`.
         let mut released: BTreeMap<&FeeRate, &Tx> = BTreeMap::new();
@@ -50,6 +50,6 @@ impl Mempool {
     }
 }
 
-/// The selection stops after this many payments in a row that do not fit. Bitcoin Core has the same
-/// limit (`MAX_CONSECUTIVE_FAILURES`).
+/// The selection stops after this many transactions in a row that do not fit. Bitcoin Core has the
+/// same limit (`MAX_CONSECUTIVE_FAILURES`).
 const MISSES_MAX: usize = 1_000;

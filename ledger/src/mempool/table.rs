@@ -1,8 +1,8 @@
-//! The mempool's payments, by id and by the coins that they spend.
+//! The mempool's transactions, by id and by the UTXOs that they spend.
 //!
-//! Each payment has a slot. The two indexes have only four bytes of each key, and the entry tells
-//! keys with the same four apart. A mempool thus takes a third of the memory of maps with whole
-//! keys, which counts when a simulation has a thousand of them.
+//! Each transaction has a slot. The two indexes have only four bytes of each key, and the entry
+//! tells keys with the same four apart. A mempool thus takes a third of the memory of maps with
+//! whole keys, which counts when a simulation has a thousand of them.
 
 use alloc::vec::Vec;
 
@@ -10,16 +10,16 @@ use super::FeeRate;
 use super::index::Index;
 use crate::{OutPoint, Tx, TxId};
 
-/// A payment in the mempool.
+/// A transaction in the mempool.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) tx: Tx,
     pub(super) rate: FeeRate,
     pub(super) pinned: bool,
-    /// The number of its outputs that protected payments spend.
+    /// The number of its outputs that protected transactions spend.
     pub(super) protected_outputs: u32,
-    /// At least the number of unconfirmed payments on which it depends, or `u16::MAX` if that is
-    /// not known.
+    /// At least the number of unconfirmed transactions on which it depends, or `u16::MAX` if that
+    /// is not known.
     pub(super) ancestors: u16,
 }
 
@@ -28,7 +28,8 @@ impl Entry {
         if self.ancestors == u16::MAX { usize::MAX } else { self.ancestors as usize }
     }
 
-    /// Whether the payment must not be evicted: it is pinned, or a protected payment depends on it.
+    /// Whether the transaction must not be evicted: it is pinned, or a protected transaction
+    /// depends on it.
     pub(super) const fn is_protected(&self) -> bool {
         self.pinned || self.protected_outputs > 0
     }
@@ -57,7 +58,7 @@ impl Table {
         self.by_id.len()
     }
 
-    /// The number of coins that the payments spend.
+    /// The number of UTXOs that the transactions spend.
     pub(super) const fn spent_count(&self) -> usize {
         self.by_spent_coin.len()
     }
@@ -71,7 +72,7 @@ impl Table {
         self.slots[slot as usize].as_mut()
     }
 
-    /// The payment that spends a coin.
+    /// The transaction that spends a UTXO.
     pub(super) fn spender(&self, coin: &OutPoint) -> Option<&Entry> {
         let spends = |entry: &Entry| entry.tx.inputs.iter().any(|input| input.coin == *coin);
         let slot = self.by_spent_coin.find(key_of_coin(coin), |slot| spends(self.at(slot)))?;
@@ -83,11 +84,11 @@ impl Table {
         self.slots.iter().flatten()
     }
 
-    /// Adds a payment that is not here, and spends no coin that another one spends.
+    /// Adds a transaction that is not here, and spends no UTXO that another one spends.
     pub(super) fn insert(&mut self, entry: Entry) {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.slots.push(None);
-            u32::try_from(self.slots.len() - 1).expect("a mempool has fewer than 2^32 payments")
+            u32::try_from(self.slots.len() - 1).expect("a mempool has fewer than 2^32 transactions")
         });
         self.by_id.insert(key_of_id(&entry.tx.id()), slot);
         for input in &entry.tx.inputs {
@@ -111,7 +112,7 @@ impl Table {
         Some(entry)
     }
 
-    /// The addresses that the admission of a payment reads and writes.
+    /// The addresses that the admission of a transaction reads and writes.
     pub(super) fn hot_memory(&self, tx: &Tx) -> impl Iterator<Item = *const u8> {
         let spent = tx.inputs.iter().map(|input| input.coin);
         let ids = spent.clone().map(|coin| coin.tx).chain([tx.id()]);
@@ -137,7 +138,7 @@ const fn key_of_id(id: &TxId) -> u32 {
 }
 
 const fn key_of_coin(coin: &OutPoint) -> u32 {
-    // The factor is 2^32 divided by the golden ratio. It spreads the outputs of one payment.
+    // The factor is 2^32 divided by the golden ratio. It spreads the outputs of one transaction.
     key_of_id(&coin.tx) ^ coin.index.wrapping_mul(0x9e37_79b9)
 }
 

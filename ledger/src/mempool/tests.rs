@@ -21,7 +21,7 @@ fn pool() -> Mempool {
     Mempool::new(HIGH_LIMITS)
 }
 
-/// Returns `count` payments, each of which spends the change of the one before.
+/// Returns `count` transactions, each of which spends the change of the one before.
 fn payment_chain(rules: &Rules, state: &State, user: u8, count: usize) -> Vec<Tx> {
     let mut txs = vec![pay(rules, user, coin(state, user, 0), 5, 1, 1)];
     while let Some(last) = txs.last().filter(|_| txs.len() < count) {
@@ -80,8 +80,8 @@ fn a_payment_without_a_valid_signature_of_the_owner_is_not_recorded_as_a_double_
     assert_eq!(pool.conflicts().count(), 0);
 }
 
-/// Returns a copy of a payment as if received from another peer: its signatures are not marked as
-/// verified.
+/// Returns a copy of a transaction as if received from another node: its signatures are not marked
+/// as verified.
 fn unverified(tx: &Tx) -> Tx {
     Tx::from((**tx).clone())
 }
@@ -200,7 +200,7 @@ fn a_payment_may_depend_on_a_limited_number_of_unconfirmed_payments() {
     assert_eq!(pool.insert(&state, &rules, txs[3].clone(), false), Err(error));
     assert_eq!(error.reason(), Reject::TooMany);
     pool.check();
-    // Confirmed payments do not count towards the limit.
+    // Confirmed transactions do not count towards the limit.
     let block = block(&rules, &state, 4, 50, vec![txs[0].clone()]);
     let after = state_after(&rules, &state, &block);
     assert_eq!(
@@ -260,7 +260,7 @@ fn pinned_payments_and_their_ancestors_are_never_evicted() {
     let error = TxError::Full { got: Amount(60), bytes: better.len() };
     assert_eq!(pool.insert(&state, &rules, better.clone(), true), Err(error));
     pool.check();
-    // The parent of a pinned payment is protected only until the pinned payment leaves.
+    // The parent of a pinned transaction is protected only until the pinned transaction leaves.
     let conflicting = pay(&rules, 1, created_coin(&parent, 1, 1), 3, 10, 1);
     let block = block(&rules, &state, 4, 50, vec![parent, conflicting]);
     let after = state_after(&rules, &state, &block);
@@ -319,7 +319,7 @@ fn payments_of_disconnected_blocks_return_to_the_mempool_if_they_are_still_valid
     pool.remove_for_block(&old_block);
     let lost_child = pay(&rules, 2, created_coin(&lost, 1, 1), 3, 10, 1);
     pool.insert(&after_old, &rules, lost_child.clone(), true).expect("the payment is valid");
-    // The new block replaces the old one and spends the coin of `lost` in another payment.
+    // The new block replaces the old one and spends the UTXO of `lost` in another transaction.
     let conflicting = pay(&rules, 2, coin(&state, 2, 0), 3, 10, 1);
     let new_block = block(&rules, &state, 3, 50, vec![conflicting]);
     let after_new = state_after(&rules, &state, &new_block);
@@ -362,7 +362,7 @@ fn payments_that_spend_a_disconnected_or_immature_coinbase_are_removed() {
     pool.check();
 }
 
-/// Returns the coin that `user` earned for the block at `height`.
+/// Returns the UTXO that `user` earned for the block at `height`.
 fn coin_at(state: &State, user: u8, height: u64) -> (OutPoint, Coin) {
     let coins = state.coins_of(&address(user));
     *coins
@@ -389,8 +389,8 @@ fn returned_payments_are_evicted_beyond_the_limits_on_size_unless_they_are_pinne
     );
     assert_eq!((result.returned.len(), result.dropped.len(), pool.len()), (2, 1, 2));
     pool.check();
-    // The limit on ancestors does not apply to returned payments. All five stay, because the last
-    // one is pinned and depends on the others.
+    // The limit on ancestors does not apply to returned transactions. All five stay, because the
+    // last one is pinned and depends on the others.
     let payments = payment_chain(&rules, &state, 3, 5);
     let result = pool.revalidate(&state, &rules, payments.clone(), |id| *id == payments[4].id());
     assert_eq!(result.returned.len(), 5);
@@ -437,8 +437,8 @@ fn the_coin_view_includes_outputs_of_unconfirmed_payments() {
     assert_eq!(state.coin(&outpoint), None);
 }
 
-/// A slow version of [`Mempool::select`] that searches all payments again for each payment that it
-/// selects.
+/// A slow version of [`Mempool::select`] that searches all transactions again for each transaction
+/// that it selects.
 fn naive_selection(pool: &Mempool, bytes_max: usize) -> Vec<TxId> {
     let mut chosen = Vec::new();
     let mut skipped = Vec::new();
@@ -460,14 +460,14 @@ fn naive_selection(pool: &Mempool, bytes_max: usize) -> Vec<TxId> {
     }
 }
 
-/// A random operation of a simulated peer.
+/// A random operation of a simulated node.
 #[derive(Clone, Debug)]
 enum Step {
-    /// Mines a block with at most `bytes_max` bytes of payments.
+    /// Mines a block with at most `bytes_max` bytes of transactions.
     Mine { bytes_max: usize },
     /// Disconnects at most `block_count` blocks and mines one.
     Reorganise { block_count: usize, bytes_max: usize },
-    /// Makes a payment with one of the user's coins, which `pick` determines.
+    /// Makes a transaction with one of the user's UTXOs, which `pick` determines.
     Pay { user: u8, pick: u16, to: u8, fee: u8, pinned: bool },
 }
 
@@ -484,7 +484,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..60)
 }
 
-/// A simulated peer, with a history of states so that it can disconnect blocks.
+/// A simulated node, with a history of states so that it can disconnect blocks.
 struct Peer {
     rules: Rules,
     pool: Mempool,

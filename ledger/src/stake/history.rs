@@ -175,7 +175,7 @@ mod tests {
         );
     }
 
-    /// A state after each block of a chain in which user 4 locks and unlocks a coin in turns, with
+    /// A state after each block of a chain in which user 4 locks and unlocks a UTXO in turns, with
     /// an empty block after each.
     fn chain_with_changing_stakes(rules: &Rules, genesis: State, count: usize) -> Vec<State> {
         let mut states = vec![genesis];

@@ -1,4 +1,4 @@
-//! Stakes as they are stored on disk, beside the coins of the same moment.
+//! Stakes as they are stored on disk, beside the UTXOs of the same moment.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -16,19 +16,19 @@ pub struct StoredStakes {
     /// The heights at which addresses were slashed.
     slash_heights: Vec<(Address, Vec<Height>)>,
     slashed_coins: u64,
-    /// The staked and unbonding coins. They are always in memory, because evidence may slash them.
+    /// The staked and unbonding UTXOs. They are always in memory, because evidence may slash them.
     locked: Vec<(OutPoint, Coin)>,
 }
 
 impl StoredStakes {
-    /// Returns the staked and unbonding coins.
+    /// Returns the staked and unbonding UTXOs.
     pub(crate) fn locked(&self) -> &[(OutPoint, Coin)] {
         &self.locked
     }
 }
 
 impl Stakes {
-    /// Returns the stakes for storing. `coin` looks up a locked coin.
+    /// Returns the stakes for storing. `coin` looks up a locked UTXO.
     pub(crate) fn to_stored(&self, coin: impl Fn(&OutPoint) -> Coin) -> StoredStakes {
         let first = self.oldest().iter().map(|(owner, amount)| (*owner, *amount)).collect();
         let changes = self.tables.windows(2).map(|pair| old_amounts(&pair[1], &pair[0]));

@@ -102,7 +102,7 @@ impl State {
         self.stakes.as_ref()
     }
 
-    /// Returns whether a coin in the set was slashed.
+    /// Returns whether a UTXO in the set was slashed.
     pub(super) fn is_slashed(&self, coin: &Coin) -> bool {
         self.stakes.as_ref().is_some_and(|stakes| stakes.is_slashed(coin))
     }
@@ -127,7 +127,7 @@ impl State {
     }
 
     /// Validates a block's evidence and returns the stakes that it slashes. `coins` and `stakes`
-    /// are those after the block's payments.
+    /// are those after the block's transactions.
     pub(super) fn slashed_by(
         &self,
         rules: &Rules,

@@ -1,8 +1,8 @@
-//! States whose coins are on disk, for nodes: memory is bounded, and a restart begins at the last
-//! snapshot.
+//! States whose UTXOs are on disk, for real nodes: memory is bounded, and a restart begins at the
+//! last snapshot.
 //!
-//! A [`Snapshot`] and the coins of the same moment are on disk. The state in memory has the changes
-//! since then, until [`State::write_snapshot`] moves them to disk. Only coins that were loaded can
+//! A [`Snapshot`] and the UTXOs of the same moment are on disk. The state in memory has the changes
+//! since then, until [`State::write_snapshot`] moves them to disk. Only UTXOs that were loaded can
 //! be looked up ([`State::is_loaded`], [`State::load`]).
 
 use alloc::sync::Arc;
@@ -15,7 +15,7 @@ use crate::coins::Coins;
 use crate::stake::Stakes;
 use crate::{Address, Amount, BlockId, Coin, Height, OutPoint, Rules, StoredStakes};
 
-/// A state without its coins and stakes.
+/// A state without its UTXOs and stakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     tip: BlockId,
@@ -41,18 +41,18 @@ impl Snapshot {
 pub struct SnapshotUpdate {
     /// The later snapshot.
     pub snapshot: Snapshot,
-    /// The changed coins, sorted by outpoint. `None` marks a coin to delete, which need not exist.
+    /// The changed UTXOs, sorted by outpoint. `None` marks a UTXO to delete, which need not exist.
     pub coins: Vec<(OutPoint, Option<Coin>)>,
     /// The stakes, if the chain uses proof of stake.
     pub stakes: Option<StoredStakes>,
 }
 
 impl State {
-    /// Returns the state of a snapshot, whose coins are on disk.
+    /// Returns the state of a snapshot, whose UTXOs are on disk.
     pub fn on_disk(rules: &Rules, snapshot: Snapshot, stakes: Option<StoredStakes>) -> Self {
         let Snapshot { tip, height, supply, coin_count } = snapshot;
         let len =
-            usize::try_from(coin_count).expect("the number of coins fits into an address space");
+            usize::try_from(coin_count).expect("the number of UTXOs fits into an address space");
         let mut coins = Coins::on_disk(snapshot, len);
         let locked = stakes.iter().flat_map(StoredStakes::locked);
         coins.load(locked.map(|(outpoint, coin)| (*outpoint, Some(*coin))));
@@ -66,7 +66,7 @@ impl State {
         Self { coins, height, supply, tip, stakes }
     }
 
-    /// Returns what has to be written to an empty disk to keep the coins there.
+    /// Returns what has to be written to an empty disk to keep the UTXOs there.
     pub fn first_snapshot(&self) -> SnapshotUpdate {
         let coins = self.coins().into_iter().map(|(outpoint, coin)| (outpoint, Some(coin)));
         SnapshotUpdate {
@@ -76,54 +76,54 @@ impl State {
         }
     }
 
-    /// Returns the snapshot that is on disk, or `None` if all coins are in memory.
+    /// Returns the snapshot that is on disk, or `None` if all UTXOs are in memory.
     pub fn snapshot(&self) -> Option<&Snapshot> {
         self.coins.snapshot()
     }
 
     /// Returns whether [`coin`](Self::coin) can be called for this output. It always can if all
-    /// coins are in memory.
+    /// UTXOs are in memory.
     pub fn is_loaded(&self, outpoint: &OutPoint) -> bool {
         self.coins.is_loaded(outpoint)
     }
 
-    /// Adds what is on disk at some outpoints: a coin, or none. What is known already stays,
+    /// Adds what is on disk at some outpoints: a UTXO, or none. What is known already stays,
     /// because changes in memory are newer.
     pub fn load(&mut self, coins: impl IntoIterator<Item = (OutPoint, Option<Coin>)>) {
         self.coins.load(coins);
     }
 
-    /// Knows the coins on disk as `latest` does. `latest` must have the same
+    /// Knows the UTXOs on disk as `latest` does. `latest` must have the same
     /// [`snapshot`](Self::snapshot), or a newer one and be an ancestor of this state. Has no effect
-    /// if all coins are in memory.
+    /// if all UTXOs are in memory.
     pub fn build_on(&mut self, latest: &Self) {
         self.coins.build_on(&latest.coins);
     }
 
-    /// Forgets the loaded coins except those that `is_needed`.
+    /// Forgets the loaded UTXOs except those that `is_needed`.
     pub fn trim_loaded(&mut self, is_needed: impl Fn(&OutPoint) -> bool) {
         self.coins.trim_loaded(is_needed);
     }
 
-    /// Returns an upper bound of the number of coins that were loaded.
+    /// Returns an upper bound of the number of UTXOs that were loaded.
     pub fn loaded_count_max(&self) -> usize {
         self.coins.loaded_len_max()
     }
 
-    /// Returns an upper bound of the number of coins that have changed since the snapshot.
+    /// Returns an upper bound of the number of UTXOs that have changed since the snapshot.
     pub fn change_count_max(&self) -> usize {
         self.coins.changes_len_max()
     }
 
     /// Returns what replaces the snapshot on disk by this state. From here on, the state builds on
-    /// the new snapshot. Older states must no longer load coins.
+    /// the new snapshot. Older states must no longer load UTXOs.
     pub fn write_snapshot(&mut self) -> SnapshotUpdate {
         let snapshot = self.describe();
         let stakes = self.stored_stakes();
         SnapshotUpdate { snapshot, coins: self.coins.write(snapshot), stakes }
     }
 
-    /// Returns all coins of `owner`, sorted by outpoint. `stored` are those on the disk of the
+    /// Returns all UTXOs of `owner`, sorted by outpoint. `stored` are those on the disk of the
     /// [`snapshot`](Self::snapshot). Takes time in proportion to their number.
     pub fn all_coins_of(
         &self,
@@ -141,7 +141,7 @@ impl State {
     /// Returns the stakes for storing, if the chain uses proof of stake.
     pub fn stored_stakes(&self) -> Option<StoredStakes> {
         let coin =
-            |outpoint: &OutPoint| *self.coins.get(outpoint).expect("a locked coin is unspent");
+            |outpoint: &OutPoint| *self.coins.get(outpoint).expect("a locked UTXO is unspent");
         self.stakes.as_ref().map(|stakes| stakes.to_stored(coin))
     }
 
@@ -160,7 +160,7 @@ pub(super) mod tests {
     use crate::testing::{block, chain, coin, pay};
     use crate::{Block, Signatures, Undo};
 
-    /// A disk, and a state that keeps its coins there.
+    /// A disk, and a state that keeps its UTXOs there.
     pub(in crate::state) struct Node {
         rules: Rules,
         disk: BTreeMap<OutPoint, Coin>,
@@ -185,7 +185,7 @@ pub(super) mod tests {
             Self { disk: self.disk.clone(), stakes: self.stakes.clone(), state, ..*self }
         }
 
-        /// Writes a snapshot, and forgets the coins that were loaded.
+        /// Writes a snapshot, and forgets the UTXOs that were loaded.
         pub(in crate::state) fn write_snapshot(&mut self) {
             let update = self.state.write_snapshot();
             self.write(update);
@@ -223,7 +223,7 @@ pub(super) mod tests {
             undo
         }
 
-        /// Compares all coins with those of a state that has them in memory.
+        /// Compares all UTXOs with those of a state that has them in memory.
         pub(in crate::state) fn assert_equals(&self, expected: &State) {
             let mut state = self.state.clone();
             state.load(self.disk.iter().map(|(outpoint, coin)| (*outpoint, Some(*coin))));
@@ -235,7 +235,7 @@ pub(super) mod tests {
         }
     }
 
-    /// A chain on which user 1 spends one coin in each block, and the states after its blocks.
+    /// A chain on which user 1 spends one UTXO in each block, and the states after its blocks.
     fn chain_of_payments(blocks: usize) -> (Rules, Vec<State>, Vec<Block>) {
         let (rules, genesis) = chain();
         let mut states = vec![genesis.clone()];
@@ -372,7 +372,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "a coin on disk must be loaded before it is looked up")]
+    #[should_panic(expected = "a UTXO on disk must be loaded before it is looked up")]
     fn a_coin_that_was_not_loaded_cannot_be_looked_up() {
         let (rules, genesis) = chain();
         let _ = Node::new(&rules, &genesis).state.coin(&coin(&genesis, 1, 0).0);

@@ -1,4 +1,4 @@
-//! Tests of the state: each kind of invalid block or payment, and random blocks compared with a
+//! Tests of the state: each kind of invalid block or transaction, and random blocks compared with a
 //! simple model.
 
 mod stakes;
@@ -35,7 +35,7 @@ fn connecting_a_block_updates_the_coins_and_disconnecting_it_restores_them() {
     assert_eq!((after.tip(), after.height()), (block.id(), Height(1)));
     assert_eq!(after.supply(), Amount(4_050));
     assert_eq!(after.audit(), Amount(4_050));
-    // The payments spend two coins and create four, and the coinbase creates one.
+    // The transactions spend two UTXOs and create four, and the coinbase creates one.
     assert_eq!(after.coin_count(), 40 - 2 + 4 + 1);
     assert_eq!(after.coin(&first.inputs[0].coin), None);
     assert_eq!(after.coin(&second.inputs[0].coin), None);
@@ -187,7 +187,7 @@ fn each_invalid_payment_is_rejected_with_its_own_error() {
         change(&mut payment);
         crate::testing::signed(payment, 1)
     };
-    // With the maximum numbers of both inputs and outputs, a payment is too long.
+    // With the maximum numbers of both inputs and outputs, a transaction is too long.
     let long = payment(&rules, 1, &[first; 512], &[output(2, 1); 2_048]);
     let outputs = |count| vec![output(2, 1); count];
     let table: Vec<(Tx, TxError, Reject)> = vec![
@@ -275,7 +275,7 @@ fn each_invalid_payment_is_rejected_with_its_own_error() {
     }
 }
 
-/// A valid payment from user 3 to user 4, which does not depend on payments of other users.
+/// A valid transaction from user 3 to user 4, which does not depend on transactions of other users.
 fn unrelated_payment(rules: &Rules, state: &State) -> Tx {
     pay(rules, 3, coin(state, 3, 0), 4, 10, 1)
 }
@@ -387,13 +387,13 @@ fn only_the_tip_can_be_disconnected() {
 fn an_invalid_signature_is_found_in_every_batch() {
     let (rules, state) = chain();
     let owner = key(1);
-    // The first payment creates a thousand coins, and each of the others spends one of them.
+    // The first transaction creates a thousand UTXOs, and each of the others spends one of them.
     let mut builder = crate::PaymentBuilder::new(rules.chain);
     for (outpoint, coin) in state.coins_of(&address(1)) {
         builder = builder.spend(outpoint, coin, &owner);
     }
     for (outpoint, coin) in state.coins_of(&address(2)).into_iter().take(2) {
-        // These coins belong to user 2, so the builder rejects them.
+        // These UTXOs belong to user 2, so the builder rejects them.
         assert!(builder.clone().spend(outpoint, coin, &owner).build(address(1)).is_err());
     }
     for _ in 0..1_000 {
@@ -432,7 +432,7 @@ fn with_larger_blocks(mut rules: Rules) -> Rules {
     rules
 }
 
-/// A simple model of the ledger: a map of coins that is copied for every payment.
+/// A simple model of the ledger: a map of UTXOs that is copied for every transaction.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Model {
     coins: BTreeMap<OutPoint, Coin>,
@@ -448,7 +448,7 @@ impl Model {
         Self { coins: state.coins().into_iter().collect(), ..Self::default() }
     }
 
-    /// Applies a payment if it is valid, and returns its fee.
+    /// Applies a transaction if it is valid, and returns its fee.
     fn apply(&mut self, tx: &Tx, maturity: u64) -> Option<u64> {
         let mut coins = self.coins.clone();
         let mut paid_in = 0;
@@ -482,12 +482,12 @@ impl Model {
     }
 }
 
-/// The random numbers for a payment: which coin it spends, the number of outputs, the recipients,
-/// the fee and the fault.
+/// The random numbers for a transaction: which UTXO it spends, the number of outputs, the
+/// recipients, the fee and the fault.
 type PaymentChoice = (u16, u8, u8, u8, u8);
 
-/// Creates a payment, which is invalid if the fault is below 4. `spent` are the coins that the
-/// block has already spent. Returns `None` if there is no coin for the payment.
+/// Creates a transaction, which is invalid if the fault is below 4. `spent` are the UTXOs that the
+/// block has already spent. Returns `None` if there is no UTXO for the transaction.
 fn chosen_payment(
     rules: &Rules,
     model: &Model,

@@ -60,7 +60,7 @@ impl BlockTree {
 
     /// Returns a block locator for the chain that ends with `id`, as in Bitcoin: the ids of the
     /// last blocks, then of blocks at doubling distances, and at the end the genesis. With the
-    /// locator, another peer finds a common block (see [`headers_after`](Self::headers_after)).
+    /// locator, another node finds a common block (see [`headers_after`](Self::headers_after)).
     /// Panics if the tree does not contain the block.
     pub fn locator(&self, id: &BlockId) -> Vec<BlockId> {
         let mut index = self.known_index(id);

@@ -54,7 +54,7 @@ fn push(from: u32, item: Item) -> Input<Peer> {
     Input::Message { from: PeerId(from), message: Message::Gossip(Gossip::Push(item)) }
 }
 
-/// A payment with an invalid signature.
+/// A transaction with an invalid signature.
 fn forged() -> Tx {
     let mut forged = synod_ledger::Payment::clone(&payment());
     forged.inputs[0].signature.0.0[0] ^= 1;

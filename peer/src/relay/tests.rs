@@ -47,7 +47,7 @@ fn receive(host: &mut Host<Peer>, message: Message) -> Vec<Message> {
     step(host, Input::Message { from: OTHER, message: crate::Message::Relay(message) })
 }
 
-/// Mines a block with one payment, and returns what the miner sends first.
+/// Mines a block with one transaction, and returns what the miner sends first.
 fn mine(miner: &mut Host<Peer>) -> Message {
     step(miner, Input::Command(submit()));
     while let Some(due) = miner.next_deadline().filter(|due| *due < Time::from_secs(2)) {

@@ -31,7 +31,7 @@ fn kadcast() -> broadcast::Params {
     broadcast::Params::new(Dht::Kademlia, Rng::new(1, 0, "tree"))
 }
 
-/// The payments that a message makes the peer send, and the peers that it blames.
+/// The transactions that a message makes the peer send, and the peers that it blames.
 fn step(host: &mut Host<Peer>, from: u32, message: Message) -> Vec<String> {
     let mut lines = Vec::new();
     host.step(NOW, Input::Message { from: PeerId(from), message }, |effect| match effect {
@@ -50,7 +50,7 @@ fn push(tx: Tx) -> Message {
     Message::Gossip(gossip::Message::Push(Item::Payment(tx)))
 }
 
-/// A payment of 7, which spends the 10 of [`payment`].
+/// A transaction of 7, which spends the 10 of [`payment`].
 fn child() -> Tx {
     let owner = SecretKey::from_bytes([1; 32]);
     let parent = payment();

@@ -1,10 +1,10 @@
-//! Churn: peers that leave and return. Each peer alternates between sessions, in which it is
+//! Churn: nodes that leave and return. Each node alternates between sessions, in which it is
 //! online, and gaps, in which it is offline. This is an alternating renewal process (Leonard, Rai
 //! and Loguinov 2005, "On lifetime-based node failure and stochastic resilience of decentralized
 //! peer-to-peer networks").
 //!
 //! The process begins in its stationary state, as if it had been running for ever, so that runs
-//! need no time to warm up. A peer is online at the start with the probability mean session / (mean
+//! need no time to warm up. A node is online at the start with the probability mean session / (mean
 //! session + mean gap). Its first period has a length-biased distribution, and a uniformly
 //! distributed part of it is already over (Cox 1962, "Renewal theory", chapter 5).
 
@@ -17,15 +17,15 @@ use synod_machine::{Rng, Time};
 use super::quantiles::{to_nanos, to_probability};
 use super::{Chance, Distribution, ModelError, QuantileTable};
 
-/// How long peers stay online and offline. Each peer comes and goes independently of the others.
+/// How long nodes stay online and offline. Each node comes and goes independently of the others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Churn {
-    /// How long a peer stays online. Measured sessions have heavy tails: at any time most online
-    /// peers are long-lived, while the others change quickly (Stutzbach and Rejaie 2005,
+    /// How long a node stays online. Measured sessions have heavy tails: at any time most online
+    /// nodes are long-lived, while the others change quickly (Stutzbach and Rejaie 2005,
     /// "Characterizing churn in peer-to-peer networks").
     pub sessions: Distribution,
-    /// How long a peer stays offline.
+    /// How long a node stays offline.
     pub gaps: Distribution,
 }
 
@@ -63,7 +63,7 @@ impl Churn {
     }
 }
 
-/// A compiled [`Churn`]. The processes of all peers share its tables.
+/// A compiled [`Churn`]. The processes of all nodes share its tables.
 #[derive(Clone, Debug)]
 pub struct ChurnModel(Arc<Periods>);
 
@@ -71,12 +71,12 @@ pub struct ChurnModel(Arc<Periods>);
 struct Periods {
     sessions: QuantileTable,
     gaps: QuantileTable,
-    /// The probability that a peer is online at the start.
+    /// The probability that a node is online at the start.
     online_chance: Chance,
 }
 
 impl ChurnModel {
-    /// The churn of one peer from `start` on. `rng` must not be shared with other peers.
+    /// The churn of one node from `start` on. `rng` must not be shared with other nodes.
     pub fn process(&self, start: Time, mut rng: Rng) -> ChurnProcess {
         let periods = &self.0;
         let starts_online = periods.online_chance.hits(rng.next_u64());
@@ -94,16 +94,16 @@ impl ChurnModel {
     }
 }
 
-/// What a peer does at the end of a period.
+/// What a node does at the end of a period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChurnEvent {
-    /// The peer goes offline.
+    /// The node goes offline.
     Down,
-    /// The peer comes online.
+    /// The node comes online.
     Up,
 }
 
-/// The churn of one peer: an endless iterator of events, in ascending order of time.
+/// The churn of one node: an endless iterator of events, in ascending order of time.
 #[derive(Clone, Debug)]
 pub struct ChurnProcess {
     periods: Arc<Periods>,
@@ -115,7 +115,7 @@ pub struct ChurnProcess {
 }
 
 impl ChurnProcess {
-    /// Whether the peer is online at the start, before the first event.
+    /// Whether the node is online at the start, before the first event.
     pub const fn starts_online(&self) -> bool {
         self.starts_online
     }
@@ -222,7 +222,7 @@ mod tests {
                 }
             }
             // The tolerance is five standard deviations of a binomial distribution, at most 354 for
-            // 20,000 peers.
+            // 20,000 nodes.
             for (instant, count) in instants.iter().zip(online) {
                 let error = f64::from(count) - expected;
                 assert!(

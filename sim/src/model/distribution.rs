@@ -67,7 +67,7 @@ pub enum Distribution {
         most: Span,
     },
     /// Weibull: with a shape below 1, the longer a period has lasted, the longer it is likely to
-    /// continue, as sessions of peers do. With a shape above 1, the sooner it is likely to end.
+    /// continue, as sessions of nodes do. With a shape above 1, the sooner it is likely to end.
     /// With shape 1 the distribution is exponential.
     Weibull {
         /// 63 % of all durations are shorter. Above 0.

@@ -3,7 +3,7 @@
 /// The reason why a described network cannot be built.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ModelError {
-    /// A line of a topology file does not describe a valid edge, which is a link between two peers.
+    /// A line of a topology file does not describe a valid edge, which is a link between two nodes.
     #[error("line {line}: expected {expected}, got `{got}`")]
     Edge {
         /// The line number, counted from 1.

@@ -1,14 +1,14 @@
-//! [`Graph`]: the links between peers, as an undirected graph in compressed form.
+//! [`Graph`]: the links between nodes, as an undirected graph in compressed form.
 
 use super::ModelError;
 
-/// An undirected graph without loops or duplicate links. Peers are numbered from 0.
+/// An undirected graph without loops or duplicate links. Nodes are numbered from 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Graph {
-    /// For each peer, the index in `neighbours` at which its neighbours begin. The last element is
+    /// For each node, the index in `neighbours` at which its neighbours begin. The last element is
     /// the length of `neighbours`.
     offsets: Box<[u32]>,
-    /// The neighbours of all peers. Those of one peer are in ascending order.
+    /// The neighbours of all nodes. Those of one node are in ascending order.
     neighbours: Box<[u32]>,
 }
 
@@ -21,7 +21,7 @@ impl Graph {
         );
         let mut offsets = vec![0; peers as usize + 1];
         for &(a, b) in links {
-            assert_ne!(a, b, "a link must join two different peers");
+            assert_ne!(a, b, "a link must join two different nodes");
             offsets[a as usize + 1] += 1;
             offsets[b as usize + 1] += 1;
         }
@@ -66,7 +66,7 @@ impl Graph {
         Ok(Self::new(peers, &links))
     }
 
-    /// The number of peers.
+    /// The number of nodes.
     pub const fn peer_count(&self) -> u32 {
         self.offsets.len() as u32 - 1
     }
@@ -76,28 +76,28 @@ impl Graph {
         self.neighbours.len() as u64 / 2
     }
 
-    /// A peer's neighbours, in ascending order.
+    /// A node's neighbours, in ascending order.
     pub fn neighbours(&self, peer: u32) -> &[u32] {
         let peer = peer as usize;
         &self.neighbours[self.offsets[peer] as usize..self.offsets[peer + 1] as usize]
     }
 
-    /// The number of a peer's neighbours.
+    /// The number of a node's neighbours.
     pub fn degree(&self, peer: u32) -> usize {
         self.neighbours(peer).len()
     }
 
-    /// Whether two peers are neighbours.
+    /// Whether two nodes are neighbours.
     pub fn has_link(&self, a: u32, b: u32) -> bool {
         self.neighbours(a).binary_search(&b).is_ok()
     }
 
-    /// Whether there is a path between any two peers.
+    /// Whether there is a path between any two nodes.
     pub fn is_connected(&self) -> bool {
         self.components().iter().all(|&component| component == 0)
     }
 
-    /// The connected component of each peer. A component is identified by its lowest peer.
+    /// The connected component of each node. A component is identified by its lowest node.
     pub(super) fn components(&self) -> Vec<u32> {
         let mut components = vec![u32::MAX; self.peer_count() as usize];
         let mut to_visit = Vec::new();
@@ -120,7 +120,7 @@ impl Graph {
     }
 }
 
-/// The maximum number of links, which is enough for a complete graph of 10,000 peers.
+/// The maximum number of links, which is enough for a complete graph of 10,000 nodes.
 pub const LINKS_MAX: u64 = 50_000_000;
 
 /// Checks the number of links before they are created. The error names `field`, the field that
@@ -130,7 +130,7 @@ pub(super) fn check_links(links: u64, field: &str) -> Result<(), ModelError> {
         return Ok(());
     }
     let expected =
-        format!("at most {LINKS_MAX} links in total (use fewer peers or a sparser topology)");
+        format!("at most {LINKS_MAX} links in total (use fewer nodes or a sparser topology)");
     Err(ModelError::value(field, expected, links))
 }
 

@@ -1,7 +1,7 @@
 //! The properties of links: latency, bandwidth, and lost, duplicated and reordered messages.
 //!
 //! The delay of a message has two parts. The *latency* belongs to the link, that is to the route
-//! between two peers. It is a hash of the seed and the two peers, so it never changes. It is the
+//! between two nodes. It is a hash of the seed and the two nodes, so it never changes. It is the
 //! same in both directions, unless measurements say otherwise. The *jitter* belongs to the message:
 //! it is the time spent in queues along the route. If each message drew its whole delay from a
 //! heavy tail, the fastest of many copies would arrive unrealistically early, and almost all
@@ -30,15 +30,15 @@ pub struct Links {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<Distribution>,
     /// Latencies by region, instead of `delay`. Either `aws` (measured between the regions of
-    /// Amazon Web Services), `bitcoin` (latencies and bandwidths of Bitcoin's peers),
+    /// Amazon Web Services), `bitcoin` (latencies and bandwidths of Bitcoin's nodes),
     /// `bitcoin-2015` (those of Gervais et al. 2016), `vac-2025` (five classes of nodes in Vac's
     /// study of gossipsub), or the path of a file, relative to the scenario's folder. The file has
     /// milliseconds as a square table, a list of pairs or cloudping's JSON, or is a TOML file with
     /// regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regions: Option<String>,
-    /// Only with `regions`: the names of those that the peers take in turn, so that peer 0 is in
-    /// the first. By default, peers are spread at random over the regions, by their shares.
+    /// Only with `regions`: the names of those that the nodes take in turn, so that node 0 is in
+    /// the first. By default, nodes are spread at random over the regions, by their shares.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub locations: Vec<String>,
     /// Only with a table, pairs or JSON in `regions`: what was measured. Default: what the table's
@@ -55,17 +55,17 @@ pub struct Links {
     /// the data file with `regions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jitter: Option<Distribution>,
-    /// The upload bandwidth of each peer. Default: unlimited with `delay`, and the bandwidth of the
-    /// peer's region with `regions`.
+    /// The upload bandwidth of each node. Default: unlimited with `delay`, and the bandwidth of the
+    /// node's region with `regions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Rate>,
-    /// The download bandwidth of each peer. Default: as for `upload`.
+    /// The download bandwidth of each node. Default: as for `upload`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub download: Option<Rate>,
     /// How messages share these. Default: `queue`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transport: Option<Transport>,
-    /// The probability that a message is lost, from 0 to 1. Real peers use TCP or QUIC, which send
+    /// The probability that a message is lost, from 0 to 1. Real nodes use TCP or QUIC, which send
     /// lost data again, so this is for protocols that must tolerate losses.
     #[serde(default)]
     pub loss: f64,
@@ -203,20 +203,20 @@ const ONE_OF: &str = "exactly one of `delay` and `regions`";
 /// One end of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkEnd {
-    /// The peer.
+    /// The node.
     pub peer: u32,
-    /// The peer's region, from [`LinkModel::assign_regions`]. Without regions it is 0.
+    /// The node's region, from [`LinkModel::assign_regions`]. Without regions it is 0.
     pub region: u8,
 }
 
-/// The bandwidths of a peer in bytes per second. `None` means unlimited.
+/// The bandwidths of a node in bytes per second. `None` means unlimited.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Line {
     pub(crate) upload: Option<u64>,
     pub(crate) download: Option<u64>,
 }
 
-/// Compiled [`Links`], and the places of the peers. Its answers depend only on the seed and the
+/// Compiled [`Links`], and the places of the nodes. Its answers depend only on the seed and the
 /// arguments.
 #[derive(Clone, Debug)]
 pub struct LinkModel {
@@ -246,7 +246,7 @@ enum Latency {
 }
 
 impl LinkModel {
-    /// Puts peers into places. Where several places set something for the same peer, the last one
+    /// Puts nodes into places. Where several places set something for the same node, the last one
     /// counts.
     #[must_use]
     pub fn with_places(self, places: Vec<Place>) -> Self {
@@ -263,7 +263,7 @@ impl LinkModel {
         &self.places
     }
 
-    /// Assigns a region to each peer: that of its place, or else its location or a random one.
+    /// Assigns a region to each node: that of its place, or else its location or a random one.
     /// Without regions, all are in region 0.
     pub fn assign_regions(&self, peers: u32, rng: &mut Rng) -> Vec<u8> {
         let Some(atlas) = &self.atlas else { return vec![0; peers as usize] };
@@ -278,25 +278,25 @@ impl LinkModel {
         assigned
     }
 
-    /// The region of each peer in a run with this seed.
+    /// The region of each node in a run with this seed.
     pub fn regions_of(&self, peers: u32, seed: u64) -> Vec<u8> {
         self.assign_regions(peers, &mut Rng::new(seed, 0, "regions"))
     }
 
-    /// Checks that latencies were measured between all regions that have peers in such a run.
+    /// Checks that latencies were measured between all regions that have nodes in such a run.
     pub fn check_gaps(&self, peers: u32, seed: u64) -> Result<(), ModelError> {
         let mut measured = self.atlas.iter().filter(|atlas| atlas.is_measured);
         measured.try_for_each(|atlas| atlas.check_gaps(&self.regions_of(peers, seed)))
     }
 
-    /// The upload and download bandwidth of each peer in bytes per second, given the regions of
+    /// The upload and download bandwidth of each node in bytes per second, given the regions of
     /// all. `None` is unlimited.
     pub fn bandwidths(&self, regions: &[u8]) -> Vec<(Option<u64>, Option<u64>)> {
         let lines = self.lines(regions).into_iter().map(|line| (line.upload, line.download));
         lines.chain(std::iter::repeat((None, None))).take(regions.len()).collect()
     }
 
-    /// The line of each peer, given its region. Empty if no line has a limit.
+    /// The uplink and downlink of each node, given its region. Empty if none has a limit.
     pub(crate) fn lines(&self, regions: &[u8]) -> Vec<Line> {
         let line =
             |&region: &u8| Line { upload: self.upload(region), download: self.download(region) };
@@ -356,13 +356,13 @@ impl LinkModel {
         self.base_latency(from, to) + self.jitter(random)
     }
 
-    /// The upload bandwidth of peers in a region, in bytes per second. `None` if it is unlimited.
+    /// The upload bandwidth of nodes in a region, in bytes per second. `None` if it is unlimited.
     #[inline]
     pub fn upload(&self, region: u8) -> Option<u64> {
         self.upload[usize::from(region)]
     }
 
-    /// The download bandwidth of peers in a region, in bytes per second. `None` if it is unlimited.
+    /// The download bandwidth of nodes in a region, in bytes per second. `None` if it is unlimited.
     #[inline]
     pub fn download(&self, region: u8) -> Option<u64> {
         self.download[usize::from(region)]

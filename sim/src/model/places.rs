@@ -1,14 +1,14 @@
-//! [`Place`]: peers with a region, lines and processors of their own.
+//! [`Place`]: nodes with a region, bandwidths and processors of their own.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ModelError, Rate, Span};
 
-/// What some peers have that others have not. A field that is `None` leaves the peers as they are.
+/// What some nodes have that others have not. A field that is `None` leaves the nodes as they are.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Place {
-    /// The peers.
+    /// The nodes.
     pub peers: Vec<u32>,
     /// Their region, as an index into [`Regions::regions`](super::Regions::regions).
     pub region: Option<u8>,
@@ -20,7 +20,7 @@ pub struct Place {
     pub processor: Option<Processor>,
 }
 
-/// The processor of a peer, and the time that it needs for each kind of work. A peer handles one
+/// The processor of a node, and the time that it needs for each kind of work. A node handles one
 /// input at a time, and later inputs wait. The default times are for a core of an AMD EPYC; those
 /// without a source are estimates (docs/concepts/accuracy.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,7 +29,7 @@ pub struct Processor {
     /// The number of cores, from 1 to 4,096. As in a node, one core checks and executes, and the
     /// others help with messages and records.
     pub cores: u32,
-    /// Whether the peers share one processor, as the nodes of a local network do. Otherwise each
+    /// Whether the nodes share one processor, as those of a local network do. Otherwise each
     /// has its own.
     pub shared: bool,
     /// To check a signature. The default is for large batches, from `synod bench connect`.
@@ -40,7 +40,7 @@ pub struct Processor {
     pub verify_aggregate: Span,
     /// To make a signature.
     pub sign: Span,
-    /// To execute a payment, once for the mempool and once in its block. The default is from
+    /// To execute a transaction, once for the mempool and once in its block. The default is from
     /// `synod bench connect`.
     pub execute: Span,
     /// To decode and hash a thousand bytes that have arrived. The default is from
@@ -50,12 +50,12 @@ pub struct Processor {
     pub message: Span,
     /// To write or delete a record, without the wait for the disk.
     pub record: Span,
-    /// To answer a client that submits a payment.
+    /// To answer a client that submits a transaction.
     pub request: Span,
     /// To commit the records that wait for a disk sync, however many they are. Without effect
     /// unless `disk.sync` is set.
     pub commit: Span,
-    /// To begin a step after the peer had nothing to do: a change of thread, and cold caches.
+    /// To begin a step after the node had nothing to do: a change of thread, and cold caches.
     pub wake: Span,
     /// A worker that hashes and stores transactions beside the protocol's thread. Without one,
     /// their bytes take that thread's time.

@@ -1,4 +1,4 @@
-//! [`Regions`]: regions of the world with their shares of the peers, their bandwidths and the
+//! [`Regions`]: regions of the world with their shares of the nodes, their bandwidths and the
 //! latencies between them.
 
 mod atlas;
@@ -48,12 +48,12 @@ pub enum LatencyKind {
 pub struct Region {
     /// The name of the region.
     pub name: String,
-    /// The region's share of all peers, from 0 to 1. All shares must add up to 1, with a tolerance
+    /// The region's share of all nodes, from 0 to 1. All shares must add up to 1, with a tolerance
     /// of 0.001 for rounded values.
     pub share: f64,
-    /// The upload bandwidth of a peer.
+    /// The upload bandwidth of a node.
     pub upload: Rate,
-    /// The download bandwidth of a peer.
+    /// The download bandwidth of a node.
     pub download: Rate,
 }
 
@@ -155,9 +155,9 @@ impl Regions {
         Span::from_nanos((millis / directions * 1e6).round() as u64)
     }
 
-    /// Assigns a region to each peer, in random order. Returns indices in `regions`.
+    /// Assigns a region to each node, in random order. Returns indices in `regions`.
     ///
-    /// The number of peers in a region is its share of all peers. Fractions are rounded by the
+    /// The number of nodes in a region is its share of all nodes. Fractions are rounded by the
     /// largest-remainder method.
     pub fn assign(&self, peers: u32, rng: &mut Rng) -> Vec<u8> {
         let sum: f64 = self.regions.iter().map(|region| region.share).sum();
@@ -167,9 +167,9 @@ impl Regions {
             .map(|(region, quota)| (quota.fract(), region, quota as u32))
             .collect();
         let assigned: u32 = counts.iter().map(|&(_, _, count)| count).sum();
-        // Of regions with equal remainders, the first one gets the additional peer.
+        // Of regions with equal remainders, the first one gets the additional node.
         counts.sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(&other.1)));
-        // Rounding down leaves fewer peers unassigned than there are regions, so no region gets
+        // Rounding down leaves fewer nodes unassigned than there are regions, so no region gets
         // more than one of them.
         let unassigned = peers.saturating_sub(assigned) as usize;
         counts.iter_mut().take(unassigned).for_each(|(_, _, count)| *count += 1);
@@ -181,7 +181,7 @@ impl Regions {
                 std::iter::repeat_n(region, count as usize)
             })
             .collect();
-        assert_eq!(regions.len(), peers as usize, "each peer must have exactly one region");
+        assert_eq!(regions.len(), peers as usize, "each node must have exactly one region");
         rng.shuffle(&mut regions);
         regions
     }

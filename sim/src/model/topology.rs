@@ -1,4 +1,4 @@
-//! [`Topology`]: the links between peers at the start of a run.
+//! [`Topology`]: the links between nodes at the start of a run.
 
 mod regular;
 
@@ -12,9 +12,9 @@ use synod_tables::edges;
 use super::graph::check_links;
 use super::{Graph, LINKS_MAX, ModelError};
 
-/// The links between peers at the start of a run.
+/// The links between nodes at the start of a run.
 ///
-/// In every topology, there is a path between any two peers, and at most one link joins them
+/// In every topology, there is a path between any two nodes, and at most one link joins them
 /// directly.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(
@@ -24,41 +24,41 @@ use super::{Graph, LINKS_MAX, ModelError};
     deny_unknown_fields
 )]
 pub enum Topology {
-    /// Each peer is linked to all others. For committees, and for networks of up to 10,000 peers.
+    /// Each node is linked to all others. For committees, and for networks of up to 10,000 nodes.
     Complete {},
     /// The links are listed in a text file, such as an edge list of NetworkX, SNAP or Gephi. Each
-    /// line has the numbers of two peers, such as `0 17` or `0,17`; a warning names further
-    /// columns. Peers are numbered from 0, and `#` begins a comment. The first line may be a
-    /// header, whose columns `source` and `target` have the peers.
+    /// line has the numbers of two nodes, such as `0 17` or `0,17`; a warning names further
+    /// columns. Nodes are numbered from 0, and `#` begins a comment. The first line may be a
+    /// header, whose columns `source` and `target` have the nodes.
     File {
         /// The path of the file, relative to the scenario's folder.
         path: String,
     },
-    /// A random graph in which each peer has exactly `degree` links. It models peers that choose
+    /// A random graph in which each node has exactly `degree` links. It models nodes that choose
     /// their neighbours uniformly.
     RandomRegular {
-        /// The number of links of each peer: at least 2 (1 if there are two peers) and less than
-        /// the number of peers. The degree or the number of peers must be even.
+        /// The number of links of each node: at least 2 (1 if there are two nodes) and less than
+        /// the number of nodes. The degree or the number of nodes must be even.
         degree: u32,
     },
-    /// The peers form a circle, and each is linked to the nearest ones on both sides.
+    /// The nodes form a circle, and each is linked to the nearest ones on both sides.
     Ring {
-        /// The number of neighbours on each side, at least 1. A peer has twice as many links.
+        /// The number of neighbours on each side, at least 1. A node has twice as many links.
         neighbours: u32,
     },
     /// A graph made by preferential attachment (Barabási and Albert 1999, "Emergence of scaling in
-    /// random networks"). Peers are added in random order. Each new peer links to earlier peers at
+    /// random networks"). Nodes are added in random order. Each new node links to earlier nodes at
     /// random, with probabilities proportional to the number of links that they already have. A few
-    /// peers therefore get very many links.
+    /// nodes therefore get very many links.
     ScaleFree {
-        /// The number of links that each new peer creates, at least 1. The first `links + 1` peers
+        /// The number of links that each new node creates, at least 1. The first `links + 1` nodes
         /// are all linked to each other.
         links: u32,
     },
 }
 
 impl Topology {
-    /// Builds the graph for this number of peers. `read` returns the text of a file, and is called
+    /// Builds the graph for this number of nodes. `read` returns the text of a file, and is called
     /// only for [`Topology::File`].
     pub fn build(
         &self,
@@ -103,8 +103,8 @@ fn listed(path: &str, text: &str, peers: u32) -> Result<(Graph, Vec<String>), Mo
     let edges = edges.map_err(|error| file_error(path, &error))?;
     let graph = Graph::new(peers, &edges.links);
     if let Some(peer) = graph.components().iter().position(|&component| component != 0) {
-        let expected = "a path from peer 0 to every peer";
-        let error = ModelError::value("links", expected, format!("none to peer {peer}"));
+        let expected = "a path from node 0 to every node";
+        let error = ModelError::value("links", expected, format!("none to node {peer}"));
         return Err(file_error(path, &error));
     }
     Ok((graph, edges.warnings.iter().map(|warning| format!("{path}: {warning}")).collect()))
@@ -125,7 +125,7 @@ fn ring(peers: u32, neighbours: u32) -> Result<Graph, ModelError> {
         return Err(ModelError::value("peers", "at least 3 in a ring", peers));
     }
     if !(1..=max).contains(&neighbours) {
-        let expected = format!("from 1 to {max} on each side, because there are {peers} peers");
+        let expected = format!("from 1 to {max} on each side, because there are {peers} nodes");
         return Err(ModelError::value("neighbours", expected, neighbours));
     }
     check_links(u64::from(peers) * u64::from(neighbours), "neighbours")?;
@@ -141,13 +141,13 @@ fn scale_free(peers: u32, links_per_peer: u32, rng: &mut Rng) -> Result<Graph, M
         return Err(ModelError::value("peers", "at least 2 in a scale-free graph", peers));
     }
     if !(1..peers).contains(&links_per_peer) {
-        let expected = format!("at least 1 and less than the number of peers, {peers}");
+        let expected = format!("at least 1 and less than the number of nodes, {peers}");
         return Err(ModelError::value("links", expected, links_per_peer));
     }
     check_links(u64::from(peers) * u64::from(links_per_peer), "links")?;
     let mut links: Vec<_> =
         (0..=links_per_peer).flat_map(|a| (a + 1..=links_per_peer).map(move |b| (a, b))).collect();
-    // Each peer occurs here once for each of its links, so a uniform choice prefers peers with many
+    // Each node occurs here once for each of its links, so a uniform choice prefers nodes with many
     // links.
     let mut ends: Vec<u32> = links.iter().flat_map(|&(a, b)| [a, b]).collect();
     let mut chosen = Vec::new();
@@ -155,7 +155,7 @@ fn scale_free(peers: u32, links_per_peer: u32, rng: &mut Rng) -> Result<Graph, M
     for peer in links_per_peer + 1..peers {
         chosen.clear();
         while chosen.len() < links_per_peer as usize {
-            let other = *rng.pick(&ends).expect("the first peers are linked to each other");
+            let other = *rng.pick(&ends).expect("the first nodes are linked to each other");
             if std::mem::replace(&mut last_chosen_by[other as usize], peer) != peer {
                 chosen.push(other);
             }
@@ -165,7 +165,7 @@ fn scale_free(peers: u32, links_per_peer: u32, rng: &mut Rng) -> Result<Graph, M
             ends.extend([peer, other]);
         }
     }
-    // The peers that were added first have the most links. They must not be those with the lowest
+    // The nodes that were added first have the most links. They must not be those with the lowest
     // numbers, which a scenario makes validators, or the strongest miners.
     let mut numbers: Vec<u32> = (0..peers).collect();
     rng.shuffle(&mut numbers);

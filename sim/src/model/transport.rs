@@ -1,4 +1,4 @@
-//! How the messages of a peer share its bandwidth.
+//! How the messages of a node share its bandwidth.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +32,7 @@ pub struct Tcp {
     /// acknowledged (Nagle's algorithm).
     pub nagle: bool,
     /// Groups of kinds of messages, such as `[["batch"], ["vote", "timeout"]]`. Each group has a
-    /// connection of its own between two peers, and all other kinds share one. `synod sim run`
+    /// connection of its own between two nodes, and all other kinds share one. `synod sim run`
     /// lists the kinds.
     pub lanes: Vec<Vec<String>>,
 }

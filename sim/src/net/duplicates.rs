@@ -16,7 +16,7 @@ use crate::Work;
 use crate::queue::Entry;
 use crate::trace::message_word;
 
-/// How long after the first copy a peer is relied on to ignore another one.
+/// How long after the first copy a node is relied on to ignore another one.
 const IGNORED_FOR: Duration = Duration::from_secs(1);
 
 pub(crate) struct Duplicates<M> {
@@ -30,7 +30,7 @@ pub(crate) struct Duplicates<M> {
     skipped: VecDeque<Duplicate>,
     /// Their number. The length of a `VecDeque` is not known to a `const fn`.
     skipped_count: usize,
-    /// The counted copies of each peer. Its state would cost a cache miss.
+    /// The counted copies of each node. Its state would cost a cache miss.
     received: Vec<MessageCount>,
 }
 
@@ -43,9 +43,9 @@ struct Item<M> {
     message: M,
     kind: &'static str,
     len: u32,
-    /// The time at which the first copy reaches each peer.
+    /// The time at which the first copy reaches each node.
     arrivals: Vec<Time>,
-    /// The time at which the last copy reaches any peer.
+    /// The time at which the last copy reaches any node.
     last_arrival: Time,
     skipped_count: usize,
 }
@@ -72,7 +72,7 @@ impl<M: Wire> Duplicates<M> {
         }
     }
 
-    /// Notes that a copy reaches a peer at `at`. Returns whether the peer will ignore it.
+    /// Notes that a copy reaches a node at `at`. Returns whether the node will ignore it.
     #[inline]
     pub(super) fn is_duplicate(&mut self, item: Flooded, peer: u32, at: Time) -> bool {
         let item = &mut self.items[item.0 as usize];

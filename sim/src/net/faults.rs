@@ -25,17 +25,17 @@ pub enum Direction {
     Out,
 }
 
-/// A network partition between a group of peers and others.
+/// A network partition between a group of nodes and others.
 pub(crate) struct Cut {
     id: CutId,
-    /// For each peer, whether it belongs to the group. `None` if the cut does not concern it.
+    /// For each node, whether it belongs to the group. `None` if the cut does not concern it.
     group: Vec<Option<bool>>,
     direction: Direction,
     /// Whether the cut closes connections. Otherwise messages are lost without notice.
     closes_connections: bool,
-    /// The peers that have lifted their end of the cut. It holds unless both ends have.
+    /// The nodes that have lifted their end of the cut. It holds unless both ends have.
     lifted_ends: BTreeSet<u32>,
-    /// The links for which the cut has ended, the lower peer first.
+    /// The links for which the cut has ended, the lower node first.
     lifted_links: BTreeSet<(u32, u32)>,
 }
 
@@ -53,7 +53,7 @@ impl Cut {
 }
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Cuts a group of peers off from all others.
+    /// Cuts a group of nodes off from all others.
     ///
     /// If `notice` is given, the connections between the two sides close, and both ends of each
     /// connection learn of it after that time. If it is `None`, the connections stay open and
@@ -70,7 +70,7 @@ impl<P: Protocol, A> Net<P, A> {
         self.add_cut(is_member, direction, notice)
     }
 
-    /// Like [`cut`](Self::cut), but only between two peers, and in both directions.
+    /// Like [`cut`](Self::cut), but only between two nodes, and in both directions.
     pub fn cut_link(&mut self, one: PeerId, other: PeerId, notice: Option<Duration>) -> CutId {
         let mut is_member = vec![None; self.peer_states.len()];
         is_member[one.0 as usize] = Some(true);
@@ -78,14 +78,14 @@ impl<P: Protocol, A> Net<P, A> {
         self.add_cut(is_member, Direction::Both, notice)
     }
 
-    /// Ends all present cuts between two peers.
+    /// Ends all present cuts between two nodes.
     pub fn heal_link(&mut self, one: PeerId, other: PeerId) {
         let link = (one.0.min(other.0), one.0.max(other.0));
         self.cuts.iter_mut().for_each(|cut| _ = cut.lifted_links.insert(link));
         self.open(one.0, other.0);
     }
 
-    /// Lifts a peer's end of all present cuts. A link works again when both its ends have done so.
+    /// Lifts a node's end of all present cuts. A link works again when both its ends have done so.
     pub fn heal_end(&mut self, peer: PeerId) {
         self.cuts.iter_mut().for_each(|cut| _ = cut.lifted_ends.insert(peer.0));
         self.open_all(peer.0);
@@ -137,7 +137,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Makes a peer omit messages. `sent` is the probability, from 0 to 1, that the peer fails to
+    /// Makes a node omit messages. `sent` is the probability, from 0 to 1, that the node fails to
     /// send a message, and `received` that it fails to receive one.
     pub fn omit(&mut self, peer: PeerId, sent: f64, received: f64) {
         self.expect_faults();
@@ -147,7 +147,7 @@ impl<P: Protocol, A> Net<P, A> {
         self.notify(NetEvent::Omitting(peer, sent, received));
     }
 
-    /// Pauses a peer: its inputs and timers wait until it resumes. Has no effect if the peer is
+    /// Pauses a node: its inputs and timers wait until it resumes. Has no effect if the node is
     /// down.
     pub fn pause(&mut self, peer: PeerId) {
         self.expect_faults();
@@ -159,7 +159,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Resumes a paused peer. It first handles the inputs that arrived during the pause, in order.
+    /// Resumes a paused node. It first handles the inputs that arrived during the pause, in order.
     pub fn resume(&mut self, peer: PeerId) {
         if self.peer_states[peer.0 as usize].is_paused() {
             self.peer_states[peer.0 as usize].faults_mut().is_resuming = true;
@@ -168,7 +168,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Sets a peer's clock forward by `ahead_ns`, and makes it run fast by `drift_ppm` parts per
+    /// Sets a node's clock forward by `ahead_ns`, and makes it run fast by `drift_ppm` parts per
     /// million.
     ///
     /// Negative values set the clock back or make it run slow. The protocol never sees time run
@@ -183,7 +183,7 @@ impl<P: Protocol, A> Net<P, A> {
         self.schedule_timer_check(peer.0);
     }
 
-    /// Sets a peer's clock to the current virtual time and ends its drift.
+    /// Sets a node's clock to the current virtual time and ends its drift.
     pub fn reset_clock(&mut self, peer: PeerId) {
         if let Some(faults) = &mut self.peer_states[peer.0 as usize].faults {
             faults.clock = Clock::TRUE;
@@ -192,12 +192,12 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Whether a cut blocks messages from one peer to another.
+    /// Whether a cut blocks messages from one node to another.
     pub(super) fn is_cut(&self, from: u32, to: u32) -> bool {
         self.cuts.iter().any(|cut| cut.blocks(from, to))
     }
 
-    /// Whether a cut keeps the connection between two peers closed.
+    /// Whether a cut keeps the connection between two nodes closed.
     pub(super) fn is_disconnected_by_cut(&self, one: u32, other: u32) -> bool {
         self.cuts
             .iter()

@@ -1,4 +1,4 @@
-//! Links between peers and the connections over them.
+//! Links between nodes and the connections over them.
 //!
 //! The simulator opens and closes connections, and both ends learn of it after a delay.
 
@@ -10,13 +10,13 @@ use super::{Action, Net};
 use crate::peer_state::Link;
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Adds a link between two peers, and opens a connection if both are up.
+    /// Adds a link between two nodes, and opens a connection if both are up.
     ///
     /// # Panics
     ///
-    /// If both are the same peer.
+    /// If both are the same node.
     pub fn connect(&mut self, one: PeerId, other: PeerId) {
-        assert!(one != other, "a link must join two different peers, but both are {one:?}");
+        assert!(one != other, "a link must join two different nodes, but both are {one:?}");
         for (from, to) in [(one.0, other.0), (other.0, one.0)] {
             let link = self.new_link(from, to);
             let links = &mut self.peer_states[from as usize].links;
@@ -28,7 +28,7 @@ impl<P: Protocol, A> Net<P, A> {
         self.open(one.0, other.0);
     }
 
-    /// Removes the link between two peers and closes its connection.
+    /// Removes the link between two nodes and closes its connection.
     pub fn disconnect(&mut self, one: PeerId, other: PeerId) {
         self.expect_faults();
         self.close(one.0, other.0, None);
@@ -48,8 +48,8 @@ impl<P: Protocol, A> Net<P, A> {
         Link::new(to, self.link_model.base_latency(self.link_end(from), self.link_end(to)))
     }
 
-    /// Opens the connections of all links of a peer that has started. The order is random, so that
-    /// over links of equal latency the peers with low numbers are not everybody's first neighbours.
+    /// Opens the connections of all links of a node that has started. The order is random, so that
+    /// over links of equal latency the nodes with low numbers are not everybody's first neighbours.
     pub(crate) fn open_all(&mut self, peer: u32) {
         let mut others: Vec<u32> =
             self.peer_states[peer as usize].links.iter().map(|link| link.to).collect();
@@ -59,7 +59,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Closes all connections of a peer that has crashed.
+    /// Closes all connections of a node that has crashed.
     pub(super) fn close_all(&mut self, peer: u32) {
         let others: Vec<u32> =
             self.peer_states[peer as usize].connected().map(|other| other.0).collect();

@@ -19,19 +19,19 @@ const _: () =
 /// cache by then.
 const PROTOCOL_PREFETCHES: [(usize, PrefetchHint); 2] =
     [(8, PrefetchHint::First), (4, PrefetchHint::Second)];
-/// Cache lines of a peer's state that are prefetched for a message. Most messages are duplicates,
+/// Cache lines of a node's state that are prefetched for a message. Most messages are duplicates,
 /// which need only the fields of [`PeerState`], the host's timers, and the gossip router's most
 /// recent items.
 const MESSAGE_LINES: usize = 5;
 /// A state of at most this many cache lines is prefetched as a whole. The state of a single
-/// protocol is that small, the state of a whole blockchain peer is not.
+/// protocol is that small, the state of a whole blockchain node is not.
 const SMALL_STATE_LINES: usize = 12;
-/// Cache lines of a peer's state that are prefetched for a timer or an action, which may need any
+/// Cache lines of a node's state that are prefetched for a timer or an action, which may need any
 /// part of it.
 const TIMER_LINES: usize = 32;
-/// Of more links, a peer needs too few for all to be prefetched.
+/// Of more links, a node needs too few for all to be prefetched.
 const LINKS_MAX: usize = 16;
-/// Fewer peers stay in the cache anyway.
+/// Fewer nodes stay in the cache anyway.
 const PEERS_MIN: usize = 256;
 
 impl<P: Protocol, A> Net<P, A> {
@@ -60,7 +60,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Prefetches a peer whose new entry is due before the last one that
+    /// Prefetches a node whose new entry is due before the last one that
     /// [`look_ahead`](Self::look_ahead) has seen. Between two blocks, when only timers are
     /// scheduled, that is nearly every message.
     #[inline]
@@ -108,7 +108,7 @@ impl<P: Protocol, A> Net<P, A> {
             }
             Some(_) | None => {}
         }
-        // Such a peer will probably send something.
+        // Such a node will probably send something.
         if has_work && hint == PrefetchHint::First && state.links.len() <= LINKS_MAX {
             state.prefetch_links();
             host.timer_memory().for_each(prefetch_address);

@@ -1,5 +1,5 @@
 //! Injected delays, packet losses and bandwidth limits. They add to what the link model gives, and
-//! last through a peer's restarts.
+//! last through a node's restarts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,19 +23,19 @@ pub struct LinkShape {
     pub loss: f64,
 }
 
-/// The faults of what one peer sends. The default has none.
+/// The faults of what one node sends. The default has none.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Shapes {
     /// Those of all links that are not in `links`.
     pub default: LinkShape,
-    /// Those of the links to single peers.
+    /// Those of the links to single nodes.
     pub links: BTreeMap<PeerId, LinkShape>,
     /// The limit of all links together, in bytes per second.
     pub bandwidth: Option<u64>,
 }
 
-/// A peer whose links have faults.
+/// A node whose links have faults.
 #[derive(Default)]
 pub(crate) struct ShapedPeer {
     shapes: Shapes,
@@ -44,7 +44,7 @@ pub(crate) struct ShapedPeer {
 }
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Changes the faults of what a peer sends. Messages that are under way keep their times.
+    /// Changes the faults of what a node sends. Messages that are under way keep their times.
     pub fn shape(&mut self, peer: PeerId, change: impl FnOnce(&mut Shapes)) {
         let mut shaped = self.shaped.remove(&peer.0).unwrap_or_default();
         let before = shaped.shapes.clone();
@@ -57,7 +57,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// The faults of the link from one peer to another.
+    /// The faults of the link from one node to another.
     pub(super) fn shape_of(&self, from: u32, to: u32) -> LinkShape {
         let of = |ShapedPeer { shapes, .. }: &ShapedPeer| {
             shapes.links.get(&PeerId(to)).copied().unwrap_or(shapes.default)

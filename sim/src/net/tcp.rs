@@ -21,14 +21,14 @@ use crate::model::{Line, Tcp};
 use crate::queue::Entry;
 use crate::trace::LossCause;
 
-/// The connections of all peers.
+/// The connections of all nodes.
 pub(crate) struct Connections {
     tcp: Tcp,
     /// For each sender, its connections by their receiver and lane.
     outgoing: Vec<BTreeMap<(u32, u8), Connection>>,
-    /// For each receiver, the peers that have had a connection to it since it started.
+    /// For each receiver, the nodes that have had a connection to it since it started.
     senders: Vec<BTreeSet<u32>>,
-    /// For each peer, its uplink and its downlink. `None` where one has no limit.
+    /// For each node, its uplink and its downlink. `None` where one has no limit.
     links: Vec<[Option<SharedLink>; 2]>,
     /// For each connection whose window was ever used up. They outlast their connections.
     window_meters: BTreeMap<ConnectionId, Meter>,
@@ -69,7 +69,7 @@ impl ConnectionId {
 }
 
 impl Connections {
-    /// `lines` is empty if no peer has a limit.
+    /// `lines` is empty if no node has a limit.
     pub(super) fn new(tcp: Tcp, peers: usize, lines: &[Line]) -> Self {
         let links = |line: &Line| [line.upload, line.download].map(|it| it.map(SharedLink::new));
         let mut links: Vec<_> = lines.iter().map(links).collect();
@@ -145,7 +145,7 @@ impl Connections {
 }
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Sends a copy of a message over its connection. A peer that is down has none.
+    /// Sends a copy of a message over its connection. A node that is down has none.
     #[inline(never)]
     pub(super) fn send_over_tcp(&mut self, from: u32, to: u32, copy: Outgoing) {
         if self.peer_states[to as usize].host.is_none() {
@@ -239,7 +239,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Ends all connections from and to a peer that has crashed.
+    /// Ends all connections from and to a node that has crashed.
     pub(super) fn reset_connections_of(&mut self, peer: u32) {
         let Some(all) = &mut self.tcp else { return };
         let mut others = std::mem::take(&mut all.senders[peer as usize]);
@@ -249,7 +249,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Ends the connections between two peers. What has not left is lost, and new connections start
+    /// Ends the connections between two nodes. What has not left is lost, and new connections start
     /// slowly.
     pub(super) fn reset_connections(&mut self, one: u32, other: u32) {
         if self.tcp.is_none() {
@@ -281,7 +281,7 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// The delay from one peer to another, with that of a fault and without jitter.
+    /// The delay from one node to another, with that of a fault and without jitter.
     fn one_way(&self, from: u32, to: u32) -> Duration {
         let latency = self.link_model.base_latency(self.link_end(from), self.link_end(to));
         Duration::from_nanos(latency) + self.shape_of(from, to).delay

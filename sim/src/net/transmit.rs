@@ -38,8 +38,9 @@ pub(super) struct Outgoing {
 }
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Sends one message to several peers, in random order. The order matters where they share the
-    /// sender's line or a processor, and where equal delays make messages arrive at the same time.
+    /// Sends one message to several nodes, in random order. The order matters where they share the
+    /// sender's uplink or a processor, and where equal delays make messages arrive at the same
+    /// time.
     #[inline]
     pub(crate) fn broadcast(
         &mut self,
@@ -52,7 +53,7 @@ impl<P: Protocol, A> Net<P, A> {
         self.transmit(from, &to, message, flooded_id);
     }
 
-    /// Sends one message to any number of peers. The message is stored only once.
+    /// Sends one message to any number of nodes. The message is stored only once.
     #[inline(never)]
     pub(crate) fn transmit(
         &mut self,
@@ -146,7 +147,7 @@ impl<P: Protocol, A> Net<P, A> {
     }
 
     /// Schedules the delivery of a message whose last byte has reached the receiver's downlink. The
-    /// downlink takes bytes while the uplink still sends, so the slower of the two lines sets the
+    /// downlink takes bytes while the uplink still sends, so the slower of the two sets the
     /// time, and not their sum.
     pub(crate) fn arrive(&mut self, entry: Entry, envelope: u32) {
         let state = &mut self.peer_states[entry.peer as usize];

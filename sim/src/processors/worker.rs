@@ -1,4 +1,4 @@
-//! The queue of a peer's [`Worker`].
+//! The queue of a node's [`Worker`].
 
 use std::collections::VecDeque;
 use std::time::Duration;

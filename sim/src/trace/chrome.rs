@@ -1,7 +1,7 @@
 //! Export of a trace to Chrome's trace event format, which <https://ui.perfetto.dev> and
 //! `chrome://tracing` open.
 //!
-//! Each traced peer is a thread, each event a slice, and each received message an arrow from the
+//! Each traced node is a thread, each event a slice, and each received message an arrow from the
 //! slice that sent it.
 
 use std::collections::HashMap;
@@ -16,8 +16,8 @@ use super::{TraceEvent, TraceEventKind, TraceRecorder};
 /// Writes the trace to `to`, which should be buffered. `names` gives the names of the threads.
 ///
 /// Events take no virtual time, but slices need a length to be visible and to attach arrows to. A
-/// slice is a microsecond long, or shorter if the same peer's next event follows sooner. Events of
-/// one peer at the same time are drawn one after the other, each a nanosecond long.
+/// slice is a microsecond long, or shorter if the same node's next event follows sooner. Events of
+/// one node at the same time are drawn one after the other, each a nanosecond long.
 pub fn chrome_trace(
     recorder: &TraceRecorder,
     names: impl Fn(PeerId) -> String,
@@ -60,7 +60,7 @@ struct Slice {
 /// The length of a slice that is not cut short by the next event, in nanoseconds.
 const LENGTH_MAX: u64 = 1_000;
 
-/// The slice of each event. Slices of one peer do not overlap.
+/// The slice of each event. Slices of one node do not overlap.
 fn slices(events: &[TraceEvent]) -> Vec<Slice> {
     let mut next_begins = HashMap::new();
     let mut slices: Vec<Slice> = events
@@ -73,7 +73,7 @@ fn slices(events: &[TraceEvent]) -> Vec<Slice> {
         })
         .collect();
     slices.reverse();
-    // Events of one peer at the same time still overlap. Each is moved to the end of the one before
+    // Events of one node at the same time still overlap. Each is moved to the end of the one before
     // it.
     let mut ends: HashMap<PeerId, u64> = HashMap::new();
     for (event, slice) in events.iter().zip(&mut slices) {
@@ -138,7 +138,7 @@ fn push(json: &mut String, value: impl std::fmt::Display) {
 /// The id of the only process.
 const PROCESS: u64 = 1;
 
-/// The id of a peer's thread. Viewers treat the thread with the id of the process as its main
+/// The id of a node's thread. Viewers treat the thread with the id of the process as its main
 /// thread, and 0 as no thread.
 fn thread(peer: PeerId) -> u64 {
     PROCESS + 1 + u64::from(peer.0)

@@ -5,22 +5,22 @@ use std::sync::Arc;
 
 use synod_machine::{PeerId, Time};
 
-/// An event at one peer.
+/// An event at one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TraceEvent {
     /// The event's number. All events since the trace began are numbered, recorded or not.
     pub step: u64,
-    /// The virtual time, whatever the peer's own clock showed.
+    /// The virtual time, whatever the node's own clock showed.
     pub at: Time,
-    /// The peer.
+    /// The node.
     pub peer: PeerId,
-    /// The peer's Lamport clock after the event. It also counts events that were not recorded.
+    /// The node's Lamport clock after the event. It also counts events that were not recorded.
     pub lamport: u64,
     /// The number of the event that caused this one: for a received message, the event of sending
     /// it, and for a sent message, the step that sent it. The cause may not be recorded itself.
     pub cause: Option<u64>,
-    /// The vector clock: for each traced peer, the number of its recorded events that happened
-    /// before this one. The component of the event's own peer also counts the event itself. The
+    /// The vector clock: for each traced node, the number of its recorded events that happened
+    /// before this one. The component of the event's own node also counts the event itself. The
     /// order is that of [`TraceRecorder::traced`](super::TraceRecorder::traced).
     pub vector: Arc<[u32]>,
     /// The kind of event, with its details.
@@ -35,11 +35,11 @@ pub struct TraceEvent {
 /// The kind of a [`TraceEvent`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceEventKind {
-    /// The peer handled a command from its host.
+    /// The node handled a command from its host.
     Command,
-    /// The peer crashed.
+    /// The node crashed.
     Crash,
-    /// The connection to another peer closed.
+    /// The connection to another node closed.
     Down(PeerId),
     /// A message was lost.
     ///
@@ -55,7 +55,7 @@ pub enum TraceEventKind {
         /// What the message was lost to, that is, why it was lost.
         to_what: LossCause,
     },
-    /// The peer received a message.
+    /// The node received a message.
     Message {
         /// The sender.
         from: PeerId,
@@ -64,18 +64,18 @@ pub enum TraceEventKind {
         /// When the message was sent. `None` if that was before the trace began.
         sent: Option<Time>,
     },
-    /// The peer sent a message.
+    /// The node sent a message.
     Sent {
         /// The number of receivers.
         receivers: u32,
         /// The encoded length, in bytes.
         bytes: u32,
     },
-    /// The peer started.
+    /// The node started.
     Start,
     /// A timer fired.
     Timer,
-    /// A connection to another peer opened.
+    /// A connection to another node opened.
     Up(PeerId),
 }
 
@@ -94,7 +94,7 @@ pub enum LossCause {
     OmitReceived,
     /// The sender omitted to send it, which is a simulated fault.
     OmitSent,
-    /// There is no peer with the receiver's number.
+    /// There is no node with the receiver's number.
     Unknown,
 }
 
@@ -116,8 +116,8 @@ impl fmt::Display for LossCause {
 }
 
 impl TraceEvent {
-    /// A short description of the event, without its peer and time. `names` returns the name of a
-    /// peer.
+    /// A short description of the event, without its node and time. `names` returns the name of a
+    /// node.
     pub fn title(&self, names: impl Fn(PeerId) -> String) -> String {
         let name = &self.name;
         match self.what {

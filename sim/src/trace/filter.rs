@@ -7,8 +7,8 @@ use crate::model::ModelError;
 /// Selects the events that a trace records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TraceFilter {
-    /// The traced peers, or an empty list for all peers. Causes are followed through the other
-    /// peers, too.
+    /// The traced nodes, or an empty list for all nodes. Causes are followed through the other
+    /// nodes, too.
     pub peers: Vec<PeerId>,
     /// The names ([`TraceEvent::name`](super::TraceEvent::name)) of the recorded events, or an
     /// empty list for all.
@@ -36,7 +36,7 @@ impl Default for TraceFilter {
 }
 
 impl TraceFilter {
-    /// Checks that the filter suits a network of `peers` peers.
+    /// Checks that the filter suits a network of `peers` nodes.
     ///
     /// The error names the invalid field as it is written in the `trace` section of a scenario.
     pub fn check(&self, peers: usize) -> Result<(), ModelError> {
@@ -45,13 +45,13 @@ impl TraceFilter {
         }
         if self.peers.is_empty() && peers > TRACED_PEERS_MAX {
             let expected = format!(
-                "a list of up to {TRACED_PEERS_MAX} peers, because the network has {peers}"
+                "a list of up to {TRACED_PEERS_MAX} nodes, because the network has {peers}"
             );
             return Err(invalid("peers", expected, "an empty list"));
         }
         let traced = self.traced(peers).len();
         if traced > TRACED_PEERS_MAX {
-            return Err(invalid("peers", format!("up to {TRACED_PEERS_MAX} peers"), traced));
+            return Err(invalid("peers", format!("up to {TRACED_PEERS_MAX} nodes"), traced));
         }
         if self.from > self.until {
             return Err(invalid(
@@ -66,7 +66,7 @@ impl TraceFilter {
         Ok(())
     }
 
-    /// The traced peers, in ascending order.
+    /// The traced nodes, in ascending order.
     pub(super) fn traced(&self, peers: usize) -> Vec<PeerId> {
         let mut traced = self.peers.clone();
         if traced.is_empty() {
@@ -86,10 +86,10 @@ impl TraceFilter {
     }
 }
 
-/// The maximum number of traced peers.
+/// The maximum number of traced nodes.
 ///
-/// Each vector clock has a component for each traced peer, and each message in transit has a vector
-/// clock. Diagrams with more peers would not be readable.
+/// Each vector clock has a component for each traced node, and each message in transit has a vector
+/// clock. Diagrams with more nodes would not be readable.
 pub const TRACED_PEERS_MAX: usize = 64;
 /// The default limit of recorded events. An event takes at most about 750 bytes (a clock with 64
 /// components and a text of 200 characters), so this is about 200 MB.
@@ -117,7 +117,7 @@ mod tests {
             filter.check(peers).expect_err("it must be invalid").to_string()
         };
         assert_eq!(peers(&[]).check(64), Ok(()));
-        let expected = "trace.peers: expected a list of up to 64 peers, because the network has \
+        let expected = "trace.peers: expected a list of up to 64 nodes, because the network has \
                         65, got an empty list";
         assert_eq!(error(peers(&[]), 65), expected);
         assert_eq!(peers(&[9_999, 3, 3]).check(10_000), Ok(()));
@@ -127,7 +127,7 @@ mod tests {
         );
         let many: Vec<u32> = (0..65).collect();
         assert_eq!(peers(&many[1..]).check(100), Ok(()));
-        assert_eq!(error(peers(&many), 100), "trace.peers: expected up to 64 peers, got 65");
+        assert_eq!(error(peers(&many), 100), "trace.peers: expected up to 64 nodes, got 65");
     }
 
     #[test]

@@ -4,9 +4,9 @@
 //! 1988, "Timestamps in message-passing systems that preserve the partial ordering"; Mattern 1989,
 //! "Virtual time and global states of distributed systems").
 //!
-//! A vector clock has a component for each traced peer, which counts the recorded events of that
-//! peer. Every peer and every message has a vector clock, so that causes are also followed through
-//! peers that are not traced.
+//! A vector clock has a component for each traced node, which counts the recorded events of that
+//! node. Every node and every message has a vector clock, so that causes are also followed through
+//! nodes that are not traced.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ pub struct TraceRecorder {
     traced: Vec<PeerId>,
     events: Vec<TraceEvent>,
     dropped: u64,
-    /// The clocks of each peer.
+    /// The clocks of each node.
     clocks: Vec<PeerClocks>,
     /// The origin of each message in transit, by the index of its envelope.
     in_transit: HashMap<u32, Origin>,
     /// The origin of the message that is being delivered.
     delivered: Option<Origin>,
-    /// The step whose effects are being released, if it is not the peer's last step.
+    /// The step whose effects are being released, if it is not the node's last step.
     releasing_step: Option<u64>,
     /// The number of events so far, recorded or not.
     steps: u64,
@@ -44,7 +44,7 @@ pub(crate) struct Origin {
     vector: Arc<[u32]>,
 }
 
-/// The cause of an event, other than the preceding event of the same peer.
+/// The cause of an event, other than the preceding event of the same node.
 enum Cause {
     /// The message that was received.
     Message(Origin),
@@ -57,14 +57,14 @@ enum Cause {
 struct PeerClocks {
     lamport: u64,
     vector: Arc<[u32]>,
-    /// The index of the peer's own component in vector clocks, if the peer is traced.
+    /// The index of the node's own component in vector clocks, if the node is traced.
     component: Option<usize>,
-    /// The number of the last event in which the peer started or handled an input.
+    /// The number of the last event in which the node started or handled an input.
     last_step: u64,
 }
 
 impl TraceRecorder {
-    /// An empty trace of a network with `peers` peers. The filter must be valid for it.
+    /// An empty trace of a network with `peers` nodes. The filter must be valid for it.
     pub(crate) fn new(filter: TraceFilter, peers: usize) -> Self {
         let traced = filter.traced(peers);
         let vector: Arc<[u32]> = vec![0; traced.len()].into();
@@ -101,12 +101,12 @@ impl TraceRecorder {
         self.dropped
     }
 
-    /// The traced peers, in the order of the components of vector clocks.
+    /// The traced nodes, in the order of the components of vector clocks.
     pub fn traced(&self) -> &[PeerId] {
         &self.traced
     }
 
-    /// The number of the event in which a peer has made the effect that is being carried out.
+    /// The number of the event in which a node has made the effect that is being carried out.
     pub fn cause_of_effect(&self, peer: PeerId) -> u64 {
         self.releasing_step.unwrap_or(self.last_step(peer.0))
     }
@@ -139,7 +139,7 @@ impl TraceRecorder {
         self.clocks[peer as usize].last_step = self.steps;
     }
 
-    /// Records that a peer handles the message that was passed to [`Self::delivering`].
+    /// Records that a node handles the message that was passed to [`Self::delivering`].
     pub(crate) fn received<M: Wire>(
         &mut self,
         at: Time,
@@ -158,7 +158,7 @@ impl TraceRecorder {
         self.clocks[peer as usize].last_step = self.steps;
     }
 
-    /// Records that a peer handles an input. `bytes` is the encoded length of a message.
+    /// Records that a node handles an input. `bytes` is the encoded length of a message.
     pub(crate) fn step<P: Protocol>(&mut self, at: Time, peer: u32, input: &Input<P>, bytes: u32) {
         match input {
             Input::Command(command) => {
@@ -198,7 +198,7 @@ impl TraceRecorder {
         self.clocks[peer as usize].last_step = self.steps;
     }
 
-    /// The number of the last event in which a peer started or handled an input.
+    /// The number of the last event in which a node started or handled an input.
     pub(crate) fn last_step(&self, peer: u32) -> u64 {
         self.clocks[peer as usize].last_step
     }
@@ -209,7 +209,7 @@ impl TraceRecorder {
         self.releasing_step = step;
     }
 
-    /// Records that a peer sends a message of `bytes` bytes.
+    /// Records that a node sends a message of `bytes` bytes.
     pub(crate) fn sent<M: Wire>(
         &mut self,
         at: Time,
@@ -263,7 +263,7 @@ impl TraceRecorder {
         self.delivered = origin;
     }
 
-    /// Advances the peer's clocks, and records the event if it passes the filter.
+    /// Advances the node's clocks, and records the event if it passes the filter.
     fn record(
         &mut self,
         at: Time,

@@ -13,7 +13,7 @@ use super::{TraceEvent, TraceRecorder};
 /// The first line is the regular expression by which ShiViz finds host, clock and event. The second
 /// line is for the separator of several runs. It is empty, because the log has only one run.
 ///
-/// `names` gives each peer's name, and all names must differ. Spaces in them become underscores,
+/// `names` gives each node's name, and all names must differ. Spaces in them become underscores,
 /// because a space ends the host in the regular expression.
 pub fn shiviz_log(recorder: &TraceRecorder, names: impl Fn(PeerId) -> String) -> String {
     let hosts: Vec<String> = recorder.traced().iter().map(|peer| host(&names(*peer))).collect();
@@ -22,7 +22,7 @@ pub fn shiviz_log(recorder: &TraceRecorder, names: impl Fn(PeerId) -> String) ->
         let index = recorder
             .traced()
             .binary_search(&event.peer)
-            .expect("recorded events are of traced peers");
+            .expect("recorded events are of traced nodes");
         log.push_str(&hosts[index]);
         log.push(' ');
         push_clock(event, &hosts, &mut log);

@@ -16,7 +16,7 @@ use crate::{Direction, Setup, UnsyncedWrites, World};
 const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A world that is traced from the beginning, with all peers up.
+/// A world that is traced from the beginning, with all nodes up.
 fn traced_world(setup: Setup, filter: TraceFilter) -> World<TestExperiment> {
     let mut world = World::new(setup, TestExperiment::default());
     world.record(filter);
@@ -24,7 +24,7 @@ fn traced_world(setup: Setup, filter: TraceFilter) -> World<TestExperiment> {
     world
 }
 
-/// Two peers with a latency of 50 ms. All their events are recorded.
+/// Two nodes with a latency of 50 ms. All their events are recorded.
 fn pair() -> World<TestExperiment> {
     traced_world(setup(1, complete_graph(2), "delay = '50 ms'"), TraceFilter::default())
 }
@@ -33,7 +33,7 @@ fn trace(world: &World<TestExperiment>) -> &TraceRecorder {
     world.recorder().expect("the world is traced")
 }
 
-/// The events after the first second, as text: number, time, peer, title and cause. The numbers are
+/// The events after the first second, as text: number, time, node, title and cause. The numbers are
 /// relative to the first of these events, and `after 3` means that event 3 is the cause.
 fn shown(world: &World<TestExperiment>) -> Vec<String> {
     let names = |peer: PeerId| format!("{peer:?}");

@@ -1,4 +1,4 @@
-//! The steps of peers whose work is counted or takes time. [`crate::processors`] has the model.
+//! The steps of nodes whose work is counted or takes time. [`crate::processors`] has the model.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::processors::{Job, Processors};
 use crate::{Experiment, Work};
 
 impl<E: Experiment> World<E> {
-    /// Queues an input for a peer's processor, or handles it at once if the peer's work is only
+    /// Queues an input for a node's processor, or handles it at once if the node's work is only
     /// counted.
     #[inline(never)]
     pub(super) fn step_on_processor(
@@ -31,19 +31,19 @@ impl<E: Experiment> World<E> {
         }
     }
 
-    /// Queues an input for the thread of a peer's protocol.
+    /// Queues an input for the thread of a node's protocol.
     pub(super) fn queue_for_thread(&mut self, peer: u32, delayed: DelayedInput<E::Protocol>) {
         self.processors().threads[peer as usize].inbox.push_back(delayed);
         self.wake(peer);
     }
 
-    /// Lets a peer handle its timers as soon as it has a core.
+    /// Lets a node handle its timers as soon as it has a core.
     pub(super) fn queue_timers(&mut self, peer: u32) {
         self.processors().threads[peer as usize].is_timer_due = true;
         self.wake(peer);
     }
 
-    /// Releases the effects of a peer's step, and passes its core on.
+    /// Releases the effects of a node's step, and passes its core on.
     pub(super) fn finish_work(&mut self, peer: u32) {
         let effects = std::mem::take(&mut self.processors().threads[peer as usize].effects);
         effects.into_iter().for_each(|effect| self.out.add(effect));
@@ -86,7 +86,7 @@ impl<E: Experiment> World<E> {
     /// Adds the work for the effects in `self.out` to `work`, and counts it. Returns the time of
     /// the step.
     pub(super) fn count_work(&mut self, peer: u32, mut work: Work) -> Duration {
-        let protocol = self.net.protocol(PeerId(peer)).expect("the peer has just made a step");
+        let protocol = self.net.protocol(PeerId(peer)).expect("the node has just made a step");
         let mut seen = Work::default();
         for effect in self.out.iter() {
             work += E::effect_work(protocol, effect);
@@ -105,7 +105,7 @@ impl<E: Experiment> World<E> {
         }
     }
 
-    /// Makes the next step of a peer that has got a core: for a timer, or else for its oldest
+    /// Makes the next step of a node that has got a core: for a timer, or else for its oldest
     /// input.
     fn begin_work(&mut self, peer: u32) {
         let is_timer_due =
@@ -144,7 +144,7 @@ impl<E: Experiment> World<E> {
         self.work_on(peer, input, bytes, bytes.filter(|_| !has_passed_worker))
     }
 
-    /// Passes an input to a peer and counts the work. Returns its time, or `None` if the peer is
+    /// Passes an input to a node and counts the work. Returns its time, or `None` if the node is
     /// down or paused. `unhashed` is the length of a message that no worker has hashed.
     fn work_on(
         &mut self,
@@ -160,6 +160,6 @@ impl<E: Experiment> World<E> {
     }
 
     pub(super) fn processors(&mut self) -> &mut Processors<E::Protocol> {
-        self.net.processors.as_mut().expect("the work of peers is counted")
+        self.net.processors.as_mut().expect("the work of nodes is counted")
     }
 }

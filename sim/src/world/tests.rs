@@ -22,7 +22,7 @@ use crate::{Direction, UnsyncedWrites};
 const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Two peers with a latency of 50 ms between them.
+/// Two nodes with a latency of 50 ms between them.
 fn pair() -> World<TestExperiment> {
     world(setup(1, complete_graph(2), "delay = '50 ms'"))
 }

@@ -1,4 +1,4 @@
-//! The workers of peers. An input that carries transactions passes the peer's worker before it
+//! The workers of nodes. An input that carries transactions passes the node's worker before it
 //! waits for the protocol's thread, so other inputs overtake it.
 
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::net::Action;
 use crate::peer_state::DelayedInput;
 
 impl<E: Experiment> World<E> {
-    /// Queues an input for the peer's worker if it carries transactions, and otherwise for the
+    /// Queues an input for the node's worker if it carries transactions, and otherwise for the
     /// protocol's thread.
     pub(super) fn queue_input(&mut self, peer: u32, delayed: DelayedInput<E::Protocol>) {
-        let threads = &mut self.net.processors.as_mut().expect("the peer has a processor").threads;
+        let threads = &mut self.net.processors.as_mut().expect("the node has a processor").threads;
         let Some(worker) = &mut threads[peer as usize].worker else {
             return self.queue_for_thread(peer, delayed);
         };
@@ -37,7 +37,7 @@ impl<E: Experiment> World<E> {
         self.wake_worker(peer);
     }
 
-    /// Lets a peer's worker begin with its oldest input, unless it is busy or paused.
+    /// Lets a node's worker begin with its oldest input, unless it is busy or paused.
     pub(super) fn wake_worker(&mut self, peer: u32) {
         if self.net.peer_states[peer as usize].is_paused() {
             return;
@@ -51,7 +51,7 @@ impl<E: Experiment> World<E> {
     /// Passes the input that a worker has finished on to the protocol's thread.
     pub(super) fn finish_batch(&mut self, peer: u32) {
         let worker = self.processors().threads[peer as usize].worker.as_mut();
-        if let Some(delayed) = worker.expect("the peer has a worker").finish() {
+        if let Some(delayed) = worker.expect("the node has a worker").finish() {
             self.queue_for_thread(peer, delayed);
         }
         self.wake_worker(peer);

@@ -1,4 +1,4 @@
-//! The messages of a light peer: which headers it requests and accepts, and how it answers
+//! The messages of a light client: which headers it requests and accepts, and how it answers
 //! requests.
 
 use std::string::String;
@@ -71,8 +71,8 @@ fn a_heavier_branch_becomes_the_best_but_an_equally_heavy_branch_does_not() {
     assert_eq!(node.peer.header_at(Height(2)), Some(side_blocks[1].shared_header()));
 }
 
-/// A light peer with 2,200 headers, and a heavier branch from the genesis. The light peer has asked
-/// P1 for its headers.
+/// A light client with 2,200 headers, and a heavier branch from the genesis. The light client has
+/// asked P1 for its headers.
 fn light_and_long_branch() -> (TestLight, Vec<Block>) {
     let (mut node, blocks) = new_peer::<Light>(2_200, &[P1]);
     node.now = Time::from_secs(10_000);
@@ -230,8 +230,8 @@ fn replicas_and_light_peers_can_start_from_each_others_disks() {
 fn a_light_peer_cannot_follow_a_chain_with_proof_of_stake() {
     let params = Params::new(staking::chain(false), Limits::default()).map(|_| ());
     assert_eq!(params, Err(LightUnsupported));
-    let expected = "a light peer cannot follow a proof-of-stake chain: a header proves nothing \
-                    there without the coins";
+    let expected = "a light client cannot follow a proof-of-stake chain: a header proves nothing \
+                    there without the UTXOs";
     assert!(format!("{LightUnsupported}").starts_with(expected));
 }
 

@@ -1,4 +1,4 @@
-//! The payments of a light peer's user: which full peers receive them, and for how long.
+//! The transactions of a light client's user: which full nodes receive them, and for how long.
 
 use alloc::sync::Arc;
 use std::format;
@@ -14,7 +14,7 @@ use crate::testing::test_peer::{P1, P2, P3, P4, TestLight};
 use crate::testing::{Branch, chain, claim, coin, pay};
 use crate::{Chain, Message};
 
-/// A light peer whose neighbours are full peers, and three payments.
+/// A light client whose neighbours are full nodes, and three transactions.
 fn light_and_payments(
     chain: &Arc<Chain>,
     peers: &[PeerId],
@@ -39,7 +39,7 @@ fn light_and_payments(
 fn a_payment_is_sent_to_full_peers_in_turn_for_five_minutes() {
     let limits = Limits { helpers: 2, ..Limits::default() };
     let (mut node, payments) = light_and_payments(&chain(), &[P1, P2, P3], limits);
-    node.connect(P4); // P4 is a light peer, because it claims no tip.
+    node.connect(P4); // P4 is a light client, because it claims no tip.
     let expected = ["to [p1, p2]: pool tx1", "set Offer +15000 ms", "accepted tx1"];
     assert_eq!(node.submit(&payments[0]), expected);
     assert_eq!(
@@ -116,7 +116,7 @@ fn malformed_payments_and_too_many_payments_are_refused() {
     node.submit(&payments[0]);
     node.submit(&payments[1]);
     let refused = node.submit(&payments[2]);
-    assert!(refused[0].starts_with("refused: 2 accepted payments"), "{refused:?}");
+    assert!(refused[0].starts_with("refused: 2 accepted transactions"), "{refused:?}");
     assert_eq!(
         node.submit(&payments[1]),
         ["accepted tx2"],
@@ -129,7 +129,7 @@ fn with_pbft_payments_are_sent_to_f_plus_one_validators() {
     let chain = validators::chain();
     let limits = Limits { helpers: 1, ..Limits::default() };
     let (mut node, payments) = light_and_payments(&chain, &[P1, P2, P3], limits);
-    // Until a neighbour is known to be a validator, other full peers pass it on.
+    // Until a neighbour is known to be a validator, other full nodes pass it on.
     let expected = ["to [p1, p2]: request tx1", "set Offer +15000 ms", "accepted tx1"];
     assert_eq!(node.submit(&payments[0]), expected);
     node.authenticate(P1, validators::validator_key(0).public());
@@ -157,7 +157,7 @@ fn no_payment_is_sent_after_a_safety_violation() {
     }
     node.wait_secs(15);
     assert!(node.fire(Timer::Offer).is_empty());
-    let reason = "this peer has stopped: the validators decided on two blocks of height 1, so no \
-                  payment is final";
+    let reason = "this node has stopped: the validators decided on two blocks of height 1, so no \
+                  transaction is final";
     assert_eq!(node.submit(&payments[1]), [format!("refused: {reason}")]);
 }

@@ -1,4 +1,4 @@
-//! Proofs that a light peer accepts or refuses: that a block or payment is in the best chain.
+//! Proofs that a light client accepts or refuses: that a block or transaction is in the best chain.
 
 use std::format;
 use std::string::ToString;
@@ -15,8 +15,8 @@ use crate::pbft::tests::validators;
 use crate::testing::test_peer::{P1, TestLight};
 use crate::testing::{Branch, address, chain, coin, hash, pay};
 
-/// A light peer, three blocks of its best chain, and a sibling of the third block. The second block
-/// has five payments.
+/// A light client, three blocks of its best chain, and a sibling of the third block. The second
+/// block has five transactions.
 fn light_with_three_blocks() -> (TestLight, Vec<Block>, Block) {
     let chain = chain();
     let payments: Vec<Tx> =
@@ -32,7 +32,8 @@ fn light_with_three_blocks() -> (TestLight, Vec<Block>, Block) {
     (node, blocks, sibling)
 }
 
-/// The Merkle proof of a block's payment. The coinbase is the first leaf, before the payments.
+/// The Merkle proof of a block's transaction. The coinbase is the first leaf, before the
+/// transactions.
 fn proof(block: &Block, index: usize) -> merkle::Proof {
     merkle::Proof::new(&block.leaves(), index + 1)
 }
@@ -97,7 +98,8 @@ fn a_forged_proof_is_refused() {
     for proof in forged {
         assert_eq!(node.peer.check_payment(&id, tx, &proof), refused, "{proof:?}");
     }
-    // Another amount changes the payment's id; another signature does not. The proof covers both.
+    // Another amount changes the transaction's id; another signature does not. The proof covers
+    // both.
     let mut other =
         Payment { chain: tx.chain, inputs: tx.inputs.clone(), outputs: tx.outputs.clone() };
     other.outputs[0].amount = Amount(11);
@@ -191,8 +193,8 @@ fn with_pbft_only_blocks_below_a_safety_violation_can_be_proven() {
     assert_eq!(node.peer.check_block(&blocks[1]), Err(refused));
 }
 
-/// The leaves of coinbases and payments are hashed differently, so the proof of a coinbase proves
-/// no payment.
+/// The leaves of coinbases and other transactions are hashed differently, so the proof of a
+/// coinbase proves no other transaction.
 #[test]
 fn a_coinbase_cannot_be_proven_as_a_payment() {
     let (node, blocks, _) = light_with_three_blocks();

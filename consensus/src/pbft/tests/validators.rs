@@ -93,8 +93,8 @@ fn a_replica_stops_at_two_certified_blocks_of_the_same_height() {
         assert_eq!(header, block.shared_header(), "the header must have its certificate");
     }
     let tx = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
-    let reason = "this peer has stopped: the validators decided on two blocks of height 1, so no \
-                  payment is final";
+    let reason = "this node has stopped: the validators decided on two blocks of height 1, so no \
+                  transaction is final";
     assert_eq!(node.submit(&tx), [format!("refused: {reason}")]);
     assert_eq!(
         node.gossip_block(P1, &blocks[1]),
@@ -220,8 +220,8 @@ pub(crate) fn identity(id: u8) -> ValidatorIdentity {
     ValidatorIdentity { id: ValidatorId(id), secret: validator_key(id) }
 }
 
-/// A validator's reply that a payment is in a block. The block does not exist: each byte of its id
-/// is `id_byte`.
+/// A validator's reply that a transaction is in a block. The block does not exist: each byte of its
+/// id is `id_byte`.
 fn reply(chain: &Chain, id: u8, id_byte: u8, payment: &Tx) -> Message {
     let body = Reply {
         view: View(0),
@@ -232,8 +232,8 @@ fn reply(chain: &Chain, id: u8, id_byte: u8, payment: &Tx) -> Message {
     Message::Reply(Signed::new(&rules(chain), &identity(id), body))
 }
 
-/// A client whose neighbours are three validators, the primary P1 among them, and a payment of its
-/// user.
+/// A client whose neighbours are three validators, the primary P1 among them, and a transaction of
+/// its user.
 fn client(chain: &Arc<Chain>) -> (TestReplica, Tx) {
     let mut node = TestReplica::on(chain);
     for (peer, id) in [(P1, 0), (P2, 1), (P3, 2)] {
@@ -245,7 +245,7 @@ fn client(chain: &Arc<Chain>) -> (TestReplica, Tx) {
     (node, tx)
 }
 
-/// A validator with two other validators and the client P3 as neighbours, and a payment of the
+/// A validator with two other validators and the client P3 as neighbours, and a transaction of the
 /// client.
 pub(crate) fn voter(chain: &Arc<Chain>, id: u8) -> (TestReplica, Tx) {
     let mut node = TestReplica::new(Params { signer: Some(validator_key(id)), ..observer(chain) });
@@ -260,7 +260,7 @@ pub(crate) fn voter(chain: &Arc<Chain>, id: u8) -> (TestReplica, Tx) {
     (node, tx)
 }
 
-/// An overdue payment of a [`client`] goes to the other validators, and to the primary again.
+/// An overdue transaction of a [`client`] goes to the other validators, and to the primary again.
 const TO_ALL: [&str; 2] = ["to [p2, p3]: request tx", "to [p1]: request tx"];
 
 #[test]
@@ -342,7 +342,7 @@ fn a_pending_payment_is_sent_to_all_validators_at_growing_intervals() {
 fn a_primary_that_waits_for_votes_sends_no_payments_again() {
     let chain = chain();
     let (mut node, _) = voter(&chain, 0);
-    // Four proposals may be in flight, so the fifth payment waits.
+    // Four proposals may be in flight, so the fifth transaction waits.
     for index in 0..5 {
         node.submit(&pay(&chain, 1, coin(chain.state(), 1, index), 2, 10));
         node.wait(Duration::from_millis(10));
@@ -352,7 +352,7 @@ fn a_primary_that_waits_for_votes_sends_no_payments_again() {
         node.wait(Duration::from_millis(millis));
         node.fire(Timer::Refresh).iter().filter(|text| text.contains(": request ")).count()
     };
-    // The oldest payments are in proposals, and only wait for votes.
+    // The oldest transactions are in proposals, and only wait for votes.
     assert_eq!([requests_after(400), requests_after(100)], [0, 0]);
 }
 

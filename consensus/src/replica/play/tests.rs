@@ -1,4 +1,4 @@
-//! A chain to play with: drafted blocks, its time, other branches, and payments that wait.
+//! A devnet: drafted blocks, its time, other branches, and transactions that wait.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -15,7 +15,7 @@ use crate::testing::test_peer::{P1, TestReplica};
 use crate::testing::{address, chain_with, coin, key, params, pay};
 use crate::{Chain, Command as ReplicaCommand, Params, Timer, TxStatus};
 
-/// The same chain, for play.
+/// The same chain, as a devnet.
 fn for_play(chain: &Chain) -> Arc<Chain> {
     Chain::real(chain.genesis().clone().for_play()).expect("a valid genesis")
 }

@@ -1,4 +1,4 @@
-//! A replica whose coins are on disk, compared with states in memory.
+//! A replica whose UTXOs are on disk, compared with states in memory.
 
 mod all_engines;
 
@@ -12,7 +12,7 @@ use crate::testing::test_peer::{P1, TestReplica};
 use crate::testing::{Branch, address, chain, coin, key, output_coin, params, pay};
 use crate::{Chain, Message, Params, Record, TxStatus};
 
-/// Parameters with which about four changes of coins fit into memory, and few blocks.
+/// Parameters with which about four changes of UTXOs fit into memory, and few blocks.
 fn small_params(chain: &Arc<Chain>) -> Params {
     let mut params = params(chain, None);
     params.limits.bodies_max = 3;
@@ -20,7 +20,7 @@ fn small_params(chain: &Arc<Chain>) -> Params {
     params
 }
 
-/// A replica with its coins on disk.
+/// A replica with its UTXOs on disk.
 fn node(chain: &Arc<Chain>) -> TestReplica {
     TestReplica::restored(small_params(chain), Record::first_snapshot(chain).into_iter().collect())
 }
@@ -46,7 +46,7 @@ fn deliver(node: &mut TestReplica, blocks: &[Block]) {
     }
 }
 
-/// Compares the tip and all coins, in memory and on disk.
+/// Compares the tip and all UTXOs, in memory and on disk.
 fn assert_at_tip(node: &TestReplica, branch: &Branch) {
     let mut state = node.peer.state().clone();
     for (key, record) in &node.disk {
@@ -59,7 +59,7 @@ fn assert_at_tip(node: &TestReplica, branch: &Branch) {
     node.peer.mempool().check();
 }
 
-/// A payment that spends the genesis coin `index` of user 1.
+/// A transaction that spends the genesis UTXO `index` of user 1.
 fn payment(chain: &Arc<Chain>, index: usize) -> Tx {
     pay(chain, 1, coin(chain.state(), 1, index), 2, 10)
 }
@@ -194,7 +194,7 @@ fn payments_wait_for_their_coins_in_order() {
     let accepted: Vec<_> = effects.iter().filter(|text| text.starts_with("accepted")).collect();
     assert_eq!(accepted, ["accepted first", "accepted second"]);
     node.answer_loads();
-    // A coin that does not exist is an error, not a bug.
+    // A UTXO that does not exist is an error, not a bug.
     let mut missing = coin(chain.state(), 1, 1);
     let amount = Amount(10);
     missing.0.index += 1_000;
@@ -202,7 +202,7 @@ fn payments_wait_for_their_coins_in_order() {
     assert!(node.answer_load().iter().any(|text| text.starts_with("refused")));
 }
 
-/// The key of a coin leaves out the last bytes of its transaction's id.
+/// The key of a UTXO leaves out the last bytes of its transaction's id.
 #[test]
 fn coins_with_the_same_key_are_read_at_once() {
     let chain = chain();
@@ -285,7 +285,7 @@ fn a_payment_of_the_user_is_still_confirmed_after_a_restart() {
     assert_at_tip(&restarted, &branch);
 }
 
-/// The first payment evicts the one whose output the second spends.
+/// The first transaction evicts the one whose output the second spends.
 #[test]
 fn a_payment_may_lose_its_parent_just_before_it_is_checked() {
     let chain = chain();

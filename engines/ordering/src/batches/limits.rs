@@ -1,9 +1,9 @@
 //! The bounds on batches. They follow the parameters, so that they do not slow the recovery after a
 //! timeout.
 
-/// The default size of a batch. It holds the longest payment, or some 600 usual ones.
+/// The default size of a batch. It holds the longest transaction, or some 600 usual ones.
 const BATCH_BYTES: usize = 128 << 10;
-/// What a batch takes in memory besides its payments.
+/// What a batch takes in memory besides its transactions.
 pub(super) const OVERHEAD_BYTES: usize = 256;
 /// A validator may have this many full batches open, of at least the default size.
 const OPEN_BATCHES: usize = 8;
@@ -15,7 +15,7 @@ const VERTEX_BATCHES_MIN: usize = 1_024;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BatchLimits {
-    /// A batch is full with this many weighed bytes of payments.
+    /// A batch is full with this many weighed bytes of transactions.
     pub(super) full_bytes: usize,
     /// A longer batch is refused.
     pub(super) batch_bytes_max: usize,

@@ -1,8 +1,8 @@
 //! Puts this validator's share of the mempool into batches.
 //!
-//! On the route `leader`, that is all payments, because each validator keeps those of its clients.
-//! On the other routes all validators have all payments, and divide them by their payers' keys. A
-//! payment that its validator neglects is taken by all.
+//! With the dissemination `leader`, that is all transactions, because each validator keeps those of
+//! its clients. Otherwise all validators have all transactions, and divide them by their payers'
+//! keys. A transaction that its validator neglects is taken by all.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -11,10 +11,10 @@ use synod_consensus::engine::{Context, IdSet, PaymentRoute, Tx, TxId, ValidatorI
 
 use super::{Batch, BatchId, BatchLimits, Batches};
 
-/// How many of the oldest payments are taken if they are neglected.
+/// How many of the oldest transactions are taken if they are neglected.
 const NEGLECTED_MAX: usize = 512;
 
-/// For how many ticks a payment is left to another validator that has put it into a batch.
+/// For how many ticks a transaction is left to another validator that has put it into a batch.
 const TRUST_TICKS: u32 = 8;
 
 #[derive(Debug)]
@@ -25,11 +25,11 @@ pub(crate) struct Maker {
     queue: VecDeque<Tx>,
     /// The weighed length of the queue.
     queued_bytes: usize,
-    /// The payments in the queue and in open batches.
+    /// The transactions in the queue and in open batches.
     taken: IdSet<TxId>,
     open: BTreeSet<BatchId>,
     open_bytes: usize,
-    /// The mempool's oldest payment at the last tick.
+    /// The mempool's oldest transaction at the last tick.
     oldest: Option<TxId>,
     /// The last committed round at the first tick at which it was the oldest.
     oldest_round: u64,
@@ -44,7 +44,7 @@ pub(crate) struct Pace {
     pub(crate) is_stuck: bool,
     /// The last committed round.
     pub(crate) round: u64,
-    /// For how many rounds a payment may have to wait until its validator proposes.
+    /// For how many rounds a transaction may have to wait until its validator proposes.
     pub(crate) rounds_until_turn: u64,
 }
 
@@ -65,17 +65,17 @@ impl Maker {
         }
     }
 
-    /// Whether there are payments for a batch, and room for it.
+    /// Whether there are transactions for a batch, and room for it.
     pub(crate) fn is_ready(&self) -> bool {
         !self.queue.is_empty() && self.open_bytes < self.limits.open_bytes_max
     }
 
-    /// Whether the waiting payments fill a batch.
+    /// Whether the waiting transactions fill a batch.
     pub(crate) const fn is_full(&self) -> bool {
         self.queued_bytes >= self.limits.full_bytes
     }
 
-    /// The number of payments that wait because too many bytes of own batches are open.
+    /// The number of transactions that wait because too many bytes of own batches are open.
     pub(crate) fn held_back_count(&self) -> usize {
         if self.is_ready() { 0 } else { self.queue.len() }
     }
@@ -141,8 +141,8 @@ impl Maker {
         Some(batch)
     }
 
-    /// The blocks of a batch's commit are in the chain. Its payments that are still in the mempool
-    /// were dropped, perhaps for a parent that came later, and are batched again.
+    /// The blocks of a batch's commit are in the chain. Its transactions that are still in the
+    /// mempool were dropped, perhaps for a parent that came later, and are batched again.
     pub(crate) fn on_done(&mut self, batch: &Batch, cx: &Context<'_>) {
         if !self.open.remove(&batch.id) {
             return;
@@ -154,7 +154,8 @@ impl Maker {
         }
     }
 
-    /// Queues a payment after the unconfirmed ones that it depends on. The mempool limits these.
+    /// Queues a transaction after the unconfirmed ones that it depends on. The mempool limits
+    /// these.
     fn take(&mut self, tx: &Tx, cx: &Context<'_>) {
         let is_free = |id: &TxId| cx.mempool().contains(id) && !self.taken.contains(id);
         if tx.inputs.iter().any(|input| is_free(&input.coin.tx)) {

@@ -59,7 +59,7 @@ fn simplex_survives_the_swarm() {
     assert_survives("simplex");
 }
 
-/// No coin is left for a last payment, and a peer lacks the last block when the backlog ends.
+/// No UTXO is left for a last transaction, and a peer lacks the last block when the backlog ends.
 #[test]
 fn a_run_without_a_last_payment_gets_time_to_agree() {
     let run = swarm_of("jolteon").run_seed(63_001_529);

@@ -25,7 +25,8 @@ fn engine(name: &str) -> &'static EngineType {
     EngineType::named(name).expect("one of these")
 }
 
-/// Linked validators, with payments from the third second on. `fields` has the links and the rate.
+/// Linked validators, with transactions from the third second on. `fields` has the links and the
+/// rate.
 fn plan(name: &str, peers: u32, seconds: u64, fields: &str) -> ScenarioPlan {
     let text = format!(
         "name = 'test'
@@ -47,7 +48,7 @@ fn window(from: u64, until: u64) -> MeasureParams {
     MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 }
 }
 
-/// The figures of the payments between two seconds.
+/// The figures of the transactions between two seconds.
 fn figures(plan: ScenarioPlan, from: u64, until: u64) -> BTreeMap<&'static str, f64> {
     let measured = measure(plan, &window(from, until), |_| Watch::GoOn).expect("no broken peer");
     measured.expect("nothing stops the run").0.figures

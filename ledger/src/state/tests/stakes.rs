@@ -49,7 +49,7 @@ fn connect_empty(rules: &Rules, state: &State, count: usize) -> State {
     })
 }
 
-/// Connects a block by user 1 with these payments.
+/// Connects a block by user 1 with these transactions.
 fn connect_payments(rules: &Rules, state: &State, payments: Vec<Tx>) -> State {
     connect(rules, state, &stake_block(rules, state, 1, 0, payments, vec![]))
 }
@@ -67,7 +67,7 @@ fn unbonding(to: u8, amount: u64) -> Output {
     Output::unbonding(Amount(amount), address(to))
 }
 
-/// Returns the first coin of `user` of this kind.
+/// Returns the first UTXO of `user` of this kind.
 fn first_coin(state: &State, user: u8, kind: OutputKind) -> OutPoint {
     let coins = state.coins_of(&address(user));
     coins.iter().find(|(_, coin)| coin.output.kind == kind).expect("the user has such a coin").0
@@ -347,7 +347,7 @@ fn evidence_slashes_all_stake_of_the_owner_rewards_the_producer_and_burns_the_re
         connect(&rules, &state, &stake_block(&rules, &state, 1, 150, vec![], vec![proof.clone()]));
     assert_eq!(slashed.supply(), Amount(4_000 - 400 + 150));
     assert_eq!(stake_and_eligible(&slashed, 2), (0, 0));
-    // Only the staked and the unbonding coin are gone.
+    // Only the staked and the unbonding UTXO are gone.
     assert_eq!(slashed.coins_of(&address(2)).len(), coins_before - 2);
     assert_eq!(slashed.last_slashed_at(&address(2)), Some(Height(2)));
     assert_eq!(slashed.coin(&stake_coin(&state, 2)), None);
@@ -460,7 +460,7 @@ fn old_evidence_does_not_slash_new_stake_and_new_evidence_does_not_restore_slash
             Err(EvidenceError::Used { got: Height(2) })
         );
     }
-    // The second slashing is so late that the unbonding coin of the first would have been spendable
+    // The second slashing is so late that the unbonding UTXO of the first would have been spendable
     // by then.
     let state = connect_empty(&rules, &state, 3);
     let new = evidence(&rules, &state, 2, 7, 0);
@@ -485,7 +485,7 @@ fn evidence_is_part_of_the_merkle_root_and_of_the_encoding() {
     assert_ne!(stripped.fingerprint(), block.fingerprint());
 }
 
-/// A simple model of the ledger: a map of coins, from which the stakes after every block are added
+/// A simple model of the ledger: a map of UTXOs, from which the stakes after every block are added
 /// up.
 #[derive(Clone, Debug)]
 struct Model {
@@ -527,7 +527,7 @@ impl Model {
         last.map(|stakes| stakes.get(owner).copied().unwrap_or(0)).min().unwrap_or(0)
     }
 
-    /// Applies a payment if it is valid at the current height, and returns its fee.
+    /// Applies a transaction if it is valid at the current height, and returns its fee.
     fn apply(&mut self, tx: &Tx) -> Option<u64> {
         let mut coins = self.coins.clone();
         let mut paid_in = 0;
@@ -609,17 +609,17 @@ impl Model {
     }
 }
 
-/// The random numbers for a payment: what it does, which coin it spends, and how it divides the
+/// The random numbers for a transaction: what it does, which UTXO it spends, and how it divides the
 /// amount.
 type PaymentChoice = (u8, u16, u8);
 
-/// Creates a payment, which need not be valid. Returns `None` if there is no coin of the right kind
-/// or nothing to pay.
+/// Creates a transaction, which need not be valid. Returns `None` if there is no UTXO of the right
+/// kind or nothing to pay.
 fn chosen_payment(rules: &Rules, model: &Model, (action, pick, part): PaymentChoice) -> Option<Tx> {
     let outpoints: Vec<OutPoint> = model.coins.keys().copied().collect();
     let mut outpoint = *outpoints.get(usize::from(pick) % outpoints.len())?;
     if action % 4 == 0 {
-        // Few coins are staked or unbonding, so every fourth payment chooses among those.
+        // Few UTXOs are staked or unbonding, so every fourth transaction chooses among those.
         let is_locked =
             |outpoint: &&OutPoint| model.coins[outpoint].output.kind != OutputKind::Plain;
         outpoint = *outpoints.iter().filter(is_locked).nth(usize::from(pick) % 5)?;
@@ -660,7 +660,7 @@ proptest! {
         share in 0_u8..=255,
     ) {
         let (rules, genesis) = chain_with(|params| params.finder_share = share);
-        // The same state with its coins on disk. It must always be equal.
+        // The same state with its UTXOs on disk. It must always be equal.
         let mut on_disk = Node::new(&rules, &genesis);
         let mut state = genesis.clone();
         let mut model = Model::of(&state);
@@ -774,7 +774,7 @@ fn payments_that_spend_slashed_stake_leave_the_mempool() {
     expected.sort_unstable();
     assert_eq!(removed, expected);
     pool.check();
-    // The remaining payments are valid in the next block.
+    // The remaining transactions are valid in the next block.
     let remaining = pool.select(100_000);
     assert_eq!(remaining.len(), 2);
     connect_payments(&rules, &state, remaining);

@@ -23,7 +23,7 @@ pub(in crate::model) struct Atlas {
     /// Whether they come from bare measurements. These have no bandwidths, and each direction has
     /// a latency of its own.
     pub(in crate::model) is_measured: bool,
-    /// The regions that the peers take in turn. If there are none, the shares decide.
+    /// The regions that the nodes take in turn. If there are none, the shares decide.
     pub(in crate::model) turns: Vec<u8>,
     /// The pairs of regions without a measurement.
     gaps: Vec<[u8; 2]>,

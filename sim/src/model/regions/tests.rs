@@ -31,7 +31,7 @@ fn three_regions() -> Regions {
     Regions::parse(THREE_REGIONS).expect("the data file is valid")
 }
 
-/// The number of peers that are assigned to each region.
+/// The number of nodes that are assigned to each region.
 fn counts(regions: &Regions, peers: u32, seed: u64) -> Vec<usize> {
     let assigned = regions.assign(peers, &mut Rng::new(seed, 0, "regions"));
     (0..regions.regions.len())
@@ -68,7 +68,7 @@ fn both_directions_of_a_measured_latency_get_their_mean() {
 #[test]
 fn each_region_gets_its_share_of_the_peers() {
     assert_eq!(counts(&three_regions(), 10_000, 1), [5_000, 3_000, 2_000]);
-    // The exact shares are 3.5, 2.1 and 1.4. The seventh peer goes to the largest remainder.
+    // The exact shares are 3.5, 2.1 and 1.4. The seventh node goes to the largest remainder.
     assert_eq!(counts(&three_regions(), 7, 1), [4, 2, 1]);
     assert_eq!(counts(&three_regions(), 1, 1), [1, 0, 0]);
     assert_eq!(counts(&three_regions(), 0, 1), [0, 0, 0]);
@@ -167,8 +167,8 @@ fn bitcoins_peers_have_the_published_distribution() {
     assert_eq!(names, ["europe", "north-america", "asia", "oceania", "south-america"]);
     let sum: f64 = bitcoin.regions.iter().map(|region| region.share).sum();
     assert!((sum - 1.0).abs() < 1e-9, "the shares must add up to 1, not {sum}");
-    // With the number of peers that Bitnodes counted, each region has the published number of
-    // peers.
+    // With the number of nodes that Bitnodes counted, each region has the published number of
+    // nodes.
     assert_eq!(counts(&bitcoin, 7_670, 1), [4_272, 2_544, 567, 156, 131]);
 }
 

@@ -1,7 +1,7 @@
 //! Random regular graphs by the pairing model (Bollobás 1980; Wormald 1999, "Models of random
 //! regular graphs", section 2).
 //!
-//! Each peer gets `degree` stubs, and random pairs of stubs become links. A few pairs would be
+//! Each node gets `degree` stubs, and random pairs of stubs become links. A few pairs would be
 //! loops or duplicate links. They are repaired by *switches*: two links exchange one end each. In
 //! small graphs the repairs distort the distribution, so many random switches follow, which make it
 //! uniform over all simple graphs (Cooper, Dyer and Greenhill 2007, "Sampling regular graphs and a
@@ -15,17 +15,17 @@ use synod_machine::Rng;
 use super::super::ModelError;
 use super::super::graph::{Graph, check_links};
 
-/// Builds a random connected graph in which each peer has `degree` links.
+/// Builds a random connected graph in which each node has `degree` links.
 pub(super) fn build(peers: u32, degree: u32, rng: &mut Rng) -> Result<Graph, ModelError> {
     if degree >= peers {
         return Err(ModelError::value(
             "degree",
-            format!("less than the number of peers, {peers}"),
+            format!("less than the number of nodes, {peers}"),
             degree,
         ));
     }
     if degree % 2 == 1 && peers % 2 == 1 {
-        let expected = format!("an even number, because the number of peers, {peers}, is odd");
+        let expected = format!("an even number, because the number of nodes, {peers}, is odd");
         return Err(ModelError::value("degree", expected, degree));
     }
     if degree < 2 && degree + 1 < peers {
@@ -105,13 +105,13 @@ struct Reservoir {
     choice: usize,
 }
 
-/// The links of an unfinished graph, as a list and by peer.
+/// The links of an unfinished graph, as a list and by node.
 struct Links {
     degree: usize,
     list: Vec<(u32, u32)>,
-    /// `degree` slots for the neighbours of each peer.
+    /// `degree` slots for the neighbours of each node.
     neighbours: Vec<u32>,
-    /// The number of neighbours that each peer has so far.
+    /// The number of neighbours that each node has so far.
     counts: Vec<u32>,
 }
 
@@ -131,12 +131,12 @@ impl Links {
         &self.neighbours[start..start + self.counts[peer as usize] as usize]
     }
 
-    /// Whether two peers can be linked: they are different and not linked yet.
+    /// Whether two nodes can be linked: they are different and not linked yet.
     fn may_link(&self, a: u32, b: u32) -> bool {
         a != b && !self.neighbours_of(a).contains(&b)
     }
 
-    /// Makes two peers neighbours. Does not change `list`.
+    /// Makes two nodes neighbours. Does not change `list`.
     fn add(&mut self, a: u32, b: u32) {
         for (peer, other) in [(a, b), (b, a)] {
             self.neighbours[peer as usize * self.degree + self.counts[peer as usize] as usize] =
@@ -145,13 +145,13 @@ impl Links {
         }
     }
 
-    /// Makes two peers no longer neighbours. Does not change `list`.
+    /// Makes two nodes no longer neighbours. Does not change `list`.
     fn remove(&mut self, a: u32, b: u32) {
         for (peer, other) in [(a, b), (b, a)] {
             let start = peer as usize * self.degree;
             let position =
                 self.neighbours_of(peer).iter().position(|&neighbour| neighbour == other);
-            let index = position.expect("the peers are linked");
+            let index = position.expect("the nodes are linked");
             self.counts[peer as usize] -= 1;
             self.neighbours.swap(start + index, start + self.counts[peer as usize] as usize);
         }

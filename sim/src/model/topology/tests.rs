@@ -61,8 +61,8 @@ fn random_regular_graphs_are_regular_and_connected() {
 
 #[test]
 fn all_cubic_graphs_of_six_peers_are_equally_likely() {
-    // There are 70 labelled graphs of six peers with three links each (OEIS A002829): 60 prisms,
-    // and 10 complete bipartite graphs with 3 + 3 peers. Only the prisms have triangles.
+    // There are 70 labelled graphs of six nodes with three links each (OEIS A002829): 60 prisms,
+    // and 10 complete bipartite graphs with 3 + 3 nodes. Only the prisms have triangles.
     let mut prisms = 0;
     let mut seen = BTreeSet::new();
     for seed in 0..3_000 {
@@ -96,12 +96,12 @@ fn a_regular_graph_of_100_000_peers_can_be_built() {
 #[test]
 fn the_degrees_of_a_scale_free_graph_follow_a_power_law() {
     let graph = build(&Topology::ScaleFree { links: 4 }, 50_000, 1).expect("the graph exists");
-    // The first 5 peers have 10 links with each other, and each later peer adds 4.
+    // The first 5 nodes have 10 links with each other, and each later node adds 4.
     assert_eq!(graph.link_count(), 10 + 4 * (50_000 - 5));
     assert!(graph.is_connected());
     let degrees: Vec<_> = (0..graph.peer_count()).map(|peer| graph.degree(peer)).collect();
     assert_eq!(degrees.iter().min(), Some(&4));
-    // In the limit of many peers, the exponent is 3. It is estimated from the tail by maximum
+    // In the limit of many nodes, the exponent is 3. It is estimated from the tail by maximum
     // likelihood (Clauset, Shalizi and Newman 2009, equation 3.7).
     let tail_min = 20;
     let tail: Vec<_> = degrees.iter().filter(|&&degree| degree >= tail_min).collect();
@@ -109,7 +109,7 @@ fn the_degrees_of_a_scale_free_graph_follow_a_power_law() {
         tail.iter().map(|&&degree| (degree as f64 / (tail_min as f64 - 0.5)).ln()).sum();
     let exponent = 1.0 + tail.len() as f64 / logs;
     assert!((2.8..3.2).contains(&exponent), "exponent {exponent}, from {} peers", tail.len());
-    // The maximum degree grows with the square root of the number of peers: about 4 * 224 here.
+    // The maximum degree grows with the square root of the number of nodes: about 4 * 224 here.
     assert!(
         degrees.iter().max().is_some_and(|&max| max > 300),
         "some peers must have very many links"
@@ -135,10 +135,10 @@ fn a_graph_is_read_from_the_named_file() {
     let invalid = topology
         .build(3, &mut rng(0), |_| Ok("0 1\n1 5".to_owned()))
         .map_err(|error| error.to_string());
-    let message = "net.txt: line 2: expected numbers below 3, the number of peers, got `1 5`";
+    let message = "net.txt: line 2: expected numbers below 3, the number of nodes, got `1 5`";
     assert_eq!(invalid, Err(message.to_owned()));
     let divided = topology.build(3, &mut rng(0), |_| Ok("0 1".to_owned()));
-    let message = "net.txt: links: expected a path from peer 0 to every peer, got none to peer 2";
+    let message = "net.txt: links: expected a path from node 0 to every node, got none to node 2";
     assert_eq!(divided.map_err(|error| error.to_string()), Err(message.to_owned()));
     let missing = topology.build(3, &mut rng(0), |_| Err(io::Error::other("no such file")));
     assert_eq!(missing.map_err(|error| error.to_string()), Err("net.txt: no such file".to_owned()));
@@ -148,7 +148,7 @@ fn a_graph_is_read_from_the_named_file() {
 fn the_error_for_an_impossible_graph_says_what_is_possible() {
     let links = 100_000_u64 * 99_999 / 2;
     let too_many = format!(
-        "peers: expected at most 50000000 links in total (use fewer peers or a sparser topology), \
+        "peers: expected at most 50000000 links in total (use fewer nodes or a sparser topology), \
          got {links}"
     );
     let mistakes = [
@@ -163,22 +163,22 @@ fn the_error_for_an_impossible_graph_says_what_is_possible() {
         (
             Topology::Ring { neighbours: 0 },
             5,
-            "neighbours: expected from 1 to 2 on each side, because there are 5 peers, got 0",
+            "neighbours: expected from 1 to 2 on each side, because there are 5 nodes, got 0",
         ),
         (
             Topology::Ring { neighbours: 3 },
             5,
-            "neighbours: expected from 1 to 2 on each side, because there are 5 peers, got 3",
+            "neighbours: expected from 1 to 2 on each side, because there are 5 nodes, got 3",
         ),
         (
             Topology::RandomRegular { degree: 5 },
             5,
-            "degree: expected less than the number of peers, 5, got 5",
+            "degree: expected less than the number of nodes, 5, got 5",
         ),
         (
             Topology::RandomRegular { degree: 3 },
             5,
-            "degree: expected an even number, because the number of peers, 5, is odd, got 3",
+            "degree: expected an even number, because the number of nodes, 5, is odd, got 3",
         ),
         (
             Topology::RandomRegular { degree: 1 },
@@ -193,12 +193,12 @@ fn the_error_for_an_impossible_graph_says_what_is_possible() {
         (
             Topology::ScaleFree { links: 0 },
             5,
-            "links: expected at least 1 and less than the number of peers, 5, got 0",
+            "links: expected at least 1 and less than the number of nodes, 5, got 0",
         ),
         (
             Topology::ScaleFree { links: 5 },
             5,
-            "links: expected at least 1 and less than the number of peers, 5, got 5",
+            "links: expected at least 1 and less than the number of nodes, 5, got 5",
         ),
     ];
     for (topology, peers, message) in mistakes {

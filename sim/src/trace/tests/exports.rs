@@ -61,7 +61,7 @@ fn causes_are_followed_through_peers_that_are_not_traced() {
     assert!(!log.contains("\np1 "), "p1 must not have events of its own:\n{log}");
 }
 
-/// The events of the Chrome trace. The names of the peers contain characters that JSON must escape.
+/// The events of the Chrome trace. The names of the nodes contain characters that JSON must escape.
 fn events(world: &World<TestExperiment>) -> Vec<Value> {
     let mut bytes = Vec::new();
     chrome_trace(trace(world), |peer| format!("{peer:?} \"\\"), &mut bytes)

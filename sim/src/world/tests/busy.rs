@@ -4,7 +4,7 @@ use super::*;
 use crate::Resource::{self, Downlink, SharedCores, Thread, Uplink, Window, Worker};
 use crate::model::Place;
 
-/// Runs for a second. Returns the resources that were busy in it, with their peers and per cent.
+/// Runs for a second. Returns the resources that were busy in it, with their nodes and per cent.
 fn next_second(world: &mut World<TestExperiment>) -> Vec<(Resource, u32, u32)> {
     let before = world.net().busy_times();
     advance(world, SECOND);

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Four peers. `fields` has the rest of their links, and `tcp` that of the transport.
+/// Four nodes. `fields` has the rest of their links, and `tcp` that of the transport.
 fn network(fields: &str, tcp: &str) -> World<TestExperiment> {
     let links = format!("{fields}\n[transport]\nkind = 'tcp'\n{tcp}");
     world(setup(1, complete_graph(4), &links))
@@ -15,7 +15,7 @@ const fn data(to: u32, number: u32, size: u32) -> Request {
     Request::Send(to, Message { number, hops: 0, size })
 }
 
-/// The milliseconds at which a peer has received messages, with their numbers.
+/// The milliseconds at which a node has received messages, with their numbers.
 fn arrivals(world: &World<TestExperiment>, peer: u32) -> Vec<(u64, u32)> {
     let arrival = |(at, report)| match report {
         Report::Received(_, number) => Some((at, number)),

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Two peers whose disks take 5 ms to sync. A peer that emits the number in `crash_on_emit`
+/// Two nodes whose disks take 5 ms to sync. A node that emits the number in `crash_on_emit`
 /// crashes.
 fn pair_with_slow_disks(crash_on_emit: Option<(u32, UnsyncedWrites)>) -> World<TestExperiment> {
     let mut world =
@@ -11,14 +11,14 @@ fn pair_with_slow_disks(crash_on_emit: Option<(u32, UnsyncedWrites)>) -> World<T
     world
 }
 
-/// Starts a crashed peer now, and runs the world for a second.
+/// Starts a crashed node now, and runs the world for a second.
 fn restart(world: &mut World<TestExperiment>, peer: u32) {
     let now = world.net().now();
     world.net_mut().start(now, PeerId(peer));
     advance(world, SECOND);
 }
 
-/// The values that the peer restored at its last start.
+/// The values that the node restored at its last start.
 fn restored(world: &World<TestExperiment>, peer: u32) -> Vec<u32> {
     let last = world.experiment().log.iter().rev().find_map(|(_, by, report)| match report {
         Report::Restored(values) if *by == peer => Some(values.clone()),
@@ -148,7 +148,7 @@ fn a_crashing_peer_releases_no_effect_after_an_unsynced_write() {
 
 #[test]
 fn a_crash_while_releasing_effects_keeps_all_writes_of_the_completed_sync() {
-    // The second sync covers the last two commands. The peer crashes at the first effect that is
+    // The second sync covers the last two commands. The node crashes at the first effect that is
     // released after it.
     for unsynced in [UnsyncedWrites::Kept, UnsyncedWrites::Lost] {
         let mut world = pair_with_slow_disks(Some((1, unsynced)));

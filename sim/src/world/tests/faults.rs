@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Peers 0 and 1 send each other five messages, 10 ms apart.
+/// Nodes 0 and 1 send each other five messages, 10 ms apart.
 fn exchange_messages(world: &mut World<TestExperiment>) {
     for number in 1..=5 {
         command(world, 0, &[Request::Send(1, message(number))]);
@@ -128,7 +128,7 @@ fn a_peer_omits_the_configured_share_of_messages() {
     advance(&mut world, SECOND);
     let [received_by_0, received_by_1, received_by_2] =
         [0, 1, 2].map(|peer| received(&world, peer).len());
-    // Messages to peer 1 can be omitted at both ends, and messages to peer 2 only by the sender.
+    // Messages to node 1 can be omitted at both ends, and messages to node 2 only by the sender.
     // The expected numbers are 250 and 500 of 1,000, with tolerances of five standard deviations
     // (14 and 16).
     assert!(
@@ -282,7 +282,7 @@ fn time_stands_still_for_a_peer_whose_clock_was_set_back() {
     let mut world = pair();
     command(&mut world, 0, &[Request::Set(1, 3 * SECOND)]);
     advance(&mut world, SECOND);
-    // The peer takes a step at 2 s. Then its clock is set back to 1.5 s.
+    // The node takes a step at 2 s. Then its clock is set back to 1.5 s.
     command(&mut world, 0, &[Request::Emit(1)]);
     advance(&mut world, MILLI);
     world.net_mut().adjust_clock(PeerId(0), -501_000_000, 0);
@@ -290,7 +290,7 @@ fn time_stands_still_for_a_peer_whose_clock_was_set_back() {
     advance(&mut world, 9 * SECOND);
     let reports = reports(&world, 0);
     assert_eq!(reports[0], (1_000, Report::Emitted(1)));
-    // The peer still saw 2 s when it set this timer, so the deadline is 2.1 s. The clock is 501 ms
+    // The node still saw 2 s when it set this timer, so the deadline is 2.1 s. The clock is 501 ms
     // behind and reaches the deadline at 2.601 s.
     assert_eq!(reports[1], (1_601, Report::TimerFired(2, Time(2_100_000_001))));
     assert_eq!(reports[2], (3_501, Report::TimerFired(1, Time(4_000_000_001))));

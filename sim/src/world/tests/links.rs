@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The arrival times of a peer's messages, in nanoseconds after [`STARTED`].
+/// The arrival times of a node's messages, in nanoseconds after [`STARTED`].
 fn arrivals(world: &World<TestExperiment>, peer: u32) -> Vec<u64> {
     let log = world.experiment().log.iter();
     let received =
@@ -10,7 +10,7 @@ fn arrivals(world: &World<TestExperiment>, peer: u32) -> Vec<u64> {
     received.map(|(at, ..)| at.0 - STARTED.0).collect()
 }
 
-/// Peer 0 sends `count` messages to peer 1, one every millisecond. Returns the world, and the
+/// Node 0 sends `count` messages to node 1, one every millisecond. Returns the world, and the
 /// numbers of the messages in the order of their arrival.
 fn send_messages(count: u32, links: &str) -> (World<TestExperiment>, Vec<u32>) {
     let mut world = world(setup(3, complete_graph(2), links));

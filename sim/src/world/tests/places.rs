@@ -1,15 +1,15 @@
-//! Lines and processors of single peers, and the order in which a sender serves its receivers.
+//! Bandwidths and processors of single nodes, and the order in which a sender serves its receivers.
 
 use super::*;
 use crate::model::{Place, Processor, Span};
 
-/// Peers with links of 50 ms.
+/// Nodes with links of 50 ms.
 fn placed(peers: u32, places: Vec<Place>) -> World<TestExperiment> {
     let setup = setup(3, complete_graph(peers), "delay = '50 ms'");
     world(crate::Setup { links: setup.links.with_places(places), ..setup })
 }
 
-/// Peers whose processor needs 10 ms for a message, and no time for anything else.
+/// Nodes whose processor needs 10 ms for a message, and no time for anything else.
 fn slow(peers: &[u32], cores: u32, shared: bool) -> Place {
     let message = Span::from_millis(10);
     let kilobyte = Span::ZERO;
@@ -29,7 +29,7 @@ fn every_receiver_of_a_broadcast_is_served_first_equally_often() {
         advance(&mut world, SECOND);
     }
     for peer in 1..5 {
-        // A message takes 10 ms on the line. Five standard deviations are 43.
+        // A message takes 10 ms on the uplink. Five standard deviations are 43.
         let first = times(&world, peer).into_iter().filter(|millis| millis % 1_000 == 60).count();
         assert!((57..=143).contains(&first), "peer {peer} was served first {first} times of 400");
     }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::model::{Place, Processor};
 
-/// Three peers with links of 50 ms. Peer 1 has a processor that needs 10 ms for a kilobyte, and no
+/// Three nodes with links of 50 ms. Node 1 has a processor that needs 10 ms for a kilobyte, and no
 /// time for anything else.
 fn network(worker: &str) -> World<TestExperiment> {
     let fields = format!("kilobyte = '10 ms'\nmessage = '0'\nrecord = '0'\n{worker}");
@@ -16,7 +16,7 @@ fn network(worker: &str) -> World<TestExperiment> {
 /// It needs 30 ms for a [`batch`].
 const WORKER: &str = "worker = { transaction = '2 ms', kilobyte = '4 ms' }";
 
-/// Sends five transactions to peer 1.
+/// Sends five transactions to node 1.
 const fn batch(number: u32) -> Request {
     Request::Send(1, Message { number, hops: 0, size: 5_000 })
 }

@@ -1,6 +1,6 @@
-//! Random inputs for two replicas, one with its coins in memory and one with its coins on a disk
-//! that answers late and in any order. Both must have the same chain, coins, payments and evidence
-//! in the end, for all engines.
+//! Random inputs for two replicas, one with its UTXOs in memory and one with its UTXOs on a disk
+//! that answers late and in any order. Both must have the same chain, UTXOs, transactions and
+//! evidence in the end, for all engines.
 
 use core::time::Duration;
 use std::println;
@@ -29,7 +29,7 @@ struct Pair {
     blocks: Vec<Block>,
     submitted: Vec<Tx>,
     gossiped: Vec<Tx>,
-    /// Coins of the genesis that no payment spends, with their owners.
+    /// UTXOs of the genesis that no transaction spends, with their owners.
     coins: Vec<(u8, (OutPoint, Coin))>,
 }
 
@@ -163,8 +163,8 @@ fn play(chain: &Arc<Chain>, seed: u64) {
                 pair.submitted.push(tx);
             }
             5 => {
-                // Both replicas must have accepted a payment before it is confirmed, or only one
-                // knows its status.
+                // Both replicas must have accepted a transaction before it is confirmed, or only
+                // one knows its status.
                 pair.on_disk.answer_loads();
                 let nodes = [&pair.in_memory, &pair.on_disk];
                 let is_open =
