@@ -67,7 +67,7 @@ fn main() -> ExitCode {
             });
             eprintln!(
                 "{runs} runs, {:.3} s each, slowest {slowest:?}, {events} events, {blocks} \
-                 blocks, {payments} payments, {refused} forged items refused, runs with \
+                 blocks, {payments} transactions, {refused} forged items refused, runs with \
                  {runs_with:?}",
                 wall / runs.max(1) as f64
             );

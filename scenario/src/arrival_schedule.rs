@@ -1,6 +1,6 @@
-//! The times at which the payments of an open loop are due, in the simulator and on real nodes.
+//! The times at which the transactions of an open loop are due, in the simulator and on real nodes.
 //!
-//! With bundles of `k` transactions, every `k`-th arrival is a payment. The gaps of a Poisson
+//! With bundles of `k` transactions, every `k`-th arrival is a transaction. The gaps of a Poisson
 //! process then have a gamma distribution, so a bundled load is no burstier than the single one.
 
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl ArrivalSchedule {
         }
     }
 
-    /// The time of the first payment, if there is one.
+    /// The time of the first transaction, if there is one.
     pub fn first(&mut self, rng: &mut Rng) -> Option<Time> {
         self.used = 0;
         // With a rate, the first transaction arrives at the start itself.
@@ -56,7 +56,7 @@ impl ArrivalSchedule {
         self.advance(self.from, gaps, rng)
     }
 
-    /// The time of the payment after the one that was due at `previous`, if there is one.
+    /// The time of the transaction after the one that was due at `previous`, if there is one.
     pub fn after(&mut self, previous: Time, rng: &mut Rng) -> Option<Time> {
         self.advance(previous, self.bundle, rng)
     }
@@ -104,7 +104,7 @@ pub(crate) fn wait(expected: f64, rate: f64) -> Duration {
     Duration::from_secs_f64((expected / rate).min(WAIT_SECS_MAX))
 }
 
-/// The longest time between two payments. It is 200 years, which no run lasts.
+/// The longest time between two transactions. It is 200 years, which no run lasts.
 const WAIT_SECS_MAX: f64 = 200.0 * 365.0 * 86_400.0;
 
 /// Draws the sum of `shape` exponential variables of mean 1, in constant time (Marsaglia and Tsang
@@ -159,7 +159,7 @@ mod tests {
         scenario.draw(1, |_| Ok("0.5\n3\n0.5\n1\n7\n".to_owned())).expect("a valid file")
     }
 
-    /// The times of the first payments, in seconds.
+    /// The times of the first transactions, in seconds.
     fn times(plan: &ScenarioPlan, seed: u64, count_max: usize) -> Vec<f64> {
         let mut schedule = ArrivalSchedule::of(plan);
         let mut rng = Rng::new(seed, 0, "test");

@@ -16,13 +16,13 @@ pub struct AveragingRun {
     pub delivered: u64,
     /// The number of events that the simulator handled: messages and timers.
     pub events: u64,
-    /// The wall time of the event loop, without the creation of the peers.
+    /// The wall time of the event loop, without the creation of the nodes.
     pub wall: Duration,
-    /// The variance of the peers' values at the end, divided by that at the beginning.
+    /// The variance of the nodes' values at the end, divided by that at the beginning.
     pub variance: f64,
 }
 
-/// Peers that average their values with random partners among all peers.
+/// Nodes that average their values with random partners among all nodes.
 struct AveragingExperiment {
     seed: u64,
     peers: u32,
@@ -50,7 +50,7 @@ impl Experiment for AveragingExperiment {
     }
 }
 
-/// Runs `rounds` rounds of averaging among `peers` peers.
+/// Runs `rounds` rounds of averaging among `peers` nodes.
 pub fn average(seed: u64, peers: u32, rounds: u32, links: LinkModel) -> AveragingRun {
     let period = Duration::from_secs(1);
     let setup =

@@ -21,7 +21,7 @@ pub(crate) const fn is_role(peer: PeerId) -> bool {
     peer.0 == LEADER.0 || peer.0.wrapping_sub(FOLLOWER_FIRST.0) < FOLLOWERS_MAX
 }
 
-/// The peers that earlier actions have meant.
+/// The nodes that earlier actions have meant.
 #[derive(Debug, Default)]
 pub struct Roles {
     leaders: Vec<PeerId>,
@@ -29,7 +29,7 @@ pub struct Roles {
     paused: BTreeSet<PeerId>,
 }
 
-/// What decides the rank of a full peer that is online.
+/// What decides the rank of a full node that is online.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Standing {
@@ -45,8 +45,8 @@ impl Roles {
         action.selections().iter().flat_map(PeerSelection::listed).any(is_role)
     }
 
-    /// Replaces the roles in a drawn action by peers. It must see all actions, in order. `online`
-    /// has the full peers that are up or start with the run, and is only read if the action names a
+    /// Replaces the roles in a drawn action by nodes. It must see all actions, in order. `online`
+    /// has the full nodes that are up or start with the run, and is only read if the action names a
     /// role.
     pub fn assign(
         &mut self,
@@ -60,7 +60,7 @@ impl Roles {
                 Action::Repair { .. } | Action::Resume { .. } | Action::Start { .. }
             );
             let ranked = by_rank(plan, online);
-            // A role may mean a peer that is also listed, on the same side or another.
+            // A role may mean a node that is also listed, on the same side or another.
             let mut named = BTreeSet::new();
             for selection in action.selections_mut() {
                 let peers = self.replace_roles(selection, is_repair, &ranked).into_iter();
@@ -77,7 +77,7 @@ impl Roles {
         }
     }
 
-    /// A peer that is down or paused leads no more. So a repair means the peers that had the role
+    /// A node that is down or paused leads no more. So a repair means the nodes that had the role
     /// in earlier actions.
     fn replace_roles(
         &mut self,
@@ -104,8 +104,8 @@ impl Roles {
     }
 }
 
-/// The online peers that may make blocks, the leader first. That is the validator that most
-/// validators name, or else the peer with the most hash power or stake.
+/// The online nodes that may make blocks, the leader first. That is the validator that most
+/// validators name, or else the node with the most hash power or stake.
 fn by_rank(plan: &ScenarioPlan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
     let online = || online.iter().copied();
     let mut weights: BTreeMap<PeerId, u64> = match plan.chain.about().makers() {

@@ -1,4 +1,4 @@
-//! The simulator's experiment: complete peers, with the mining, payments, searches, faults and
+//! The simulator's experiment: complete nodes, with the mining, transactions, searches, faults and
 //! churn of a plan.
 
 mod clients;
@@ -42,9 +42,9 @@ use crate::reach::Reach;
 use crate::twins::Twins;
 use crate::{ArrivalSchedule, ChurnSchedule, ScenarioPlan};
 
-/// The simulated time that a peer needs to read a record from its disk.
+/// The simulated time that a node needs to read a record from its disk.
 const LOAD_TIME: Duration = Duration::from_micros(100);
-/// Peers start at random times within this span, so that their timers are not synchronised.
+/// Nodes start at random times within this span, so that their timers are not synchronised.
 pub const START_SPREAD: Duration = Duration::from_secs(1);
 /// The alarm for the next search. [`Alarm`] can get no new variant.
 const SEARCH: Alarm = Alarm::Deed(usize::MAX);
@@ -52,30 +52,30 @@ const SEARCH: Alarm = Alarm::Deed(usize::MAX);
 /// A scheduled action of the trial.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Alarm {
-    /// The peer with this index in [`ScenarioPlan::churn`] goes offline or online.
+    /// The node with this index in [`ScenarioPlan::churn`] goes offline or online.
     Churn(usize, ChurnEvent),
-    /// The client with this number in the closed loop pays.
+    /// The client with this number in the closed loop submits a transaction.
     Client(u32),
     /// The action with this index in [`ScenarioPlan::actions`] is due. The greatest index stands
     /// for the next search.
     Deed(usize),
-    /// The next payment of the open loop is due.
+    /// The next transaction of the open loop is due.
     Pay,
     /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so
     /// that old ticks can be ignored. With validators, it ends a partition of twins instead.
     Seal(u64),
-    /// This payment, the second of a double spend, is due.
+    /// This transaction, the second of a double spend, is due.
     Rival(Tx),
-    /// The deadline for the answer to the client's payment with this ticket has passed.
+    /// The deadline for the answer to the client's transaction with this ticket has passed.
     Unheard(u64),
 }
 
-/// A payment that a peer accepted.
+/// A transaction that a node accepted.
 #[derive(Clone, Debug)]
 pub struct Acknowledged {
-    /// The payment.
+    /// The transaction.
     pub tx: Tx,
-    /// The peer that acknowledged it.
+    /// The node that acknowledged it.
     pub by: PeerId,
     /// The time of the acknowledgement.
     pub at: Time,
@@ -94,43 +94,43 @@ pub struct Trial {
     race: Race,
     /// The number of the current mining timer; ticks of earlier timers are ignored.
     seal_timer: u64,
-    /// Whether mining and payments have ended.
+    /// Whether mining and transactions have ended.
     is_over: bool,
-    /// Whether the run ends when peers agree at the planned height. The oracles switch this off
+    /// Whether the run ends when nodes agree at the planned height. The oracles switch this off
     /// when they watch a healed network settle.
     pub(crate) ends_at_height: bool,
     payer: Payer,
     arrivals: ArrivalSchedule,
     rng: Rng,
-    /// Submitted payments without an answer, by ticket, and when they were submitted.
+    /// Submitted transactions without an answer, by ticket, and when they were submitted.
     submitted: HashMap<u64, (Tx, Time)>,
-    /// When each acknowledged payment was submitted.
+    /// When each acknowledged transaction was submitted.
     pub(crate) submitted_at: HashMap<TxId, Time>,
     last_ticket: u64,
-    /// The peer whose turn it is to get a bundle.
+    /// The node whose turn it is to get a bundle.
     next_receiver: usize,
-    /// The client that waits for each payment, from its submission until it is committed.
+    /// The client that waits for each transaction, from its submission until it is committed.
     waiting: HashMap<TxId, u32>,
     pub(crate) acknowledged: BTreeMap<TxId, Acknowledged>,
-    /// The same payments, in the order of their acknowledgement.
+    /// The same transactions, in the order of their acknowledgement.
     pub(crate) acknowledged_order: Vec<TxId>,
-    /// The number of transactions that peers refused, by reason.
+    /// The number of transactions that nodes refused, by reason.
     pub(crate) refused: BTreeMap<&'static str, u64>,
-    /// The number of protocol violations by offending peer and reason.
+    /// The number of protocol violations by offending node and reason.
     pub(crate) rejects: BTreeMap<(PeerId, Reject), u64>,
-    /// The number of payments for which a client accepted f + 1 equal replies.
+    /// The number of transactions for which a client accepted f + 1 equal replies.
     replied: u64,
-    /// Safety violations: two certified blocks at one height, and the peer that detected them.
+    /// Safety violations: two certified blocks at one height, and the node that detected them.
     violations: Vec<(PeerId, SafetyViolation)>,
     pub(crate) engine_log: EngineLog,
     pub(crate) limits: LimitLog,
     churn: Vec<(PeerId, ChurnSchedule)>,
-    /// Peers that a fault action stopped. Churn does not start them.
+    /// Nodes that a fault action stopped. Churn does not start them.
     kept_down: BTreeSet<PeerId>,
     starts: Starts,
-    /// The current behaviour of peers that were dishonest at some time.
+    /// The current behaviour of nodes that were Byzantine at some time.
     dishonest: BTreeMap<PeerId, Behaviour>,
-    /// The peers whose mining and minting is suspended.
+    /// The nodes whose mining and minting is suspended.
     resting: BTreeSet<PeerId>,
     roles: Roles,
     pub(crate) twins: Twins,
@@ -158,7 +158,7 @@ impl Trial {
     }
 
     fn new(plan: ScenarioPlan) -> Self {
-        // This saves real time only: a peer's simulated processor pays for ed25519.
+        // This saves real time only: a node's simulated processor pays for ed25519.
         synod_ledger::accept_keyed_hashes();
         // Only proof of work has a mining race.
         let (rate, target) = match plan.chain.pow() {
@@ -213,7 +213,7 @@ impl Trial {
         self.overlays.as_ref().map_or_else(Vec::new, |overlays| overlays.results(net))
     }
 
-    /// Lets a peer search in an overlay. Returns `None` if it is down or lacks that overlay.
+    /// Lets a node search in an overlay. Returns `None` if it is down or lacks that overlay.
     pub fn search(
         &mut self,
         net: &mut NetOf<Self>,
@@ -235,43 +235,43 @@ impl Trial {
         &self.observed
     }
 
-    /// From now on, keeps the time at which each peer has each new block
+    /// From now on, keeps the time at which each node has each new block
     /// ([`Found::arrival`](crate::Found::arrival)).
     pub const fn keep_arrivals(&mut self) {
         self.observed.keeps_arrivals = true;
     }
 
-    /// The number of submitted payments that no peer has acknowledged or refused.
+    /// The number of submitted transactions that no node has acknowledged or refused.
     pub(crate) fn unanswered_count(&self) -> usize {
         self.submitted.len()
     }
 
-    /// Payments that a peer acknowledged, by id.
+    /// Transactions that a node acknowledged, by id.
     pub const fn acknowledged(&self) -> &BTreeMap<TxId, Acknowledged> {
         &self.acknowledged
     }
 
-    /// The number of protocol violations by offending peer and reason.
+    /// The number of protocol violations by offending node and reason.
     pub const fn rejects(&self) -> &BTreeMap<(PeerId, Reject), u64> {
         &self.rejects
     }
 
-    /// The number of payments for which a client accepted f + 1 equal replies.
+    /// The number of transactions for which a client accepted f + 1 equal replies.
     pub const fn replied(&self) -> u64 {
         self.replied
     }
 
-    /// The safety violations and the peers that detected them.
+    /// The safety violations and the nodes that detected them.
     pub fn violations(&self) -> &[(PeerId, SafetyViolation)] {
         &self.violations
     }
 
-    /// The peers that were dishonest at some time, including the plan's Byzantine validators.
+    /// The nodes that were Byzantine at some time, including the plan's Byzantine validators.
     pub fn dishonest(&self) -> impl Iterator<Item = PeerId> + '_ {
         self.dishonest.keys().chain(self.plan.adversaries.keys()).copied()
     }
 
-    /// Why the validators make no blocks although payments wait, or none that become final: the
+    /// Why the validators make no blocks although transactions wait, or none that become final: the
     /// reason that most of them give. `None` if a quorum of them gives none.
     pub fn stall(&self, net: &NetOf<Self>) -> Option<String> {
         let count = self.chain().genesis().engine.validators().len();
@@ -292,7 +292,8 @@ impl Trial {
         most.filter(|_| content < self.chain().quorum_stake())
     }
 
-    /// Stops or restarts mining. If a payment falls due while mining is stopped, the payments end.
+    /// Stops or restarts mining. If a transaction falls due while mining is stopped, the
+    /// transactions end.
     pub fn set_mining(&mut self, net: &mut NetOf<Self>, is_on: bool) {
         self.is_over = !is_on;
         self.restart_seal_timer(net);
@@ -448,13 +449,13 @@ impl Trial {
             ReplicaEvent::Mine(None) | ReplicaEvent::Pooled(_) => {}
             ReplicaEvent::Replied { .. } => self.replied += 1,
             ReplicaEvent::Violation(violation) => self.violations.push((peer, *violation)),
-            // The peer's gossip router handles these events.
+            // The node's gossip router handles these events.
             ReplicaEvent::Publish(_) | ReplicaEvent::Verdict { .. } => {}
         }
     }
 
-    /// Stops mining at the planned height, and ends the run when all online peers have the same
-    /// tip. Where blocks are made for payments only, the last payments get theirs first.
+    /// Stops mining at the planned height, and ends the run when all online nodes have the same
+    /// tip. Where blocks are made for transactions only, the last transactions get theirs first.
     fn stop_if_done(&mut self, net: &mut NetOf<Self>) {
         if self.observed.height() < self.plan.stop.blocks {
             return;
@@ -477,7 +478,7 @@ impl Experiment for Trial {
     type Protocol = Peer;
     type Alarm = Alarm;
 
-    /// Those of a full peer with plain gossip. The simulator calls [`restore`](Self::restore).
+    /// Those of a full node with plain gossip. The simulator calls [`restore`](Self::restore).
     fn params(&mut self, _: &NetOf<Self>, peer: PeerId) -> Params {
         self.plain_params(peer)
     }
@@ -509,7 +510,7 @@ impl Experiment for Trial {
         }
     }
 
-    /// Tells the peer the key of the other one, as the transport of a real peer would prove it.
+    /// Tells the node the key of the other one, as the transport of a real node would prove it.
     /// Only votes and batches need that.
     fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
         self.overlays.iter().for_each(|overlays| overlays.on_connected(net, peer, other));
@@ -619,7 +620,7 @@ impl Experiment for Trial {
     }
 }
 
-/// Reads a block from a peer's memory or disk.
+/// Reads a block from a node's memory or disk.
 pub(crate) fn body(net: &NetOf<Trial>, peer: PeerId, id: BlockId) -> Option<Block> {
     let known = net.full_peer(peer).and_then(|host| host.replica().block(&id));
     known.or_else(|| match net.disk(peer).get(&synod_consensus::Record::body_key(id))? {
@@ -628,9 +629,9 @@ pub(crate) fn body(net: &NetOf<Trial>, peer: PeerId, id: BlockId) -> Option<Bloc
     })
 }
 
-/// The full peers of a network, which alone have replicas.
+/// The full nodes of a network, which alone have replicas.
 pub(crate) trait FullPeers {
-    /// A peer, if it is up and full.
+    /// A node, if it is up and full.
     fn full_peer(&self, peer: PeerId) -> Option<&Peer>;
 }
 

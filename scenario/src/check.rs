@@ -31,8 +31,8 @@ pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, 
 
 /// Runs `validators` of equal stake, of which the first `twins` run twice with one key, under
 /// partitions that change with the rounds. Returns the first of the `seeds` in which two
-/// conflicting blocks are final at honest peers. An engine that tolerates f liars has none with f
-/// twins, and should have one with f + 1.
+/// conflicting blocks are final at honest nodes. An engine that tolerates f Byzantine nodes has
+/// none with f twins, and should have one with f + 1.
 ///
 /// # Panics
 ///
@@ -79,12 +79,12 @@ pub fn overlay_swarm(overlay: &'static OverlayType, seeds: u64) {
     assert_passes(SwarmTest::of_overlay(Overlay::Other(overlay.about().name)), seeds);
 }
 
-/// Runs a scenario for 80 s: linked peers, delays of 50 ms, and a payment in each second of the
+/// Runs a scenario for 80 s: linked nodes, delays of 50 ms, and a transaction in each second of the
 /// first 70. `fields` has the rest, at least `peers` and the chain.
 ///
 /// # Panics
 ///
-/// If the scenario is invalid, or a peer's assertion fails.
+/// If the scenario is invalid, or a node's assertion fails.
 pub fn run(fields: &str) -> Outcome {
     crate::run(plan(fields), None, |_| Watch::GoOn)
         .unwrap_or_else(|broken| panic!("{broken}"))

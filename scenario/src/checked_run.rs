@@ -23,7 +23,7 @@ pub struct RunOptions {
     pub checks: BTreeSet<Check>,
     /// The trace to record, if any.
     pub record: Option<TraceOptions>,
-    /// The run ends after this many steps, counted over all peers. The last event can cause a few
+    /// The run ends after this many steps, counted over all nodes. The last event can cause a few
     /// more.
     pub steps_max: Option<u64>,
 }
@@ -163,8 +163,8 @@ fn drive(
 }
 
 /// The number of events to process next, so that they cause no more than about `steps` steps. One
-/// event can cause several steps, for example when several timers of a peer are due or a paused
-/// peer resumes.
+/// event can cause several steps, for example when several timers of a node are due or a paused
+/// node resumes.
 fn events_for_steps(steps: u64) -> u64 {
     (steps / STEPS_PER_EVENT).clamp(1, EVENTS_PER_REPORT)
 }
@@ -189,7 +189,7 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
                 }
                 if expected != u64::MAX && !trial.observed().is_agreed() {
                     return broken(format!(
-                        "no agreement: peers have several tips, the highest at height {height}"
+                        "no agreement: nodes have several tips, the highest at height {height}"
                     ));
                 }
             }
@@ -201,7 +201,7 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
 }
 
 /// A CSV table of all blocks: finder, time, parent, and the times at which given shares of the
-/// peers had received the block.
+/// nodes had received the block.
 pub fn blocks_csv(observed: &Observed) -> String {
     let mut text =
         String::from("height,id,parent,finder,found_s,bytes,payments,on_main_chain,peers_reached");

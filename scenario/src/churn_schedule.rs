@@ -1,33 +1,33 @@
-//! The churn of one peer within a time span. Before and after the span, the peer is online.
+//! The churn of one node within a time span. Before and after the span, the node is online.
 
 use synod_machine::Time;
 use synod_sim::model::{ChurnEvent, ChurnProcess};
 
-/// The times at which a peer goes offline and returns, in ascending order.
+/// The times at which a node goes offline and returns, in ascending order.
 #[derive(Clone, Debug)]
 pub struct ChurnSchedule {
     process: ChurnProcess,
     from: Time,
     until: Time,
-    /// Whether the peer is online after the last returned event.
+    /// Whether the node is online after the last returned event.
     is_online: bool,
-    /// Whether the peer goes offline at `from`, and this event has not been returned yet.
+    /// Whether the node goes offline at `from`, and this event has not been returned yet.
     is_first_event_due: bool,
     is_over: bool,
 }
 
 impl ChurnSchedule {
-    /// Takes the events before `until` from `process`, which begins at `from`. A peer that is
+    /// Takes the events before `until` from `process`, which begins at `from`. A node that is
     /// offline at `until` returns then.
     pub const fn new(process: ChurnProcess, from: Time, until: Time) -> Self {
-        // At time 0, no event is needed, because `starts_online` already says that the peer is
+        // At time 0, no event is needed, because `starts_online` already says that the node is
         // offline.
         let is_first_event_due = !process.starts_online() && from.0 > 0;
         let is_online = process.starts_online() || is_first_event_due;
         Self { process, from, until, is_online, is_first_event_due, is_over: false }
     }
 
-    /// Whether the peer is online at the beginning of the run.
+    /// Whether the node is online at the beginning of the run.
     pub const fn starts_online(&self) -> bool {
         self.from.0 > 0 || self.process.starts_online()
     }

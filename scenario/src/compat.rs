@@ -251,7 +251,7 @@ pub(crate) mod real {
     use crate::Scenario;
     use crate::config::Founders;
 
-    /// The genesis of a scenario's real nodes. `nodes` has the names and keys of all peers, `users`
+    /// The genesis of a scenario's real nodes. `nodes` has the names and keys of all nodes, `users`
     /// the addresses of the eight wallets, and `hash_rate` the hashes per second of all miners.
     #[deprecated(note = "use `ChainConfig::genesis`")]
     #[doc(hidden)]

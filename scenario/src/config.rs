@@ -79,64 +79,66 @@ pub struct Scenario {
     /// The seed of all random choices, unless the command line sets another one.
     #[serde(default = "first_seed")]
     pub seed: u64,
-    /// The number of peers, from 1 to 1,000,000.
+    /// The number of nodes, from 1 to 1,000,000.
     pub peers: u32,
     /// Whether to encode and decode every message and record instead of only counting its size.
     /// Slower, with the same result.
     #[serde(default)]
     pub codec: bool,
-    /// Whether simulated peers and users sign with ed25519, as real ones always do. Otherwise a
-    /// keyed hash of the same size stands for a signature, which makes a run several times as fast.
+    /// Whether simulated nodes and users sign with ed25519, as real ones always do. Otherwise a
+    /// keyed hash of the same size replaces each signature, which makes a run several times as
+    /// fast.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub real_signatures: bool,
-    /// The depth at which a payment counts as confirmed. The default is Bitcoin's custom. If the
-    /// engine makes blocks final, a payment counts when it is final instead.
+    /// The depth in blocks at which a transaction counts as confirmed. The default is the custom in
+    /// Bitcoin. If the engine makes blocks final, a transaction counts when it is final instead.
     #[serde(default = "six_blocks")]
     pub confirmations: u64,
-    /// Peers that do not start at the beginning, but with a `start` or `heal` action.
+    /// Nodes that do not start at the beginning, but with a `start` or `heal` action.
     #[serde(default = "PeerSelection::no_peers")]
     pub absent: PeerSelection,
-    /// Peers that store headers only. They neither mine nor vote, and get no payments to submit.
+    /// Light clients: nodes that store headers only. They neither mine nor vote, and get no
+    /// transactions to submit.
     #[serde(default = "PeerSelection::no_peers", skip_serializing_if = "is_nobody")]
     pub light: PeerSelection,
-    /// The chain.
+    /// The blockchain: its consensus engine, blocks and genesis.
     #[serde(default)]
     pub chain: ChainConfig,
     /// The miners and their hash power.
     #[serde(default)]
     pub mining: MiningConfig,
-    /// The gossip protocol for blocks and payments.
+    /// The gossip protocol for blocks and transactions.
     #[serde(default)]
     pub gossip: GossipConfig,
-    /// The overlays. None by default, unless gossip needs a table.
+    /// The overlays. None by default, unless gossip needs a DHT.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overlays: Option<OverlaysConfig>,
     /// Searches in the overlays. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub searches: Option<SearchesConfig>,
-    /// The links between peers at the beginning.
+    /// The links between nodes at the beginning.
     pub topology: Topology,
     /// The delays, losses and bandwidths of links.
     pub links: Links,
-    /// The processor of each peer. By default, computing takes no time.
+    /// The processor of each node. By default, computing takes no time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processor: Option<Processor>,
-    /// Peers with a region, lines, links or processors of their own. None by default.
+    /// Nodes with a region, bandwidths, links or processors of their own. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub places: Vec<PlaceConfig>,
-    /// Limits of each replica.
+    /// The limits of each node's memory for blocks and transactions.
     #[serde(default)]
     pub limits: LimitsConfig,
-    /// Disks.
+    /// The disk of each node.
     #[serde(default)]
     pub disk: DiskConfig,
-    /// Churn: peers that leave and return. None by default.
+    /// Churn: nodes that leave and return. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub churn: Option<ChurnConfig>,
-    /// The payments. None by default.
+    /// The load: the transactions that clients submit. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load: Option<LoadConfig>,
-    /// Dishonest validators. None by default.
+    /// Byzantine validators. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adversaries: Vec<AdversaryConfig>,
     /// Faults and other actions at set times.
@@ -144,7 +146,7 @@ pub struct Scenario {
     pub actions: Vec<Action>,
     /// The conditions that end the run, whichever is met first.
     pub stop: StopConfig,
-    /// The conditions that must hold at the end, or the run has failed. Peers' invariants are
+    /// The conditions that must hold at the end, or the run has failed. Nodes' invariants are
     /// always checked at every step.
     #[serde(default = "agreement")]
     pub checks: BTreeSet<Check>,
@@ -194,7 +196,7 @@ impl Scenario {
         }
         let has_relay = self.chain.relay != Relay::Push || self.chain.block_bytes_min > 0;
         if let Some(table) = self.gossip.table().filter(|_| has_relay) {
-            let expected = "gossip over links, because a table pushes whole blocks and neither \
+            let expected = "gossip over links, because a DHT pushes whole blocks and neither \
                             `chain.relay` nor `chain.block-bytes-min` would have an effect";
             return Err(ScenarioError::field("gossip.kind", expected, format!("one over {table}")));
         }
@@ -205,7 +207,7 @@ impl Scenario {
         if self.chain.enabled && self.limits.bodies < 2 {
             return Err(ScenarioError::field("limits.bodies", "at least 2", self.limits.bodies));
         }
-        // Groups of peers are drawn with a seed, but whether that succeeds does not depend on the
+        // Groups of nodes are drawn with a seed, but whether that succeeds does not depend on the
         // seed.
         self.draw_peers(self.seed).map(|_| ())
     }
@@ -285,7 +287,7 @@ impl Scenario {
     }
 
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
-    /// peers. Stakes in a file count as equal until they are [read](Self::read_stakes).
+    /// nodes. Stakes in a file count as equal until they are [read](Self::read_stakes).
     pub fn chain(&self) -> Result<std::sync::Arc<Chain>, ScenarioError> {
         self.draw_chain(self.seed)
     }
@@ -324,8 +326,8 @@ impl Scenario {
         if let Some(clients) =
             load.clients.as_ref().filter(|clients| clients.retry <= self.disk.sync.duration())
         {
-            let expected = "longer than disk.sync, because a client would otherwise pay again \
-                            before it gets an answer";
+            let expected = "longer than disk.sync, because a client would otherwise send another \
+                            transaction before it gets an answer";
             return Err(ScenarioError::field(
                 "load.clients.retry",
                 expected,
@@ -339,7 +341,7 @@ impl Scenario {
         if is_mined && !light.is_empty() && power.iter().all(|power| *power == 0) {
             return Err(ScenarioError::field(
                 "light",
-                "peers other than the miners",
+                "nodes other than the miners",
                 "all of them",
             ));
         }
@@ -368,11 +370,11 @@ impl Scenario {
         let Some(first) = light.first() else { return Ok(light) };
         let validators = chain.genesis().engine.validators().len();
         if chain.about().makers() == Makers::Stakers {
-            let expected = "no peers, because a header of this engine proves nothing by itself";
+            let expected = "no nodes, because a header of this engine proves nothing by itself";
             return Err(ScenarioError::field("light", expected, light.len()));
         }
         if (first.0 as usize) < validators {
-            let expected = format!("peers from {validators} on, because the first are validators");
+            let expected = format!("nodes from {validators} on, because the first are validators");
             return Err(ScenarioError::field("light", expected, first.0));
         }
         Ok(light)
@@ -453,8 +455,8 @@ const fn first_seed() -> u64 {
     1
 }
 
-/// The number of confirmations after which Bitcoin Core's wallet shows a payment as confirmed.
-/// Nakamoto 2008, section 11, has the probability that such a payment is reverted.
+/// The number of confirmations after which Bitcoin Core's wallet shows a transaction as confirmed.
+/// Nakamoto 2008, section 11, has the probability that such a transaction is reverted.
 const fn six_blocks() -> u64 {
     6
 }

@@ -169,7 +169,10 @@ impl DirectReplica {
 
     pub(crate) fn submit(&mut self, now: Time, tx: &Tx) {
         self.step(now, Input::Command(Command::Submit { ticket: 0, tx: tx.clone() }));
-        assert!(self.replica().mempool().contains(&tx.id()), "the mempool must accept the payment");
+        assert!(
+            self.replica().mempool().contains(&tx.id()),
+            "the mempool must accept the transaction"
+        );
     }
 
     /// Mines a block on the replica's tip.
@@ -190,8 +193,8 @@ impl DirectReplica {
         );
     }
 
-    /// Whether a payment is on the replica's chain. At least one output of the payment must be
-    /// unspent.
+    /// Whether a transaction is on the replica's chain. At least one output of the transaction must
+    /// be unspent.
     pub(crate) fn has_confirmed(&self, tx: &Tx) -> bool {
         let state = self.replica().state();
         tx.created_outputs().any(|(name, _)| state.coin(&name).is_some())

@@ -1,8 +1,8 @@
 //! The energy of a network: mining, processor time and traffic.
 //!
 //! What mining consumes follows from the reward and the price of electricity, and not from the
-//! number of peers or payments. The hash rate is therefore an assumption of the model, whatever a
-//! simulated or local network hashes. The power of idle computers is left out.
+//! number of nodes or transactions. The hash rate is therefore an assumption of the model, whatever
+//! a simulated or local network hashes. The power of idle computers is left out.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,9 +25,9 @@ pub struct EnergyModel {
 pub struct Usage {
     /// The seconds for which it was mined; 0 without proof of work.
     pub mining_seconds: f64,
-    /// The processor time of all peers, in seconds.
+    /// The processor time of all nodes, in seconds.
     pub cpu_seconds: f64,
-    /// The bytes that all peers have sent.
+    /// The bytes that all nodes have sent.
     pub bytes: f64,
 }
 
@@ -68,7 +68,7 @@ impl EnergyModel {
                 self.hash_rate,
                 default.hash_rate,
                 format!(
-                    "miners compute {exahashes} EH/s, whatever the number of peers and payments"
+                    "miners compute {exahashes} EH/s, whatever the number of nodes and transactions"
                 ),
                 "Bitcoin at the end of 2023",
             ),

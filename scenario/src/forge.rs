@@ -1,6 +1,6 @@
-//! Forgeries: blocks and payments that violate exactly one consensus rule each. This module also
-//! makes valid payments of coins that the next block may spend, such as mining rewards that have
-//! just matured.
+//! Forgeries: blocks and transactions that violate exactly one consensus rule each. This module
+//! also makes valid transactions from UTXOs that the next block may spend, such as mining rewards
+//! that have just matured.
 //!
 //! A simulated chain accepts declared seals instead of proofs of work. A forged block therefore
 //! costs nothing, and a replica must refuse it for the violated rule. On chains of other engines,
@@ -24,7 +24,7 @@ pub(crate) use self::flood::flood;
 pub(crate) use self::neighbour::{CheapBranch, repeated_greeting};
 use crate::oracle::headers::{HeaderSummary, median};
 
-/// The sender of forgeries. No simulated peer has this number.
+/// The sender of forgeries. No simulated node has this number.
 pub const STRANGER: PeerId = PeerId(u32::MAX - 1);
 
 /// The rule that a forgery violates.
@@ -35,9 +35,9 @@ pub const STRANGER: PeerId = PeerId(u32::MAX - 1);
 pub enum Forgery {
     /// The coinbase claims one unit more than the subsidy and the fees.
     Claim,
-    /// Two payments of the block spend the same coin.
+    /// Two transactions of the block spend the same UTXO.
     DoubleSpend,
-    /// A payment spends a mining reward one block before it matures.
+    /// A transaction spends a mining reward one block before it matures.
     Early,
     /// The block has the easiest possible target.
     Easy,
@@ -51,29 +51,29 @@ pub enum Forgery {
     /// A neighbour claims the heaviest chain, and sends headers of a branch that starts at the
     /// genesis and has little work. Only on long chains of work.
     Headers,
-    /// A payment's outputs exceed its inputs by one unit.
+    /// A transaction's outputs exceed its inputs by one unit.
     Overspend,
     /// The block exceeds the maximum size.
     Oversize,
     /// The block's time equals the median time of the last blocks, but must be later.
     Past,
-    /// A payment spends a coin that does not exist.
+    /// A transaction spends a UTXO that does not exist.
     Phantom,
     /// The Merkle root does not match the block's contents.
     Root,
     /// The proof of work is invalid. On a chain of stake, a flood of blocks by signers without
     /// stake; on a chain of validators, a flood of blocks without a quorum.
     Seal,
-    /// A payment spends another owner's coin, with the key and the signature of the thief.
+    /// A transaction spends another owner's UTXO, with the key and the signature of the thief.
     Stranger,
-    /// A payment has two inputs that spend the same coin. On a chain of stake, a flood of blocks by
-    /// the signer of the tip for the same win.
+    /// A transaction has two inputs that spend the same UTXO. On a chain of stake, a flood of
+    /// blocks by the signer of the tip for the same win.
     Twice,
-    /// A payment has the key of the coin's owner, but the signature of another key.
+    /// A transaction has the key of the UTXO's owner, but the signature of another key.
     Unsigned,
 }
 
-/// The forged blocks and payments, in alphabetical order.
+/// The forged blocks and transactions, in alphabetical order.
 pub const FORGERIES: [Forgery; 15] = [
     Forgery::Claim,
     Forgery::DoubleSpend,
@@ -95,13 +95,13 @@ pub const FORGERIES: [Forgery; 15] = [
 /// A forged block.
 pub(crate) struct Forged {
     pub(crate) block: Block,
-    /// The payment that violates the rule, if the rule is about single payments. The block contains
-    /// this payment; it is also sent without the block.
+    /// The transaction that violates the rule, if the rule is about single transactions. The block
+    /// contains this transaction; it is also sent without the block.
     pub(crate) payment: Option<Tx>,
 }
 
 /// Forges a block on a replica's tip. Returns `None` if the chain has no proof of work or no
-/// suitable coin.
+/// suitable UTXO.
 pub(crate) fn forge(
     replica: &Replica,
     keys: &[SecretKey],
@@ -186,8 +186,8 @@ pub(crate) fn forge(
     Some(Forged { block: draft.block(), payment })
 }
 
-/// Payments of the mining rewards that the replica's next block may spend, each to its owner. At
-/// most `max`.
+/// Transactions of the mining rewards that the replica's next block may spend, each to its owner.
+/// At most `max`.
 pub(crate) fn spend_rewards(replica: &Replica, keys: &[SecretKey], max: usize) -> Vec<Tx> {
     let draft = BlockDraft::new(replica, keys, Time::ZERO, 0);
     let next = replica.state().height().next();
@@ -199,13 +199,13 @@ pub(crate) fn spend_rewards(replica: &Replica, keys: &[SecretKey], max: usize) -
         .collect()
 }
 
-/// A payment of a random coin that the replica's next block may spend and that no payment in its
-/// mempool spends.
+/// A transaction that spends a random UTXO that the replica's next block may spend and that no
+/// transaction in its mempool spends.
 pub(crate) fn spend_confirmed(replica: &Replica, keys: &[SecretKey], draw: u64) -> Option<Tx> {
     spend_twice(replica, keys, draw).map(|(payment, _)| payment)
 }
 
-/// Like [`spend_confirmed`], and a second payment that spends the same coin.
+/// Like [`spend_confirmed`], and a second transaction that spends the same UTXO.
 pub(crate) fn spend_twice(replica: &Replica, keys: &[SecretKey], draw: u64) -> Option<(Tx, Tx)> {
     let draft = BlockDraft::new(replica, keys, Time::ZERO, draw);
     let rules = replica.chain().rules();
@@ -232,11 +232,11 @@ struct BlockDraft<'a> {
     /// Whether the seal is a proof of work, which is invalid because its nonce is random.
     /// Otherwise, the seal is declared.
     has_proof_of_work: bool,
-    /// A random number that selects the coins and makes the block unique.
+    /// A random number that selects the UTXOs and makes the block unique.
     draw: u64,
 }
 
-/// A coin with the key that can spend it.
+/// A UTXO with the key that can spend it.
 struct OwnCoin<'a> {
     outpoint: OutPoint,
     coin: Coin,
@@ -262,8 +262,8 @@ impl<'a> BlockDraft<'a> {
         }
     }
 
-    /// The unspent coins that belong to one of the keys and that no payment in the mempool spends,
-    /// starting at a random one.
+    /// The unspent UTXOs that belong to one of the keys and that no transaction in the mempool
+    /// spends, starting at a random one.
     fn coins(&self, is_suitable: impl Fn(&Coin) -> bool) -> impl Iterator<Item = OwnCoin<'a>> {
         let pool = self.replica.mempool();
         let owners: Vec<(Address, &SecretKey)> =
@@ -284,27 +284,27 @@ impl<'a> BlockDraft<'a> {
         coins.into_iter()
     }
 
-    /// A suitable coin that the next block may spend. If there is none, a suitable coin that it may
+    /// A suitable UTXO that the next block may spend. If there is none, a suitable UTXO that it may
     /// not spend yet.
     fn coin(&self, is_suitable: impl Fn(&Coin) -> bool) -> Option<OwnCoin<'a>> {
         let next = self.replica.state().height().next();
         let rules = self.replica.chain().rules();
         let mut all = self.coins(|coin| is_suitable(coin) && coin.output.amount > Amount(FEES_MAX));
         let first = all.next()?;
-        // Spending an immature coin violates a rule of its own, so use one only if all suitable
-        // coins are immature.
+        // Spending an immature UTXO violates a rule of its own, so use one only if all suitable
+        // UTXOs are immature.
         Some(all.find(|own| own.coin.spendable_from(rules) <= next).unwrap_or(first))
     }
 
-    /// A valid payment of a coin back to its owner.
+    /// A valid transaction that sends a UTXO back to its owner.
     fn pay(&self, outpoint: OutPoint, coin: Coin, owner: &SecretKey, fee: u64) -> Option<Tx> {
         let builder =
             PaymentBuilder::new(self.replica.chain().rules().chain).spend(outpoint, coin, owner);
         builder.fee(Amount(fee)).build(owner.address()).ok()
     }
 
-    /// A payment of `coins`, signed by `signer`. Each coin comes with the key whose public part the
-    /// input contains.
+    /// A transaction of `coins`, signed by `signer`. Each UTXO comes with the key whose public part
+    /// the input contains.
     fn sign(&self, coins: Vec<(OutPoint, &SecretKey)>, output: Output, signer: &SecretKey) -> Tx {
         let chain = self.replica.chain().rules().chain;
         let unsigned = |(coin, key): (OutPoint, &SecretKey)| TxInput {
@@ -348,9 +348,9 @@ impl<'a> BlockDraft<'a> {
     }
 }
 
-/// The fee of a forged payment, high enough for the mempools of all scenarios.
+/// The fee of a forged transaction, high enough for the mempools of all scenarios.
 const FEE: u64 = 1_000;
-/// Only coins of more than this amount are spent, so that they cover the fees.
+/// Only UTXOs of more than this amount are spent, so that they cover the fees.
 const FEES_MAX: u64 = 4 * FEE;
 /// A header's time may be ahead of the clock by this many block times, or by [`FUTURE_MIN`] if that
 /// is longer. See `PowRule::future_max`.

@@ -1,7 +1,7 @@
-//! Scenarios: simulated networks of complete peers, with their load, faults, measurements and
+//! Scenarios: simulated networks of complete nodes, with their load, faults, measurements and
 //! correctness checks.
 //!
-//! This crate connects the simulator (`sim`), which is independent of any protocol, with the peers
+//! This crate connects the simulator (`sim`), which is independent of any protocol, with the nodes
 //! (`peer`), which are independent of the simulator.
 
 mod arrival_schedule;

@@ -15,12 +15,12 @@ use synod_consensus::pow::work;
 use synod_ledger::CompactTarget;
 use synod_machine::{PeerId, Rng};
 
-/// The mining race of all peers.
+/// The mining race of all nodes.
 #[derive(Debug)]
 pub(crate) struct Race {
-    /// The cumulative hash power: for each peer the sum up to and including its own.
+    /// The cumulative hash power: for each node the sum up to and including its own.
     cumulative: Vec<u64>,
-    /// The blocks per second of all peers at the genesis's target.
+    /// The blocks per second of all nodes at the genesis's target.
     rate: f64,
     /// The work of the genesis's target.
     first_work: f64,
@@ -58,7 +58,7 @@ impl Race {
         }
     }
 
-    /// Whether any peer mines.
+    /// Whether any node mines.
     pub(crate) fn has_miners(&self) -> bool {
         self.total() > 0 && self.rate > 0.0
     }

@@ -1,4 +1,4 @@
-//! Observations of a whole network: who found each block, when it reached the peers, forks and
+//! Observations of a whole network: who found each block, when it reached the nodes, forks and
 //! reorganisations.
 
 mod finality;
@@ -28,30 +28,30 @@ pub struct Found {
     pub height: Height,
     /// When it was found.
     pub at: Time,
-    /// The peer that found it.
+    /// The node that found it.
     pub by: PeerId,
     /// Its encoded length in bytes, or its weighed length in a run with bundles.
     pub bytes: usize,
     /// The number of transactions in it.
     pub payments: usize,
-    /// The number of peers that have, or once had, the block on their chain.
+    /// The number of nodes that have, or once had, the block on their chain.
     pub reached: u32,
-    /// The sum of the delays from finding the block until a peer had it, over all peers that have
-    /// had it. Once all peers have had it, this sum divided by their number is the integral over
-    /// time of the share of peers without it.
+    /// The sum of the delays from finding the block until a node had it, over all nodes that have
+    /// had it. Once all nodes have had it, this sum divided by their number is the integral over
+    /// time of the share of nodes without it.
     pub waited: Duration,
-    /// When 50, 90, 99 and 100 per cent of the peers had the block; `None` if that many never did.
+    /// When 50, 90, 99 and 100 per cent of the nodes had the block; `None` if that many never did.
     pub reached_at: [Option<Time>; 4],
-    /// A bitmap of the peers that have had it.
+    /// A bitmap of the nodes that have had it.
     has_block: Vec<u64>,
-    /// When each peer first had it, or [`Time::MAX`]. Empty unless arrivals are kept.
+    /// When each node first had it, or [`Time::MAX`]. Empty unless arrivals are kept.
     arrivals: Vec<Time>,
     /// The time in its header. With pBFT, this is when it was proposed.
     pub(crate) stamp: Time,
 }
 
 impl Found {
-    /// When a peer first had the block on its chain. `None` if it never had, or without
+    /// When a node first had the block on its chain. `None` if it never had, or without
     /// [`Trial::keep_arrivals`](crate::Trial::keep_arrivals).
     pub fn arrival(&self, peer: PeerId) -> Option<Time> {
         self.arrivals.get(peer.0 as usize).copied().filter(|at| *at != Time::MAX)
@@ -65,10 +65,10 @@ pub const REACHES: [u64; 4] = [50, 90, 99, 100];
 #[derive(Debug)]
 pub struct Observed {
     peers: u32,
-    /// The number of full peers. Only they are observed.
+    /// The number of full nodes. Only they are observed.
     full: u32,
     pub(crate) keeps_arrivals: bool,
-    /// The staker or validator that has each address. The first peer that has a block on its chain
+    /// The staker or validator that has each address. The first node that has a block on its chain
     /// need not be its maker.
     makers: HashMap<Address, PeerId>,
     pub(crate) finality: Finality,
@@ -76,35 +76,35 @@ pub struct Observed {
     found: Vec<Found>,
     /// The index of each block in `found`.
     index: HashMap<BlockId, usize>,
-    /// Each peer's tip as an index into `found`; `None` while the peer is offline.
+    /// Each node's tip as an index into `found`; `None` while the node is offline.
     tips: Vec<Option<u32>>,
-    /// The indices of the blocks that reached half of the peers since the last call of
+    /// The indices of the blocks that reached half of the nodes since the last call of
     /// [`Self::take_committed`].
     reached_half: Vec<usize>,
-    /// For each block in `found`, the number of peers that have it as their tip.
+    /// For each block in `found`, the number of nodes that have it as their tip.
     on_tip: Vec<u32>,
-    /// The number of online peers.
+    /// The number of online nodes.
     online: u32,
     /// The index of the highest block in `found`.
     highest: usize,
-    /// The delays from finding a block to receiving it, in microseconds, over all blocks and peers.
+    /// The delays from finding a block to receiving it, in microseconds, over all blocks and nodes.
     pub delays: Histogram<u64>,
     /// The number of reorganisations by depth in blocks.
     pub reorganisations: BTreeMap<u64, u64>,
-    /// The number of double spends that peers reported.
+    /// The number of double spends that nodes reported.
     pub conflicts: u64,
-    /// The number of reports of slashable offences; every peer reports each offence.
+    /// The number of reports of slashable offences; every node reports each offence.
     pub offences: u64,
     /// The number of reports of equivocation by validator.
     pub caught: BTreeMap<ValidatorId, u64>,
     /// The highest view that a validator started.
     pub view: View,
-    /// Blocks on which the validators decided, but which a peer could not apply: the peer, the
+    /// Blocks on which the validators decided, but which a node could not apply: the node, the
     /// height and the reason.
     pub stuck: Vec<(PeerId, Height, Reject)>,
-    /// Validators that entered a view as they must not: the peer and the reason.
+    /// Validators that entered a view as they must not: the node and the reason.
     pub wrong_views: Vec<(PeerId, String)>,
-    /// Forged branches with too little work. No peer may store their headers.
+    /// Forged branches with too little work. No node may store their headers.
     pub cheap_branches: Vec<CheapBranch>,
 }
 
@@ -166,12 +166,12 @@ impl Observed {
         self.found[self.highest].height.0
     }
 
-    /// Whether all online peers have the same tip.
+    /// Whether all online nodes have the same tip.
     pub fn is_agreed(&self) -> bool {
         self.online > 0 && self.on_tip.contains(&self.online)
     }
 
-    /// Whether fewer than half of the full peers are online.
+    /// Whether fewer than half of the full nodes are online.
     pub(crate) const fn has_lost_half(&self) -> bool {
         2 * self.online < self.full
     }
@@ -184,7 +184,7 @@ impl Observed {
         &self.found[best]
     }
 
-    /// The peers whose latest report is this tip.
+    /// The nodes whose latest report is this tip.
     pub(crate) fn peers_at(&self, tip: BlockId) -> impl Iterator<Item = PeerId> {
         let is_at = move |index: u32| self.found[index as usize].id == tip;
         (0..self.peers).map(PeerId).filter(move |it| self.tips[it.0 as usize].is_some_and(is_at))
@@ -200,7 +200,7 @@ impl Observed {
         chain
     }
 
-    /// Records that a peer came online. Its tip is assumed to be the genesis until the peer reports
+    /// Records that a node came online. Its tip is assumed to be the genesis until the node reports
     /// another one.
     pub(crate) fn started(&mut self, peer: PeerId) {
         let tip = &mut self.tips[peer.0 as usize];
@@ -218,7 +218,7 @@ impl Observed {
         }
     }
 
-    /// Records that a peer has a new tip, after disconnecting `depth` blocks.
+    /// Records that a node has a new tip, after disconnecting `depth` blocks.
     pub(crate) fn tip(
         &mut self,
         now: Time,
@@ -248,7 +248,7 @@ impl Observed {
     }
 
     /// Adds a block and its unknown ancestors. The finder is the staker that signed the block, or
-    /// the validator that it rewards. Otherwise, it is the first peer that has the block.
+    /// the validator that it rewards. Otherwise, it is the first node that has the block.
     fn add(&mut self, now: Time, peer: PeerId, replica: &Replica, tip: BlockId) -> usize {
         let header = replica.tree().get(&tip).expect("a tip is in the tree").header();
         let parent = header.parent;
@@ -283,7 +283,7 @@ impl Observed {
         self.found.len() - 1
     }
 
-    /// Records that a peer has a block and all its ancestors.
+    /// Records that a node has a block and all its ancestors.
     fn mark(&mut self, now: Time, peer: PeerId, mut index: usize) {
         let word = peer.0 as usize / 64;
         let bit = 1 << (peer.0 % 64);
@@ -316,8 +316,9 @@ impl Observed {
         }
     }
 
-    /// The blocks whose payments were committed since the last call: those that are `generations`
-    /// below a block that reached half of the peers, or else those that half of them have as final.
+    /// The blocks whose transactions were committed since the last call: those that are
+    /// `generations` below a block that reached half of the nodes, or else those that half of them
+    /// have as final.
     pub(crate) fn take_committed(&mut self, generations: Option<usize>) -> Vec<BlockId> {
         let reached_half = std::mem::take(&mut self.reached_half);
         let Some(generations) = generations else { return self.finality.take_committed() };

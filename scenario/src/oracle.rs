@@ -1,10 +1,10 @@
-//! Oracles: they check the properties that a network of peers must have. They observe the peers'
-//! chains, coins, mempools, disks and events from outside, and never ask the code under test
+//! Oracles: they check the properties that a network must have. They observe the nodes'
+//! chains, UTXOs, mempools, disks and events from outside, and never ask the code under test
 //! whether it is correct.
 //!
 //! [`Oracles`] checks a simulation at intervals and once at its end. It has a reference ledger
-//! of its own, with which it validates every block that a peer accepts, and compares the results.
-//! Coins are unspent outputs.
+//! of its own, with which it validates every block that a node accepts, and compares the results.
+//! The code calls a UTXO a coin.
 
 mod chains;
 mod coins;
@@ -47,33 +47,33 @@ use crate::{ScenarioPlan, Trial};
 /// The oracles, by the property that each of them checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Oracle {
-    /// At most one block per height is final, and every peer can append it to its chain. They
+    /// At most one block per height is final, and every node can append it to its chain. They
     /// recognise each other, keep the proposals that they voted for, and start no view by what one
     /// of them said before it lost its disk. An added engine's own oracle has this name, too.
     Agreement,
-    /// No honest peer is accused of a fault that only dishonest peers commit.
+    /// No honest node is accused of a fault that only Byzantine nodes commit.
     Blame,
-    /// A peer accepts exactly the blocks with valid content: coins are spent once, by their owners,
+    /// A node accepts exactly the blocks with valid content: UTXOs are spent once, by their owners,
     /// and only when they are mature.
     Block,
-    /// A peer's coins are the result of the blocks of its chain.
+    /// A node's UTXOs are the result of the blocks of its chain.
     Coins,
-    /// After a crash, a peer has the tip that was on its disk, or a heavier one.
+    /// After a crash, a node has the tip that was on its disk, or a heavier one.
     Durability,
     /// A block issues exactly the scheduled subsidy, and pays its producer exactly the fees.
     Emission,
-    /// A payment with enough confirmations is not lost, even if a heavier branch replaces its
+    /// A transaction with enough confirmations is not lost, even if a heavier branch replaces its
     /// block.
     Finality,
-    /// A peer's tip is the end of the heaviest chain whose blocks it has, and the first of equally
+    /// A node's tip is the end of the heaviest chain whose blocks it has, and the first of equally
     /// heavy ones.
     ForkChoice,
     /// A block's header has the height, target, time and seal that its ancestors require.
     Header,
     /// Without faults, blocks have the configured interval.
     Pace,
-    /// A peer keeps a payment that it acknowledged until the payment is confirmed or conflicts with
-    /// a confirmed one. A search ends once, and names only peers that have the item.
+    /// A node keeps a transaction that it acknowledged until the transaction is confirmed or
+    /// conflicts with a confirmed one. A search ends once, and names only nodes that have the item.
     Promise,
     /// A stake is not slashed if its owner was always honest, even if it lost the record of what it
     /// signed.
@@ -83,11 +83,11 @@ pub enum Oracle {
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// A peer's assertion failed, or other code panicked.
+    /// A node's assertion failed, or other code panicked.
     Broken(String),
-    /// Peers did not agree after all faults had ended.
+    /// Nodes did not agree after all faults had ended.
     Diverged(String),
-    /// The chain did not grow after all faults had ended, or a peer did not catch up.
+    /// The chain did not grow after all faults had ended, or a node did not catch up.
     NoProgress(String),
     /// A queue, log or store exceeded its limit.
     OverBounds(String),
@@ -182,39 +182,39 @@ impl fmt::Display for Verdict {
 pub struct Oracles {
     plan: Arc<ScenarioPlan>,
     model: Model,
-    /// Observations by peer.
+    /// Observations by node.
     peers: Vec<PeerHistory>,
     /// The total work of chains, by their last block.
     total_work: IdMap<BlockId, Wide>,
-    /// Blocks that were deep enough in some peer's chain for their payments to count as confirmed,
-    /// as indices in `model`.
+    /// Blocks that were deep enough in some node's chain for their transactions to count as
+    /// confirmed, as indices in `model`.
     confirmed: BTreeSet<usize>,
-    /// The last state whose coins were compared with those of `model`, with its block's index.
+    /// The last state whose UTXOs were compared with those of `model`, with its block's index.
     checked_state: Option<(usize, State)>,
     /// What the current check looks at.
     scope: Scope,
-    /// The number of acknowledged payments at the last check.
+    /// The number of acknowledged transactions at the last check.
     payment_count: usize,
     /// The time of the last check.
     last_check: Time,
-    /// The key of each peer. Nobody else has stake.
+    /// The key of each node. Nobody else has stake.
     signers: Vec<PublicKey>,
 }
 
-/// Observations of a peer.
+/// Observations of a node.
 #[derive(Default)]
 struct PeerHistory {
-    /// The number of blocks in the peer's tree at the last check.
+    /// The number of blocks in the node's tree at the last check.
     block_count: usize,
     /// Blocks whose content has been checked.
     checked_blocks: IdSet<BlockId>,
     /// Headers whose certificates have been checked.
     checked_certificates: IdSet<BlockId>,
-    /// The tip at the last check of the coins, as an index in the model.
+    /// The tip at the last check of the UTXOs, as an index in the model.
     coins_checked_at: usize,
-    /// The last tip that was on the peer's disk, and the total work of its chain.
+    /// The last tip that was on the node's disk, and the total work of its chain.
     tip: Option<(BlockId, Wide)>,
-    /// The time at which the peer's disk was last wiped.
+    /// The time at which the node's disk was last wiped.
     wiped: Option<Time>,
 }
 
@@ -263,7 +263,7 @@ impl Oracles {
 
     fn check_within(&mut self, world: &World<Trial>, scope: Scope) -> CheckResult {
         self.scope = scope;
-        // Actions that name the leader have their peers once they were due.
+        // Actions that name the leader have their nodes once they were due.
         self.plan = Arc::clone(&world.experiment().plan);
         let now = world.net().now();
         self.note_wipes(now);
@@ -295,18 +295,18 @@ impl Oracles {
         Ok(())
     }
 
-    /// Checks the properties that must hold at the end, after all faults have ended and peers had
+    /// Checks the properties that must hold at the end, after all faults have ended and nodes had
     /// time to recover.
     pub fn check_final(&mut self, world: &World<Trial>) -> CheckResult {
         let net = world.net();
         let mut tips: BTreeMap<BlockId, Vec<u32>> = BTreeMap::new();
         for peer in net.peers().filter(|peer| !self.is_faulty(*peer)) {
             let Some(host) = net.protocol(peer) else {
-                return Err(Verdict::NoProgress(format!("peer {} is down", peer.0)));
+                return Err(Verdict::NoProgress(format!("node {} is down", peer.0)));
             };
             if !host.chain_node().is_settled() {
                 return Err(Verdict::NoProgress(format!(
-                    "peer {} has unfinished work at the end",
+                    "node {} has unfinished work at the end",
                     peer.0
                 )));
             }
@@ -334,13 +334,13 @@ impl Oracles {
         Ok(())
     }
 
-    /// Whether a peer is a validator that is faulty during the whole run. Such a peer may lose
-    /// payments, and need not agree with the others.
+    /// Whether a node is a validator that is faulty during the whole run. Such a node may lose
+    /// transactions, and need not agree with the others.
     fn is_faulty(&self, peer: PeerId) -> bool {
         self.plan.adversaries.contains_key(&peer)
     }
 
-    /// Resets the history of each peer whose disk was wiped since the last check.
+    /// Resets the history of each node whose disk was wiped since the last check.
     fn note_wipes(&mut self, now: Time) {
         for action in &self.plan.actions {
             let at = Time(action.at().nanos());
@@ -356,12 +356,12 @@ impl Oracles {
         }
     }
 
-    /// Whether the peer's disk has been wiped at the time `start` or later.
+    /// Whether the node's disk has been wiped at the time `start` or later.
     fn was_wiped_since(&self, peer: PeerId, start: Time) -> bool {
         self.peers[peer.0 as usize].wiped.is_some_and(|wiped| wiped >= start)
     }
 
-    /// Checks that peers can append the blocks that validators agreed on, and that there is no
+    /// Checks that nodes can append the blocks that validators agreed on, and that there is no
     /// evidence against honest validators. A validator whose disk was wiped does not count as
     /// honest: it may contradict votes that it forgot.
     fn check_validators(&self, world: &World<Trial>) -> CheckResult {
@@ -374,7 +374,7 @@ impl Oracles {
             observed.stuck.iter().find(|(peer, ..)| !self.is_faulty(*peer))
         {
             let reason = format!(
-                "peer {} cannot connect the block that was agreed on at height {height}: {reason}",
+                "node {} cannot connect the block that was agreed on at height {height}: {reason}",
                 peer.0
             );
             return Err(Verdict::Unsafe(Oracle::Agreement, reason));
@@ -382,11 +382,11 @@ impl Oracles {
         if let Some((peer, reason)) =
             observed.wrong_views.iter().find(|(peer, _)| !self.is_faulty(*peer))
         {
-            return Err(Verdict::Unsafe(Oracle::Agreement, format!("peer {}: {reason}", peer.0)));
+            return Err(Verdict::Unsafe(Oracle::Agreement, format!("node {}: {reason}", peer.0)));
         }
         let is_honest =
             |peer: PeerId| self.peers[peer.0 as usize].wiped.is_none() && !self.is_faulty(peer);
-        // A validator has the same number as its peer.
+        // A validator has the same number as its node.
         match observed
             .caught
             .keys()
@@ -394,14 +394,14 @@ impl Oracles {
             .find(|peer| is_honest(*peer))
         {
             Some(peer) => {
-                let reason = format!("evidence against peer {}, which is honest", peer.0);
+                let reason = format!("evidence against node {}, which is honest", peer.0);
                 Err(Verdict::Unsafe(Oracle::Blame, reason))
             }
             None => Ok(()),
         }
     }
 
-    /// Checks that only dishonest owners lose their stakes. An owner whose disk was wiped counts as
+    /// Checks that only Byzantine owners lose their stakes. An owner whose disk was wiped counts as
     /// honest, unless a clock was wrong by more than half of the time for which the owner is silent
     /// then. A correction of the clock shortens the silence, and the owner may have signed seconds
     /// and heights that the others reach only later. The same holds if half of all disks were
@@ -426,7 +426,7 @@ impl Oracles {
             let is_owner = |peer: &PeerId| self.signers[peer.0 as usize].address().0 == owner;
             if let Some(peer) = world.net().peers().filter(is_honest).find(is_owner) {
                 let reason =
-                    format!("peer {}, which is honest, loses its stake at height {height}", peer.0);
+                    format!("node {}, which is honest, loses its stake at height {height}", peer.0);
                 return Err(Verdict::Unsafe(Oracle::Stake, reason));
             }
         }
@@ -436,14 +436,14 @@ impl Oracles {
     fn check_limits(&self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
         let pool = host.replica().mempool();
         let limits = &self.plan.limits.mempool;
-        // Pinned payments may exceed the limits.
+        // Pinned transactions may exceed the limits.
         let mut unpinned: Vec<TxId> = Vec::new();
         if pool.len() > limits.payments_max || pool.bytes() > limits.bytes_max {
             unpinned.extend(pool.ids().filter(|id| !pool.is_pinned(id)));
         }
         if unpinned.len() > limits.payments_max {
             return Err(Verdict::OverBounds(format!(
-                "peer {} has {} payments in its mempool",
+                "node {} has {} transactions in its mempool",
                 peer.0,
                 unpinned.len()
             )));
@@ -452,7 +452,7 @@ impl Oracles {
             unpinned.iter().filter_map(|id| pool.get(id)).map(synod_ledger::Tx::len).sum();
         if bytes > limits.bytes_max {
             return Err(Verdict::OverBounds(format!(
-                "peer {} has {bytes} bytes of payments in its mempool",
+                "node {} has {bytes} bytes of transactions in its mempool",
                 peer.0
             )));
         }
@@ -461,14 +461,14 @@ impl Oracles {
                 > agreement.high_watermark().0 - agreement.low_watermark().0
         {
             let reason =
-                format!("peer {} has {} heights in its log", peer.0, agreement.log_size().0);
+                format!("node {} has {} heights in its log", peer.0, agreement.log_size().0);
             return Err(Verdict::OverBounds(reason));
         }
         if self.scope == Scope::Recent {
             return Ok(()); // Counting the records takes as long as reading them all.
         }
-        // Each payment that was submitted to the peer has one record, also if the peer crashed
-        // before it answered. The limit is not exact: it counts the payments of all peers.
+        // Each transaction that was submitted to the node has one record, also if the node crashed
+        // before it answered. The limit is not exact: it counts the transactions of all nodes.
         let trial = world.experiment();
         let payments =
             trial.acknowledged().len() + trial.unanswered_count() + self.model.payment_count();
@@ -487,7 +487,7 @@ impl Oracles {
         // Vertices are deleted only after a commit.
         if records > records_max && run::tolerance::has_enough_leaders_after_healing(&self.plan) {
             let reason = format!(
-                "peer {} stores {records} records, at most {records_max} are allowed",
+                "node {} stores {records} records, at most {records_max} are allowed",
                 peer.0
             );
             return Err(Verdict::OverBounds(reason));
@@ -508,13 +508,13 @@ const RECORDS_PER_HEIGHT: usize = 6;
 const RECORDS_OF_VIEW: usize = 4;
 /// The record of a staker: the last header that it signed.
 const RECORDS_OF_STAKE: usize = 1;
-/// The maximum number of scheduled events per peer: one or two timers for each of its parts, and
+/// The maximum number of scheduled events per node: one or two timers for each of its parts, and
 /// one event for each of its links.
 const SCHEDULED_PER_PEER: usize = 64;
 /// The maximum number of events that the simulation itself has scheduled.
 const SCHEDULED_MORE: usize = 256;
 
-/// Checks that honest peers are not accused of faults. Messages may be rejected for other reasons,
+/// Checks that honest nodes are not accused of faults. Messages may be rejected for other reasons,
 /// such as bad timing.
 fn check_rejects(world: &World<Trial>) -> CheckResult {
     let trial = world.experiment();
@@ -528,7 +528,7 @@ fn check_rejects(world: &World<Trial>) -> CheckResult {
     match faults
         .map(|((sender, reason), count)| {
             format!(
-                "honest peers rejected {count} messages of peer {}, which is honest: {reason}",
+                "honest nodes rejected {count} messages of node {}, which is honest: {reason}",
                 sender.0
             )
         })
@@ -539,13 +539,13 @@ fn check_rejects(world: &World<Trial>) -> CheckResult {
     }
 }
 
-/// The last connected block of a full peer, or the best header of a light one.
+/// The last connected block of a full node, or the best header of a light client.
 fn tip_of(peer: &Peer) -> BlockId {
     let best_header = || peer.chain_node().tree().best_header().id();
     peer.full_replica().map_or_else(best_header, |replica| replica.tip())
 }
 
-/// Whether a peer has the body of a block with this status.
+/// Whether a node has the body of a block with this status.
 const fn has_body(status: BlockStatus) -> bool {
     match status {
         BlockStatus::Body | BlockStatus::Valid => true,
@@ -553,7 +553,7 @@ const fn has_body(status: BlockStatus) -> bool {
     }
 }
 
-/// Whether peers make blocks by their own timers, so that their network is never idle.
+/// Whether nodes make blocks by their own timers, so that their network is never idle.
 const fn never_rests(chain: &Chain) -> bool {
     chain.pow().is_none() && !chain.about().is_final()
 }

@@ -22,7 +22,7 @@ pub struct Outcome {
     pub scenario: String,
     /// The seed.
     pub seed: u64,
-    /// The number of peers.
+    /// The number of nodes.
     pub peers: u32,
     /// Why the run ended.
     pub ended: String,
@@ -39,15 +39,15 @@ pub struct Outcome {
     pub stakes: Vec<StakeFigures>,
     /// Block propagation.
     pub spread: Spread,
-    /// Payments.
+    /// Transactions.
     pub payments: Payments,
     /// Messages by kind.
     pub messages: Vec<KindFigures>,
-    /// The number of protocol violations that peers reported, by reason.
+    /// The number of protocol violations that nodes reported, by reason.
     pub rejects: BTreeMap<String, u64>,
     /// The number of messages lost to links and faults.
     pub messages_lost: u64,
-    /// What an added engine has counted, summed over all peers.
+    /// What an added engine has counted, summed over all nodes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub engine_events: BTreeMap<&'static str, u64>,
 }
@@ -66,7 +66,7 @@ pub struct Cost {
     pub delivered: u64,
     /// Delivered messages per second of wall time.
     pub delivered_per_second: f64,
-    /// The number of peers times the height of the highest block.
+    /// The number of nodes times the height of the highest block.
     pub node_blocks: u64,
     /// `node_blocks` per second of wall time.
     pub node_blocks_per_second: f64,
@@ -77,11 +77,11 @@ pub struct Cost {
 /// The chain at the end of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct ChainFigures {
-    /// The id of the most common tip among the online peers.
+    /// The id of the most common tip among the online nodes.
     pub tip: String,
     /// The height of this tip.
     pub height: u64,
-    /// Whether all online peers have this tip.
+    /// Whether all online nodes have this tip.
     pub is_agreed: bool,
     /// The number of blocks found, without the genesis.
     pub found: u64,
@@ -93,16 +93,16 @@ pub struct ChainFigures {
     pub fork_rate: f64,
     /// The mean time between two successive blocks of the chain, in seconds.
     pub interval_mean_seconds: f64,
-    /// The number of reorganisations by depth in blocks, over all peers.
+    /// The number of reorganisations by depth in blocks, over all nodes.
     pub reorganisations: BTreeMap<u64, u64>,
     /// The mean encoded length of the chain's blocks, in bytes.
     pub block_bytes_mean: f64,
 }
 
-/// A peer with a stake in the genesis.
+/// A node with a stake in the genesis.
 #[derive(Clone, Debug, Serialize)]
 pub struct StakeFigures {
-    /// The peer's number.
+    /// The node's number.
     pub peer: u32,
     /// Its share of the total stake in the genesis.
     pub stake_share: f64,
@@ -119,28 +119,28 @@ pub struct StakeFigures {
 /// Block propagation delays, in seconds.
 #[derive(Clone, Debug, Serialize)]
 pub struct Spread {
-    /// The mean delay from finding a block to receiving it, over all blocks and peers.
+    /// The mean delay from finding a block to receiving it, over all blocks and nodes.
     pub delay_mean: f64,
     /// Percentiles of this delay. The keys are the percentages, such as "50" and "99.9".
     pub delay_percentiles: BTreeMap<String, f64>,
-    /// The mean time from finding a block of the chain until a given share of the peers had it. The
+    /// The mean time from finding a block of the chain until a given share of the nodes had it. The
     /// keys are the shares, in per cent.
     pub reach_mean: BTreeMap<String, f64>,
 }
 
-/// Payments, by result.
+/// Transactions, by result.
 #[derive(Clone, Debug, Serialize)]
 pub struct Payments {
-    /// The number acknowledged by a peer.
+    /// The number acknowledged by a node.
     pub acknowledged: u64,
-    /// The number of acknowledged payments that are committed: final at half of the peers, or, if
-    /// the engine makes no block final, as deep there as the scenario's `confirmations`.
+    /// The number of acknowledged transactions that are committed: final at half of the nodes, or,
+    /// if the engine makes no block final, as deep there as the scenario's `confirmations`.
     pub confirmed: u64,
     /// The number refused, by reason.
     pub refused: BTreeMap<String, u64>,
-    /// The number of reports of double spends; every peer that detects one reports it.
+    /// The number of reports of double spends; every node that detects one reports it.
     pub conflicts_seen: u64,
-    /// The number of committed payments, acknowledged or not, per second of virtual time.
+    /// The number of committed transactions, acknowledged or not, per second of virtual time.
     pub confirmed_per_second: f64,
 }
 
@@ -153,7 +153,7 @@ pub struct KindFigures {
     pub messages: u64,
     /// Their total encoded size, in bytes.
     pub bytes: u64,
-    /// Messages sent per peer and per block of the chain.
+    /// Messages sent per node and per block of the chain.
     pub per_node_block: f64,
 }
 
@@ -294,8 +294,8 @@ fn payments(trial: &Trial, log: &RunLog) -> Payments {
     }
 }
 
-/// A peer that has the most common tip. A report of a tip waits for the processor and the disk, so
-/// all such peers may be a step further by now. Then it is one of these.
+/// A node that has the most common tip. A report of a tip waits for the processor and the disk, so
+/// all such nodes may be a step further by now. Then it is one of these.
 pub(crate) fn peer_at_common_tip(world: &World<Trial>) -> Option<PeerId> {
     let observed = world.experiment().observed();
     let tip = observed.common_tip().id;
@@ -304,7 +304,7 @@ pub(crate) fn peer_at_common_tip(world: &World<Trial>) -> Option<PeerId> {
     observed.peers_at(tip).min_by_key(has_left)
 }
 
-/// The blocks of the chain of the most common tip with their heights, read from a peer that has it.
+/// The blocks of the chain of the most common tip with their heights, read from a node that has it.
 pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (usize, Block)> + '_ {
     let net = world.net();
     let trial = world.experiment();

@@ -1,17 +1,17 @@
-//! Gives the payments for real nodes a chosen size.
+//! Gives the transactions for real nodes a chosen size.
 //!
-//! A payment has no field for other data, so it gets small outputs to an address that has no key.
-//! Such an output has 23, 25 or 27 bytes, depending on its amount. With room for twelve of them,
-//! every size is met exactly. With less, a payment can be up to 22 bytes too short.
+//! A transaction has no field for other data, so it gets small outputs to an address that has no
+//! key. Such an output has 23, 25 or 27 bytes, depending on its amount. With room for twelve of
+//! them, every size is met exactly. With less, a transaction can be up to 22 bytes too short.
 
 use std::ops::RangeInclusive;
 
 use synod_ledger::{Address, Amount, OutPoint, Output, Payment, TxInput};
 use synod_machine::{Bytes, wire};
 
-/// The sizes to which every payment with these numbers of inputs and outputs can be padded.
+/// The sizes to which every transaction with these numbers of inputs and outputs can be padded.
 pub fn sizes(inputs: usize, outputs: usize) -> RangeInclusive<u32> {
-    // A user's coin is among the outputs that are not padding.
+    // A user's UTXO is among the outputs that are not padding.
     let coin = OutPoint { index: outputs as u32, ..OutPoint::default() };
     let longest = Payment {
         inputs: vec![TxInput { coin, ..TxInput::default() }; inputs],
@@ -28,9 +28,9 @@ pub fn cost_max(bytes: u32) -> Amount {
     Amount(u64::from(bytes) / OUTPUT_BYTES_MIN as u64 + largest + 1)
 }
 
-/// Pads a payment that is yet to be signed to at most `bytes`. Its last output pays for that, and
-/// its new amount is returned. Returns `None`, and leaves the payment as it is, if that output is
-/// too small. A longer payment stays as it is.
+/// Pads a transaction that is yet to be signed to at most `bytes`. Its last output pays for that,
+/// and its new amount is returned. Returns `None`, and leaves the transaction as it is, if that
+/// output is too small. A longer transaction stays as it is.
 pub fn pad(payment: &mut Payment, bytes: u32) -> Option<Amount> {
     let own = payment.outputs.len();
     let change = payment.outputs.last()?.amount;
@@ -69,7 +69,7 @@ fn layout(own: usize, room: usize) -> (usize, usize) {
     best.map_or((0, 0), |(_, count, steps)| (count, steps))
 }
 
-/// The largest size. A payment of this size has nearly [`synod_ledger::OUTPUTS_MAX`] outputs.
+/// The largest size. A transaction of this size has nearly [`synod_ledger::OUTPUTS_MAX`] outputs.
 const BYTES_MAX: u32 = 45_000;
 /// The length of an output with an amount below 251.
 const OUTPUT_BYTES_MIN: usize = 23;

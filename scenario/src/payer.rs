@@ -1,8 +1,9 @@
-//! Generates the payments of a scenario's users in both hosts, with keys, coins and signatures.
+//! Generates the transactions of a scenario's users in both backends, with keys, UTXOs and
+//! signatures.
 //!
-//! Each user spends the oldest coins first, so most payments spend confirmed coins. The others form
-//! chains of unconfirmed payments. A configurable share of the payments are double spends: a
-//! conflicting payment, which spends the same coins, is submitted to another peer.
+//! Each user spends the oldest UTXOs first, so most transactions spend confirmed UTXOs. The others
+//! form chains of unconfirmed transactions. A configurable share of the transactions are double
+//! spends: a conflicting transaction, which spends the same UTXOs, is submitted to another node.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::OnceLock;
@@ -19,9 +20,9 @@ use crate::padding;
 
 /// The number of simulated users.
 pub const PEOPLE: u8 = 8;
-/// The delay between the two conflicting payments of a double spend.
+/// The delay between the two conflicting transactions of a double spend.
 pub const CONFLICT_DELAY: Duration = Duration::from_millis(1);
-/// The number of random peers that a user tries until one is online.
+/// The number of random nodes that a user tries until one is online.
 pub const SUBMISSION_DRAWS: usize = 8;
 
 /// The key of a user, the same on every simulated chain.
@@ -36,7 +37,7 @@ fn derive_once(known: Option<&OnceLock<SecretKey>>, seed: [u8; 32]) -> SecretKey
     known.map_or_else(derive, |known| known.get_or_init(derive).clone())
 }
 
-/// The users' balances in the genesis: `coins` coins of `amount` each.
+/// The users' balances in the genesis: `coins` UTXOs of `amount` each.
 pub fn balances(coins: u32, amount: Amount) -> Vec<Balance> {
     let balance = |user: u8| {
         let name = format!("person{user}");
@@ -45,35 +46,36 @@ pub fn balances(coins: u32, amount: Amount) -> Vec<Balance> {
     (0..PEOPLE).map(balance).collect()
 }
 
-/// A payment and, for a double spend, the conflicting payment.
+/// A transaction and, for a double spend, the conflicting transaction.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct PaymentOrder {
-    /// The payment.
+    /// The transaction.
     pub tx: Tx,
-    /// Another payment of the same coins, which is due [`CONFLICT_DELAY`] later.
+    /// Another transaction that spends the same UTXOs, which is due [`CONFLICT_DELAY`] later.
     pub conflicting: Option<Tx>,
 }
 
-/// The users and their coins.
+/// The users and their UTXOs.
 #[derive(Debug)]
 pub struct Payer {
     keys: Vec<SecretKey>,
     addresses: Vec<Address>,
     coins_of: Vec<VecDeque<(OutPoint, Coin)>>,
-    /// The coins of each unanswered payment, returned to the user if the payment is refused.
+    /// The UTXOs of each unanswered transaction, returned to the user if the transaction is
+    /// refused.
     unanswered: BTreeMap<TxId, SpentCoins>,
     // These four are the fields of the same names in `Load`.
     inputs: usize,
     outputs: usize,
     conflicts: f64,
     hot: f64,
-    /// The size to which payments are padded.
+    /// The size to which transactions are padded.
     padded_bytes: Option<u32>,
     rng: Rng,
 }
 
-/// The coins that a user has put into a payment.
+/// The UTXOs that a user has put into a transaction.
 #[derive(Debug)]
 struct SpentCoins {
     user: usize,
@@ -86,7 +88,7 @@ impl Payer {
         Self::with_keys(keys, plan.seed, &plan.chain, &plan.load)
     }
 
-    /// The users that have these keys, with their coins in the genesis of `chain`.
+    /// The users that have these keys, with their UTXOs in the genesis of `chain`.
     pub fn with_keys(
         keys: [SecretKey; PEOPLE as usize],
         seed: u64,
@@ -116,7 +118,7 @@ impl Payer {
         }
     }
 
-    /// Pads the payments to this size, if there is one, as real nodes need it.
+    /// Pads the transactions to this size, if there is one, as real nodes need it.
     #[must_use]
     pub const fn padded_to(mut self, bytes: Option<u32>) -> Self {
         self.padded_bytes = bytes;
@@ -128,13 +130,13 @@ impl Payer {
         &self.keys
     }
 
-    /// The address of the user that receives a peer's mining rewards.
+    /// The address of the user that receives a node's mining rewards.
     pub(crate) fn reward_address(&self, peer: PeerId) -> Address {
         self.addresses[peer.0 as usize % self.addresses.len()]
     }
 
-    /// Creates a payment by a random user that has coins. Returns `None` if no user has any, or if
-    /// the drawn user's coins do not cover the fee and the padding.
+    /// Creates a transaction by a random user that has UTXOs. Returns `None` if no user has any, or
+    /// if the drawn user's UTXOs do not cover the fee and the padding.
     pub fn next_payment(&mut self, chain: &Chain) -> Option<PaymentOrder> {
         let first = self.draw_payer();
         let has_coins = |user: &usize| !self.coins_of[*user].is_empty();
@@ -149,15 +151,15 @@ impl Payer {
             self.coins_of[user].extend(coins);
             return None;
         };
-        // It is unknown which of two conflicting payments will be confirmed, so their outputs are
-        // never spent.
+        // It is unknown which of two conflicting transactions will be confirmed, so their outputs
+        // are never spent.
         if conflicting.is_none() {
             self.unanswered.insert(tx.id(), SpentCoins { user, coins });
         }
         Some(PaymentOrder { tx, conflicting: conflicting.filter(|_| is_double_spend) })
     }
 
-    /// Draws the user who pays next. If this user has no coins, the next user with coins pays.
+    /// Draws the user who sends next. If this user has no UTXOs, the next user with UTXOs sends.
     fn draw_payer(&mut self) -> usize {
         if self.hot == 0.0 {
             return self.rng.below(u64::from(PEOPLE)) as usize;
@@ -173,7 +175,7 @@ impl Payer {
         found.unwrap_or_default()
     }
 
-    /// Records that a peer accepted the payment: its outputs can be spent.
+    /// Records that a node accepted the transaction: its outputs can be spent.
     pub fn on_accepted(&mut self, tx: &Tx) {
         if self.unanswered.remove(&tx.id()).is_none() {
             return;
@@ -186,18 +188,18 @@ impl Payer {
         }
     }
 
-    /// Records that a peer refused the payment: its coins return to the user.
+    /// Records that a node refused the transaction: its UTXOs return to the user.
     pub fn on_refused(&mut self, id: &TxId) {
         if let Some(SpentCoins { user, coins }) = self.unanswered.remove(id) {
             self.coins_of[user].extend(coins);
         }
     }
 
-    /// Creates a payment that spends all of these coins and pays equal parts to random users. The
-    /// last part returns to the payer as change.
+    /// Creates a transaction that spends all of these UTXOs and pays equal parts to random users.
+    /// The last part returns to the payer as change.
     fn payment(&mut self, chain: &Chain, user: usize, coins: &[(OutPoint, Coin)]) -> Option<Tx> {
         let sum = Amount::checked_sum(coins.iter().map(|(_, coin)| coin.output.amount))?;
-        // A random fee, so that a full mempool can rank the payments.
+        // A random fee, so that a full mempool can rank the transactions.
         let fee = chain.rules().params.fee_min.0.max(1) + self.rng.below(100);
         let part = sum.0.checked_sub(fee)? / self.outputs as u64;
         if part == 0 {
@@ -223,14 +225,14 @@ impl Payer {
     }
 }
 
-/// The address that receives a peer's mining rewards. No simulated user has its key.
+/// The address that receives a node's mining rewards. No simulated user has its key.
 pub(crate) fn unspendable_reward_address(peer: u32) -> Address {
     let mut bytes = [0xa5; 20];
     bytes[..4].copy_from_slice(&peer.to_le_bytes());
     Address(Bytes(bytes))
 }
 
-/// The key with which a peer signs blocks or votes.
+/// The key with which a node signs blocks or votes.
 pub fn signer(peer: PeerId) -> SecretKey {
     static KEYS: [OnceLock<SecretKey>; VALIDATORS_MAX] = [const { OnceLock::new() }; _];
     let mut bytes = [0x5a; 32];

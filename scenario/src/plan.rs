@@ -26,12 +26,12 @@ pub struct ScenarioPlan {
     pub seed: u64,
     /// The simulated chain.
     pub chain: Arc<Chain>,
-    /// The gossip protocol for blocks and payments. Each peer replaces the random stream and the
-    /// peer id by its own.
+    /// The gossip protocol for blocks and transactions. Each node replaces the random stream and
+    /// the node id by its own.
     pub gossip: Gossip,
     /// The limits of each replica's memory.
     pub limits: Limits,
-    /// Each peer's hash power, in any unit; 0 for peers that do not mine.
+    /// Each node's hash power, in any unit; 0 for nodes that do not mine.
     pub power: Vec<u64>,
     /// The total hash power, as a multiple of the power that finds one block per block time at the
     /// genesis's target.
@@ -44,19 +44,19 @@ pub struct ScenarioPlan {
     pub disk_sync: Duration,
     /// Whether every message is encoded and decoded, instead of shared in memory.
     pub codec: bool,
-    /// The payments to make.
+    /// The transactions to make.
     pub load: Load,
-    /// The actions in the order in which they are due, with their peers listed. Ids above those of
-    /// all peers stand for the leader or its followers until the action is due.
+    /// The actions in the order in which they are due, with their nodes listed. Ids above those of
+    /// all nodes stand for the leader or its followers until the action is due.
     pub actions: Vec<Action>,
-    /// The peers that leave and return, with their schedules.
+    /// The nodes that leave and return, with their schedules.
     pub churn: Vec<(PeerId, ChurnSchedule)>,
     /// When the run ends.
     pub stop: Stop,
-    /// Peers that do not start at the beginning of the run.
+    /// Nodes that do not start at the beginning of the run.
     pub absent: Vec<PeerId>,
-    /// The number of confirmations after which a payment counts as committed, if the engine makes
-    /// no block final.
+    /// The number of confirmations after which a transaction counts as committed, if the engine
+    /// makes no block final.
     pub confirmations: u64,
     /// The Byzantine validators and their behaviour during the whole run.
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
@@ -69,13 +69,13 @@ pub struct ScenarioPlan {
 }
 
 impl ScenarioPlan {
-    /// How many blocks above its own confirm a payment. `None` if blocks become final later than
-    /// they are made: a payment then counts when its block is final.
+    /// How many blocks above its own confirm a transaction. `None` if blocks become final later
+    /// than they are made: a transaction then counts when its block is final.
     pub fn blocks_above(&self) -> Option<usize> {
         blocks_above(&self.chain, self.confirmations)
     }
 
-    /// The number of transactions that one simulated payment stands for, at least 1.
+    /// The number of transactions that one simulated transaction stands for, at least 1.
     pub const fn bundle(&self) -> u32 {
         self.workload.bundle
     }
@@ -85,12 +85,12 @@ impl ScenarioPlan {
         self.workload.transaction_bytes
     }
 
-    /// Whether the peers have a chain.
+    /// Whether the nodes have a chain.
     pub const fn has_chain(&self) -> bool {
         self.roster.has_chain
     }
 
-    /// Whether a peer stores and checks whole blocks.
+    /// Whether a node stores and checks whole blocks.
     pub fn is_full(&self, peer: PeerId) -> bool {
         self.roster.is_full(peer)
     }
@@ -100,12 +100,12 @@ impl ScenarioPlan {
         &self.warnings
     }
 
-    /// The overlays and searches, if the peers have any.
+    /// The overlays and searches, if the nodes have any.
     pub const fn overlays(&self) -> Option<&OverlayPlan> {
         self.overlays.as_ref()
     }
 
-    /// The gossip of a peer, with its own random stream.
+    /// The gossip of a node, with its own random stream.
     pub fn gossip_of(&self, peer: PeerId) -> Gossip {
         with_own_stream(self.gossip.clone(), self.seed, peer)
     }
@@ -124,18 +124,18 @@ impl ScenarioPlan {
         if self.has_real_signatures { key } else { key.simulated() }
     }
 
-    /// The number of full peers.
+    /// The number of full nodes.
     pub(crate) fn full_count(&self) -> u32 {
         if self.has_chain() { self.graph.peer_count() - self.roster.light.len() as u32 } else { 0 }
     }
 }
 
-/// What each peer keeps of the chain.
+/// What each node keeps of the chain.
 #[derive(Clone, Debug)]
 pub(crate) struct Roster {
-    /// If not, the plan's chain stays at its genesis, and no peer has it.
+    /// If not, the plan's chain stays at its genesis, and no node has it.
     pub(crate) has_chain: bool,
-    /// The peers that store headers only.
+    /// The nodes that store headers only.
     pub(crate) light: BTreeSet<PeerId>,
 }
 
@@ -171,28 +171,28 @@ pub(crate) fn with_own_stream(mut gossip: Gossip, seed: u64, peer: PeerId) -> Go
     gossip
 }
 
-/// The payments of a run.
+/// The transactions of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Load {
-    /// The mean number of transactions per second of virtual time. It is 0 without payments and
+    /// The mean number of transactions per second of virtual time. It is 0 without transactions and
     /// with a closed loop of clients. If the rate changes or a file has the times, another value
     /// above 0 does not change the [schedule](crate::ArrivalSchedule).
     pub rate: f64,
     /// The clients of a closed loop, if there is one.
     pub clients: Option<Clients>,
-    /// The distribution of the times between payments, or of the clients' think times.
+    /// The distribution of the times between transactions, or of the clients' think times.
     pub arrivals: Arrivals,
-    /// The Zipf exponent of the users' activity; at 0 all users pay equally often.
+    /// The Zipf exponent of the users' activity; at 0 all users send equally often.
     pub hot: f64,
-    /// The maximum number of inputs of a payment.
+    /// The maximum number of inputs of a transaction.
     pub inputs: usize,
-    /// The number of outputs of a payment, including the change.
+    /// The number of outputs of a transaction, including the change.
     pub outputs: usize,
-    /// The share of payments that are double spends.
+    /// The share of transactions that are double spends.
     pub conflicts: f64,
-    /// The time of the first payment.
+    /// The time of the first transaction.
     pub from: Time,
-    /// No payment is made after this time.
+    /// No transaction is made after this time.
     pub until: Time,
 }
 
@@ -205,23 +205,23 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// Single payments of their own size, at a steady rate.
+    /// Single transactions of their own size, at a steady rate.
     pub(crate) const PLAIN: Self = Self { pace: Pace::Steady, bundle: 1, transaction_bytes: None };
 }
 
-/// A closed loop of clients: each pays again after its previous payment is committed.
+/// A closed loop of clients: each submits a transaction after its previous one is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clients {
     /// The number of clients.
     pub count: u32,
-    /// The mean time between a committed payment and the next one.
+    /// The mean time between a committed transaction and the next one.
     pub think: Duration,
-    /// The delay before a refused or unanswered payment is replaced by another.
+    /// The delay before a refused or unanswered transaction is replaced by another.
     pub retry: Duration,
 }
 
 impl Load {
-    /// No payments.
+    /// No transactions.
     pub const NONE: Self = Self {
         rate: 0.0,
         clients: None,
@@ -235,7 +235,7 @@ impl Load {
     };
 
     /// Draws a client's think time, or else the time between two transactions at the mean rate. The
-    /// payments of an open loop follow an [`ArrivalSchedule`](crate::ArrivalSchedule).
+    /// transactions of an open loop follow an [`ArrivalSchedule`](crate::ArrivalSchedule).
     pub fn draw_wait(&self, rng: &mut Rng) -> Duration {
         let factor = match self.arrivals {
             Arrivals::Constant => 1.0,
@@ -251,7 +251,7 @@ impl Load {
 /// The end of a run: whichever condition is met first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stop {
-    /// The chain has this height and all peers agree on the tip.
+    /// The chain has this height and all nodes agree on the tip.
     pub blocks: u64,
     /// This virtual time is reached.
     pub time: Time,

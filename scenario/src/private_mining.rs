@@ -2,11 +2,11 @@
 //! honest hash power, and the attacker's, which mines a private branch (Nakamoto 2008, section 11;
 //! Rosenfeld 2014, sections 3 to 5).
 //!
-//! The attacker's branch forks off below the merchant's payment and contains a conflicting payment
-//! of the same coins. The merchant delivers the goods after a number of confirmations. From that
-//! moment the attacker publishes its branch as soon as it has more work. The merchant's replica
-//! then synchronises and reorganises as it would with any other peer. This module calls such a race
-//! a duel.
+//! The attacker's branch forks off below the merchant's payment and contains a conflicting
+//! transaction that spends the same UTXO. The merchant delivers the goods after a number of
+//! confirmations. From that moment the attacker publishes its branch as soon as it has more work.
+//! The merchant's replica then synchronises and reorganises as it would with any other node. This
+//! module calls such a race a duel.
 //!
 //! No network is simulated: the replicas are partitioned until the attacker publishes, and messages
 //! then take no time.
@@ -65,23 +65,23 @@ pub struct DuelOutcome {
     pub at: Time,
 }
 
-/// The chain, with a constant target, and the two conflicting payments that all duels share.
+/// The chain, with a constant target, and the two conflicting transactions that all duels share.
 #[derive(Debug)]
 pub struct DuelSetup {
     pub(crate) chain: Arc<Chain>,
     /// The payment to the merchant.
     pub(crate) payment: Tx,
-    /// The conflicting payment: the buyer pays the same coin to itself.
+    /// The conflicting transaction: the buyer spends the same UTXO on itself.
     pub(crate) conflicting_payment: Tx,
 }
 
 impl DuelSetup {
-    /// Creates a chain with Bitcoin's block time and two payments that spend its first coin.
+    /// Creates a chain with Bitcoin's block time and two transactions that spend its first UTXO.
     pub fn new() -> Self {
         Self::on(chain("duel"))
     }
 
-    /// Creates the two payments on a chain whose genesis gives coins to the simulated users.
+    /// Creates the two transactions on a chain whose genesis gives coins to the simulated users.
     pub(crate) fn on(chain: Arc<Chain>) -> Self {
         let coins = chain.state().coins();
         let buyer = key(0);
@@ -105,8 +105,8 @@ impl DuelSetup {
         duel.catch_up()
     }
 
-    /// Submits the conflicting payment to the attacker's replica and mines the attacker's initial
-    /// lead. Returns the time at which the merchant is paid.
+    /// Submits the conflicting transaction to the attacker's replica and mines the attacker's
+    /// initial lead. Returns the time at which the merchant is paid.
     pub(crate) fn mine_lead(
         &self,
         params: &DuelParams,
@@ -151,7 +151,7 @@ impl Default for DuelSetup {
     }
 }
 
-/// A payment of a whole coin, minus the fee, to one user.
+/// A payment of a whole UTXO, minus the fee, to one user.
 fn pay(chain: &Chain, buyer: &SecretKey, (outpoint, coin): (OutPoint, Coin), to: &SecretKey) -> Tx {
     let fee = Amount(1);
     let amount = Amount(coin.output.amount.0 - fee.0);

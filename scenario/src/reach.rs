@@ -1,4 +1,4 @@
-//! Which peers gossip sends each block to. A peer that it misses has to download the block.
+//! Which nodes gossip sends each block to. A node that it misses has to download the block.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -9,7 +9,7 @@ use synod_sim::World;
 
 use crate::{Found, Trial};
 
-/// For each block that was gossiped, a bitmap of the peers that have sent it or were sent it.
+/// For each block that was gossiped, a bitmap of the nodes that have sent it or were sent it.
 #[derive(Default)]
 pub(crate) struct Reach(HashMap<BlockId, Vec<u64>>);
 
@@ -23,7 +23,7 @@ impl Reach {
         }
     }
 
-    /// The mean share of the peers that are online and have always been honest, over those of the
+    /// The mean share of the nodes that are online and have always been honest, over those of the
     /// blocks that were gossiped at all.
     pub(crate) fn share<'a>(
         &self,

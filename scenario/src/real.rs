@@ -13,7 +13,7 @@ use crate::config::{
 use crate::twins::TWINS;
 use crate::{Scenario, ScenarioPlan, padding};
 
-/// The maximum number of peers on one machine. Each needs about 40 MB of memory.
+/// The maximum number of nodes on one machine. Each needs about 40 MB of memory.
 pub const PEERS_MAX: usize = 500;
 
 /// All fields of a scenario that real nodes cannot run, each with the reason. `plan` is the
@@ -48,12 +48,12 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
         (
             matches!(scenario.gossip, GossipConfig::Rumour(_)),
             "gossip.kind",
-            "rumours need connections between all peers",
+            "rumours need connections between all nodes",
         ),
         (
             chain.enabled && (0..light_from).any(|peer| !plan.is_full(PeerId(peer))),
             "light",
-            "light nodes must be the last peers",
+            "light clients must be the last nodes",
         ),
         (
             plan.bundle() > 1,
@@ -84,7 +84,7 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
     refusals
 }
 
-/// The bound that `load.transaction-bytes` violates, if payments cannot be padded to it.
+/// The bound that `load.transaction-bytes` violates, if transactions cannot be padded to it.
 fn refused_size(scenario: &Scenario, plan: &ScenarioPlan) -> Option<(String, &'static str)> {
     let bytes = plan.transaction_bytes()?;
     let (min, max) = padding::sizes(plan.load.inputs, plan.load.outputs).into_inner();
@@ -94,7 +94,7 @@ fn refused_size(scenario: &Scenario, plan: &ScenarioPlan) -> Option<(String, &'s
     } else if bytes > max {
         (format!("> {max}"), "a real transaction cannot be padded further")
     } else if coin / (plan.load.outputs as u64) < padding::cost_max(bytes).0 {
-        (format!("= {bytes}"), "the coins are too small to pay for padding; raise `chain.balance`")
+        (format!("= {bytes}"), "the UTXOs are too small to pay for padding; raise `chain.balance`")
     } else {
         return None;
     };
@@ -149,24 +149,25 @@ pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
         (
             has(|action| action.at().duration() < START_SPREAD),
             "actions before 1 s: they take place at 1 s, when all nodes run and are connected; \
-             only a peer that is listed in a crash or wipe at 0 s does not start",
+             only a node that is listed in a crash or wipe at 0 s does not start",
         ),
         (has(has_fine_times), "times within actions: they are rounded to whole milliseconds"),
         (
             has(is_stalling),
-            "long delays, heavy losses and narrow lines: nodes close connections that stall for \
+            "long delays, heavy losses and low bandwidths: nodes close connections that stall for \
              15 s",
         ),
         (
             !scenario.adversaries.is_empty(),
-            "adversaries: which peers get which of two messages depends on the order of connections",
+            "adversaries: which peers get which of two messages depends on the order of \
+             connections",
         ),
         (
             scenario.load.as_ref().is_some_and(|load| load.transaction_bytes.is_some()),
             "transaction-bytes: small outputs pad a transaction and stay in the UTXO set; with \
              fewer than 276 bytes of padding, it can be up to 22 bytes too short",
         ),
-        (has_downloads, "download: the limit holds for each link of a peer, not for all together"),
+        (has_downloads, "download: the limit holds for each link of a node, not for all together"),
         (
             scenario.links.tcp().is_some(),
             "transport: nodes have this machine's TCP, whose window does not see the links' delay",

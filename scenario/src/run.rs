@@ -29,7 +29,7 @@ pub struct Progress {
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("step={step} time={at}: {reason}")]
 pub struct Broken {
-    /// The number of steps of all peers until the violation.
+    /// The number of steps of all nodes until the violation.
     pub step: u64,
     /// The virtual time of the violation.
     pub at: Time,

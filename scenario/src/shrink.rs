@@ -104,13 +104,13 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
         }
     }
 
-    /// Removes peers with the highest numbers: half of all peers if the scenario still fails
-    /// without them, otherwise a single peer.
+    /// Removes nodes with the highest numbers: half of all nodes if the scenario still fails
+    /// without them, otherwise a single node.
     fn drop_peers(&mut self) {
         while self.best.peers > 1 {
             let half = fewer_peers(&self.best, self.best.peers.div_ceil(2));
             let one_fewer = fewer_peers(&self.best, self.best.peers - 1);
-            // Some topologies do not exist for every number of peers.
+            // Some topologies do not exist for every number of nodes.
             let complete = Scenario { topology: Topology::Complete {}, ..one_fewer.clone() };
             if !(self.offer(half) || self.offer(one_fewer) || self.offer(complete)) {
                 return;
@@ -118,7 +118,7 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
         }
     }
 
-    /// Halves the group of peers that each action affects, as long as the scenario still fails.
+    /// Halves the group of nodes that each action affects, as long as the scenario still fails.
     fn thin_actions(&mut self) {
         for index in 0..self.best.actions.len() {
             while let [PeerSelection::Listed(ranges)] = self.best.actions[index].selections() {
@@ -173,7 +173,7 @@ fn half_load(load: &LoadConfig) -> Option<LoadConfig> {
     (has_payments && load.times.is_none()).then_some(half)
 }
 
-/// Only rates above this one are halved, in payments per second.
+/// Only rates above this one are halved, in transactions per second.
 const RATE_MIN: f64 = 1e-3;
 
 /// Simplifications of one setting each, the most helpful for a reader first.
@@ -241,7 +241,7 @@ fn shortened(scenario: &Scenario, part: u64, whole: u64) -> Option<Scenario> {
     (heal_time > Span::ZERO).then_some(candidate)
 }
 
-/// The scenario with only the first `peers` peers.
+/// The scenario with only the first `peers` nodes.
 fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     let mut candidate = Scenario { peers, ..scenario.clone() };
     let remove_others = |selection: &mut PeerSelection| {
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn a_shrunk_scenario_has_only_what_the_failure_needs() {
-        // Fails if any peer crashes and there are at least three peers.
+        // Fails if any node crashes and there are at least three nodes.
         let fails = |scenario: &Scenario| {
             let crashes =
                 scenario.actions.iter().any(|action| matches!(action, Action::Crash { .. }));

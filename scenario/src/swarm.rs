@@ -27,7 +27,7 @@ use crate::oracle::{RunReport, run_with_budget};
 pub const EVENT_BUDGET: u64 = 170_000;
 
 /// One of this many seeds signs with ed25519, unless that would take fifty times as long: with more
-/// than [`REAL_SIGNATURES_PEERS_MAX`] peers, or with peers that share no decoded payments.
+/// than [`REAL_SIGNATURES_PEERS_MAX`] nodes, or with nodes that share no decoded transactions.
 const SEEDS_PER_REAL_SIGNATURES: u64 = 16;
 const REAL_SIGNATURES_PEERS_MAX: u32 = 7;
 
@@ -65,7 +65,7 @@ impl Swarm {
     }
 
     /// Generates the scenario that the swarm runs for a seed: that of [`scenario`](Self::scenario),
-    /// for some seeds with a light peer or with real signatures, and with this kind of gossip or
+    /// for some seeds with a light client or with real signatures, and with this kind of gossip or
     /// else a random one.
     pub fn varied_scenario(self, seed: u64, gossip: Option<&GossipConfig>) -> Scenario {
         let mut scenario = self.scenario(seed);
@@ -74,7 +74,7 @@ impl Swarm {
         trees::vary(scenario, gossip)
     }
 
-    /// Generates a scenario of full peers with plain gossip.
+    /// Generates a scenario of full nodes with plain gossip.
     pub fn scenario(self, seed: u64) -> Scenario {
         match self {
             Self::Other(name) => other::draw(name, seed),

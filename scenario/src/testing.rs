@@ -38,7 +38,7 @@ pub(crate) fn chain() -> Arc<Chain> {
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 
-/// Peers with equal hash power and a gossip mesh, in a random regular graph with link delays of 50
+/// Nodes with equal hash power and a gossip mesh, in a random regular graph with link delays of 50
 /// ms. The run ends when the chain has the height `blocks`, or after an hour.
 pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
     let topology = Topology::RandomRegular { degree: 8.min(peers - 1) };

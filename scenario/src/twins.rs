@@ -1,5 +1,5 @@
 //! Twins (Bano et al., "Twins: BFT Systems Made Robust", OPODIS 2021): a faulty validator is two
-//! whole, honest peers with one key. On different sides of a partition they propose and vote for
+//! whole, honest nodes with one key. On different sides of a partition they propose and vote for
 //! different blocks, under any engine.
 //!
 //! The partitions change with the rounds of the honest validators, because a fork needs each side
@@ -26,7 +26,7 @@ const TIMEOUTS_MAX: u32 = 6;
 /// One pair in this many is on one side.
 const TOGETHER_ONE_IN: u64 = 8;
 
-/// Adds a peer for each twin among the `adversaries`, after all others. It has the links of the
+/// Adds a node for each twin among the `adversaries`, after all others. It has the links of the
 /// original, and none to it.
 pub(crate) fn add_copies(
     graph: Graph,
@@ -46,7 +46,7 @@ pub(crate) fn add_copies(
     Graph::empty(count + copies.len() as u32).with_links(links)
 }
 
-/// Lets what happens to a twin happen to its copy, too. The copies follow `count` other peers.
+/// Lets what happens to a twin happen to its copy, too. The copies follow `count` other nodes.
 pub(crate) fn include_copies(
     peers: &mut Vec<PeerId>,
     count: u32,
@@ -100,12 +100,12 @@ impl Twins {
         self.originals.is_empty()
     }
 
-    /// Whether a peer is one of a pair.
+    /// Whether a node is one of a pair.
     pub(crate) fn contains(&self, peer: PeerId) -> bool {
         self.originals.iter().any(|(copy, original)| [*copy, *original].contains(&peer))
     }
 
-    /// The peer whose key a peer has: its own, unless it is a copy.
+    /// The node whose key a node has: its own, unless it is a copy.
     pub(crate) fn original(&self, peer: PeerId) -> PeerId {
         self.originals.get(&peer).copied().unwrap_or(peer)
     }
@@ -115,7 +115,7 @@ impl Twins {
         self.is_stopped = true;
     }
 
-    /// An honest peer has a new tip or round.
+    /// An honest node has a new tip or round.
     pub(crate) fn on_progress(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
         if self.is_empty() || self.is_stopped {
             return;

@@ -1,5 +1,5 @@
-//! No result may depend on how peers are numbered or on what a scenario is called. Random streams
-//! are keyed by the numbers of peers, so single runs differ, and means over seeds are compared.
+//! No result may depend on how nodes are numbered or on what a scenario is called. Random streams
+//! are keyed by the numbers of nodes, so single runs differ, and means over seeds are compared.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use synod_sim::model::Topology;
 const PEERS: u32 = 24;
 const MINERS: u32 = 5;
 
-/// A random network whose miners are the peers with the first numbers, before `number` renumbers
+/// A random network whose miners are the nodes with the first numbers, before `number` renumbers
 /// them.
 fn network(case: u64, number: impl Fn(u32) -> u32) -> (Scenario, String) {
     let mut rng = Rng::new(case, 0, "network");
@@ -141,8 +141,8 @@ fn the_first_peers_of_a_scale_free_network_are_no_hubs() {
     assert!(degrees.sum::<usize>() < 50 * 7, "the mean degree of all peers is 4");
 }
 
-/// A payment takes four delays of 300 ms. Nothing is lost, so nothing needs to be sent again. Each
-/// validator must see once how long a payment of its own takes.
+/// A transaction takes four delays of 300 ms. Nothing is lost, so nothing needs to be sent again.
+/// Each validator must see once how long a transaction of its own takes.
 #[test]
 fn validators_on_long_links_do_not_send_again() {
     let mut scenario = small("far", 7, "{ kind = 'pbft', validators = 7 }");
@@ -162,7 +162,7 @@ fn validators_on_long_links_do_not_send_again() {
     assert!(sent("status") < 30 && sent("request") < 60, "{:?}", measured.sent);
 }
 
-/// The mean time until a block of peer 0 has reached each of 20 peers, with these lines added to
+/// The mean time until a block of node 0 has reached each of 20 nodes, with these lines added to
 /// the scenario.
 fn spreading_time(more: &str) -> f64 {
     let text = format!(
@@ -187,7 +187,7 @@ fn a_place_has_its_own_region_line_and_processor() {
         place(slow, "peers = [0]") > 2.0 && place(slow, "peers = [0]\nupload = '1 Gbit/s'") < 0.1
     );
     let checking = place("delay = '10 ms'", "peers = ['1-19']\nprocessor.kilobyte = '10 ms'");
-    // Each peer but the miner needs a second for the block.
+    // Each node but the miner needs a second for the block.
     assert!((0.95..1.05).contains(&checking), "{checking}");
     let regions = "regions = 'bitcoin-2015'";
     let fast = "peers = ['0-19']\nupload = '1 Gbit/s'\ndownload = '1 Gbit/s'";
@@ -196,7 +196,7 @@ fn a_place_has_its_own_region_line_and_processor() {
     assert!(together < apart / 2.0, "{together} against {apart}");
 }
 
-/// Blocks come faster than they travel, so that they overtake each other and peers download their
+/// Blocks come faster than they travel, so that they overtake each other and nodes download their
 /// parents.
 #[test]
 fn a_block_that_is_downloaded_has_its_full_size_too() {
@@ -234,7 +234,7 @@ fn spare_links_hardly_speed_up_a_mesh() {
         let plan = scenario.draw(1, |_| unreachable!()).expect("the plan is valid");
         run(plan, None, |_| Watch::GoOn).expect("nothing breaks").outcome.spread.delay_mean
     };
-    // Peers start at different times, but restart all at once.
+    // Nodes start at different times, but restart all at once.
     let restart = "{ at = '2 s', do = 'crash', peers = ['0-59'] }, \
                    { at = '3 s', do = 'start', peers = ['0-59'] }";
     for actions in ["", restart] {

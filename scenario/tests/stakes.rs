@@ -20,7 +20,7 @@ const MATURITY: u64 = 100;
 /// The number of runs with Slasher and a multi-minter; the other scenarios need at most half as
 /// many. `SYNOD_RUNS` multiplies it.
 const RUNS: u64 = 100;
-/// The stake of peer 0 in per cent. Ten others share the rest.
+/// The stake of node 0 in per cent. Ten others share the rest.
 const SHARE: u64 = 30;
 
 fn runs() -> u64 {
@@ -37,8 +37,8 @@ fn run(text: &str, seed: u64) -> Ended {
         .unwrap_or_else(|broken| panic!("seed {seed}: {broken}"))
 }
 
-/// A scenario with eleven wallets. That of peer 0 has 30 % of all stakes, and `behaviour` is the
-/// behaviour of this peer; with `None`, it is honest. Half of the other peers crash twice. Draws
+/// A scenario with eleven wallets. That of node 0 has 30 % of all stakes, and `behaviour` is the
+/// behaviour of this node; with `None`, it is honest. Half of the other nodes crash twice. Draws
 /// depend on the parent: with epochs, a wallet wins the same seconds on all branches, and gains
 /// nothing by minting on several.
 fn scenario_text(slasher: bool, behaviour: Option<&str>) -> String {
@@ -93,7 +93,7 @@ fn key_of(header: &Header) -> Option<PublicKey> {
     }
 }
 
-/// Reads the results from an honest peer at the end of a run.
+/// Reads the results from an honest node at the end of a run.
 fn observe(ended: &Ended) -> RunObservations {
     let net = ended.world.net();
     let tip = ended.world.experiment().observed().common_tip().id;
@@ -130,7 +130,7 @@ fn observe(ended: &Ended) -> RunObservations {
     observations
 }
 
-/// The totals over all runs of a scenario. Peer 0's own blocks are also counted separately.
+/// The totals over all runs of a scenario. Node 0's own blocks are also counted separately.
 #[derive(Default)]
 struct Totals {
     runs: u64,
@@ -163,7 +163,7 @@ impl Totals {
             observations.minted_again.iter().filter(|key| **key != first).count() as u64;
     }
 
-    /// Peer 0's share of the rewards.
+    /// Node 0's share of the rewards.
     fn share(&self) -> f64 {
         self.own_blocks as f64 / self.blocks as f64
     }

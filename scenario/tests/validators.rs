@@ -1,4 +1,4 @@
-//! Networks of whole peers with pBFT: the messages for each decision, the effect of too many
+//! Networks of whole nodes with pBFT: the messages for each decision, the effect of too many
 //! adversaries, and the recovery of a validator that lost its disk.
 
 use synod_consensus::pbft::PIPELINE_DEPTH_MAX;
@@ -18,7 +18,7 @@ fn world(text: &str) -> World<Trial> {
     )
 }
 
-/// A network of `count` validators and, as the last peer, an observer, all connected to each other.
+/// A network of `count` validators and, as the last node, an observer, all connected to each other.
 /// `settings` are further settings of the scenario.
 fn validators(count: u32, settings: &str) -> World<Trial> {
     world(&format!(
@@ -34,7 +34,7 @@ fn run(world: &mut World<Trial>, until_seconds: u64) {
     world.run(Time::from_secs(until_seconds), u64::MAX);
 }
 
-/// A payment that spends the genesis's coin with this index.
+/// A transaction that spends the genesis's coin with this index.
 fn payment(world: &World<Trial>, coin_index: usize) -> Tx {
     let chain = world.experiment().chain();
     let owner = payer::key(0);
@@ -64,8 +64,8 @@ fn a_request_costs_as_many_messages_as_in_the_paper() {
     for (count, between_replicas) in [(4, 24), (7, 84), (10, 180), (31, 1_860)] {
         let mut world = validators(count, "");
         run(&mut world, 5);
-        // The first payment of an owner also introduces the owner to the validators, so the second
-        // one is measured.
+        // The first transaction of an owner also introduces the owner to the validators, so the
+        // second one is measured.
         let first = payment(&world, 0);
         let second = payment(&world, 1);
         submit(&mut world, PeerId(count), first);
@@ -149,7 +149,7 @@ fn f_colluders_cannot_fork_the_chain_but_f_plus_one_can_and_both_certificates_ar
     }
 }
 
-/// Whether the certificate at this height of a peer's chain contains the vote of a validator.
+/// Whether the certificate at this height of a node's chain contains the vote of a validator.
 fn has_voted(world: &World<Trial>, peer_index: u32, height: Height, validator: u8) -> bool {
     let replica = peer(world, peer_index).replica();
     let node = replica.tree().ancestor(&replica.tip(), height).expect("the chain has this height");

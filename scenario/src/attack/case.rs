@@ -43,7 +43,7 @@ pub struct Case {
     pub variants: u64,
     /// The number of blocks in a run that measures revenue.
     pub blocks: u64,
-    /// Whether a new peer knows a recent block of the honest chain.
+    /// Whether a new node knows a recent block of the honest chain.
     pub has_trusted_block: bool,
     /// The engine of an attack on validators.
     pub engine: Option<&'static About>,

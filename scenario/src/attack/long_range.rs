@@ -3,11 +3,11 @@
 //!
 //! The attacker has a share of the genesis's stake. It unlocks it, waits out the unbonding, and
 //! sells the coins to a merchant, who does not stake them. Now it has nothing left to lose. It
-//! mints a branch from the genesis on, in which it has never sold, and shows that to a new peer.
-//! The peer then meets the honest chain.
+//! mints a branch from the genesis on, in which it has never sold, and shows that to a new node.
+//! The node then meets the honest chain.
 //!
 //! While the honest stakes make H blocks, the old keys win as often as the attacker of Rosenfeld's
-//! race finds blocks. The peer stays on their branch if that has at least H blocks, unless it
+//! race finds blocks. The node stays on their branch if that has at least H blocks, unless it
 //! trusts a recent block of the honest chain.
 
 use std::sync::Arc;
@@ -32,9 +32,9 @@ pub(super) const MODEL: Model = Model {
     name: "long-range",
     about: "Keys with SHARE of the genesis's stake unlock it and sell the coins, which are not \
             staked again. They then sign another history without the sale, and show it to a new \
-            peer. No stake is left to slash. The attack succeeds if the peer keeps that history \
+            node. No stake is left to slash. The attack succeeds if the node keeps that history \
             after it has met the honest one. THEORY is the chance that it is at least as long. A \
-            peer that trusts a recent block stores no history without it. To give a new node such \
+            node that trusts a recent block stores no history without it. To give a new node such \
             a block, set `trusted_block` under [network] in its node.toml.",
     makers: Makers::Stakers,
     measure: Measure::Success,
@@ -96,7 +96,7 @@ fn play(chain: &Arc<Chain>, case: &Case) -> Tally {
     exchange_chains(now, &mut new_peer, &mut honest);
     let is_deceived = !new_peer.has_confirmed(&sale);
     let followed = if is_deceived { &forger } else { &honest };
-    assert_eq!(new_peer.tip(), followed.tip(), "the new peer must follow one of the two chains");
+    assert_eq!(new_peer.tip(), followed.tip(), "the new node must follow one of the two chains");
     Tally::of_race(is_deceived.then_some(honest.height()), forger.height())
 }
 

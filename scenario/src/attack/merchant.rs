@@ -37,19 +37,19 @@ pub enum MerchantEvent {
         /// The payment.
         id: TxId,
     },
-    /// After delivery, the payment was reverted: another payment spent the same coins, or the peer
-    /// no longer has it.
+    /// After delivery, the payment was reverted: another transaction spent the same UTXOs, or the
+    /// node no longer has it.
     Undone {
         /// The payment.
         id: TxId,
         /// The amount lost.
         amount: Amount,
     },
-    /// A conflicting payment was observed: an attempted double spend.
+    /// A conflicting transaction was observed: an attempted double spend.
     Warned {
         /// The payment.
         id: TxId,
-        /// The conflicting payment.
+        /// The conflicting transaction.
         rival: TxId,
     },
 }
@@ -63,8 +63,8 @@ pub struct PaymentObservation {
     pub amount: Amount,
     /// Its number of confirmations.
     pub confirmations: u64,
-    /// Whether the payment is reverted: another payment spent the same coins, or the peer no longer
-    /// has it.
+    /// Whether the payment is reverted: another transaction spent the same UTXOs, or the node no
+    /// longer has it.
     pub is_lost: bool,
 }
 

@@ -60,7 +60,7 @@ impl Model {
     pub const PARTITION: &Self = &depth::MODEL;
     /// A double spend with a secret branch that was begun long before.
     pub const PRE_MINING: &Self = &pre_mining::MODEL;
-    /// Two conflicting payments race.
+    /// Two conflicting transactions race.
     pub const RACE: &Self = &strategy::RACE;
     /// A miner withholds blocks by Eyal and Sirer's algorithm.
     pub const SELFISH_MINING: &Self = &selfish::MODEL;

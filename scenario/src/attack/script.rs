@@ -1,7 +1,7 @@
-//! Attacks on a whole network, written once for both hosts.
+//! Attacks on a whole network, written once for both backends.
 //!
 //! A [`Strategy`] is one file: what the attacker needs, its steps, its models, and what theory
-//! expects. The steps do no I/O. A [`Play`] turns them into [`Request`]s, which the host carries
+//! expects. The steps do no I/O. A [`Play`] turns them into [`Request`]s, which the backend carries
 //! out on real nodes or, in [`simulated`], in the simulator.
 
 mod double_spend;
@@ -46,13 +46,13 @@ pub use super::compat::script::*;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Target {
-    /// Its chain. The first peers are the validators.
+    /// Its chain. The first nodes are the validators.
     pub chain: Arc<Chain>,
-    /// The names of its full peers.
+    /// The names of its full nodes.
     pub names: Vec<String>,
-    /// The merchant's peer.
+    /// The merchant's node.
     pub merchant: usize,
-    /// Whether all peers mine at the same rate, as some formulas assume.
+    /// Whether all nodes mine at the same rate, as some formulas assume.
     pub has_equal_miners: bool,
 }
 
@@ -67,20 +67,20 @@ impl Target {
         self.chain.genesis().engine.validators().len()
     }
 
-    /// The stake that these peers have as validators.
+    /// The stake that these nodes have as validators.
     fn stake_of(&self, peers: &[usize]) -> u64 {
         let ids = peers.iter().filter_map(|peer| u8::try_from(*peer).ok());
         self.chain.stakes().sum(ids.map(ValidatorId))
     }
 
     /// The validators that may collude, in the order in which an attacker takes them: all but the
-    /// merchant's peer, the heaviest first.
+    /// merchant's node, the heaviest first.
     pub fn possible_colluders(&self) -> Vec<usize> {
         let all = self.chain.stakes().heaviest_first().into_iter();
         all.map(|it| usize::from(it.0)).filter(|peer| *peer != self.merchant).collect()
     }
 
-    /// The names of some peers, as in `peer1, peer2 and peer3`.
+    /// The names of some nodes, as in `peer1, peer2 and peer3`.
     fn list(&self, peers: &[usize]) -> String {
         let names: Vec<&str> = peers.iter().map(|peer| self.names[*peer].as_str()).collect();
         match names.split_last() {
@@ -124,7 +124,7 @@ pub struct Params {
     /// How long too few colluders try after the delivery. By default, several rounds.
     pub patience: Option<Duration>,
     /// The time limit of a double spend. The preparations of any attack, and the wait until the
-    /// peers agree afterwards, may each take as long.
+    /// nodes agree afterwards, may each take as long.
     pub limit: Duration,
     /// How long an attack on the rewards lasts at most.
     pub duration: Duration,
@@ -156,9 +156,9 @@ impl Params {
 pub struct Needs {
     /// The same in words, with the reason.
     pub text: String,
-    /// Whether the host must give the attacker [`Params::share`] of the hash rate or stake.
+    /// Whether the backend must give the attacker [`Params::share`] of the hash rate or stake.
     pub makes_blocks: bool,
-    /// The validators that the host must be able to run twice.
+    /// The validators that the backend must be able to run twice.
     pub colluders: Vec<usize>,
 }
 
@@ -178,7 +178,7 @@ pub struct Attack {
     pub target: Target,
     /// The parameters.
     pub params: Params,
-    /// What the host must provide.
+    /// What the backend must provide.
     pub needs: Needs,
 }
 
@@ -226,7 +226,7 @@ impl Attack {
 pub struct Ended {
     /// The outcome.
     pub outcome: Outcome,
-    /// The two payments.
+    /// The two transactions.
     pub payments: Payments,
     /// What happened.
     pub timeline: Vec<TimelineEntry>,
@@ -236,7 +236,7 @@ pub struct Ended {
     pub reorganisation: u64,
     /// The number of blocks that the attacker has found.
     pub blocks: u64,
-    /// What the watched peers see in the end.
+    /// What the watched nodes see in the end.
     pub sights: Vec<NodeState>,
     /// The validators that two certificates prove to have voted twice in one round.
     pub culprits: Vec<usize>,
@@ -258,8 +258,8 @@ pub enum Outcome {
     GaveUp,
     /// The merchant delivered, the attacker did not give up, and the payment is still confirmed.
     Kept,
-    /// The merchant delivered, and the conflicting payment is confirmed everywhere, or final at an
-    /// honest peer.
+    /// The merchant delivered, and the conflicting transaction is confirmed everywhere, or final at
+    /// an honest node.
     Undone,
     /// The merchant did not deliver.
     Undelivered,

@@ -1,7 +1,7 @@
 //! Simulates double spends that exploit the merchant's position in the network: an eclipse, a race
-//! of two conflicting payments, and blocks that are shown to the merchant alone (Vector76). Real
-//! replicas take part, and success rates are compared with the [theory] of the same attack. Attacks
-//! that use only hash power are in [`double_spend`](super::double_spend).
+//! of two conflicting transactions, and blocks that are shown to the merchant alone (Vector76).
+//! Real replicas take part, and success rates are compared with the [theory] of the same attack.
+//! Attacks that use only hash power are in [`double_spend`](super::double_spend).
 //!
 //! The seed of a run is derived from the grid's seed and strategy, the cell's shares and
 //! confirmations, and the number of the run. The results of a cell therefore depend neither on the
@@ -35,7 +35,7 @@ pub const DELAY_MAX: f64 = 1.0;
 
 const RUNS: Runs = Runs::Between(2_000, 50_000);
 const SHARES: [f64; 3] = [0.1, 0.2, 0.3];
-/// The merchant's peer is one of five equal peers: `synod up` starts a network of this size.
+/// The merchant's node is one of five equal nodes: `synod up` starts a network of this size.
 const MERCHANT_SHARE: f64 = 0.2;
 
 const CONFIRMATIONS: Parameter = Parameter::CONFIRMATIONS.within(0.0, BLOCKS_MAX as f64);
@@ -99,7 +99,7 @@ impl AttackParams {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct AttackOutcome {
     is_delivered: bool,
-    /// Whether the conflicting payment is confirmed at the merchant's replica in the end.
+    /// Whether the conflicting transaction is confirmed at the merchant's replica in the end.
     is_undone: bool,
     /// The depth of the deepest reorganisation of the merchant's replica, in blocks.
     depth: u64,

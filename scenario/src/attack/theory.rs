@@ -49,7 +49,7 @@
 //!
 //! **Vector76.** The attacker must find at least z blocks while the honest miners find z; the
 //! number of its blocks is distributed as in a race. The last of the honest blocks, and the block
-//! after it, must not be found by the merchant's peer.
+//! after it, must not be found by the merchant's node.
 //!
 //! **Selfish mining.** Eyal and Sirer 2014, "Majority is not enough: Bitcoin mining is vulnerable",
 //! section 4.
@@ -272,9 +272,9 @@ pub fn depths(params: &DuelParams, min: f64) -> Vec<f64> {
 
 /// Returns the success probability of a Vector76 attack: the attacker shows blocks to the merchant
 /// alone and then reverts them. `share` is the attacker's share of the total hash power and
-/// `merchant` that of the merchant's peer. `confirmations` is at least 1.
+/// `merchant` that of the merchant's node. `confirmations` is at least 1.
 pub fn vector76(share: f64, merchant: f64, confirmations: u64) -> f64 {
-    // The probability that an honest block is not found by the merchant's peer.
+    // The probability that an honest block is not found by the merchant's node.
     let by_others = (1.0 - merchant / (1.0 - share)).max(0.0);
     let attack = Attack { share, confirmations, in_hand: 0, wait: Wait::Raced, behind_max: None };
     let too_few: f64 = attack.chances(confirmations - 1).iter().sum();

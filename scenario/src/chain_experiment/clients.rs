@@ -1,9 +1,9 @@
-//! A closed loop of clients: each submits a payment, waits until it is committed, thinks, and pays
-//! again.
+//! A closed loop of clients: each submits a transaction, waits until it is committed, thinks, and
+//! submits the next.
 //!
-//! A payment is committed as in [`measure`](crate::measure::MeasuredPayment::took). A later, deeper
-//! reorganisation does not change that for the client. A client whose payment every peer has lost
-//! waits until the end of the run.
+//! A transaction is committed as in [`measure`](crate::measure::MeasuredPayment::took). A later,
+//! deeper reorganisation does not change that for the client. A client whose transaction every node
+//! has lost waits until the end of the run.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::{Alarm, START_SPREAD, Trial, body};
 use crate::payer::PaymentOrder;
 
 impl Trial {
-    /// Schedules the clients' first payments at random times within [`START_SPREAD`].
+    /// Schedules the clients' first transactions at random times within [`START_SPREAD`].
     pub(super) fn begin_clients(&mut self, net: &mut NetOf<Self>) {
         let Some(clients) = self.plan.load.clients else { return };
         for client in 0..clients.count {
@@ -24,7 +24,7 @@ impl Trial {
         }
     }
 
-    /// Submits a client's next payment.
+    /// Submits a client's next transaction.
     pub(super) fn on_client(&mut self, net: &mut NetOf<Self>, client: u32) {
         let Some(clients) = self.plan.load.clients else { return };
         if net.now() > self.plan.load.until || self.is_over {
@@ -42,7 +42,7 @@ impl Trial {
         net.alarm(retry_at, Alarm::Unheard(ticket));
     }
 
-    /// After a refused payment, schedules another payment by the same client.
+    /// After a refused transaction, schedules another transaction by the same client.
     pub(super) fn retry_client(&mut self, net: &mut NetOf<Self>, id: &TxId) {
         let Some(clients) = self.plan.load.clients else { return };
         if let Some(client) = self.waiting.remove(id) {
@@ -51,8 +51,8 @@ impl Trial {
     }
 
     /// Called at the deadline for the answer to a submission. If there is no answer, the client
-    /// makes another payment. The coins of the unanswered payment stay reserved, because that
-    /// payment may still be confirmed.
+    /// makes another transaction. The UTXOs of the unanswered transaction stay reserved, because
+    /// that transaction may still be confirmed.
     pub(super) fn on_client_timeout(&mut self, net: &mut NetOf<Self>, ticket: u64) {
         let client = self.submitted.get(&ticket).and_then(|(tx, _)| self.waiting.remove(&tx.id()));
         if let Some(client) = client {
@@ -60,7 +60,7 @@ impl Trial {
         }
     }
 
-    /// Schedules the next payments of the clients whose payments were committed when `peer`
+    /// Schedules the next transactions of the clients whose transactions were committed when `peer`
     /// received a block.
     pub(super) fn on_committed_blocks(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         let committed = self.observed.take_committed(self.plan.blocks_above());
@@ -109,11 +109,11 @@ mod tests {
             .expect("the run is not stopped")
     }
 
-    /// The maximum number of payments that were acknowledged but not yet committed at the same
+    /// The maximum number of transactions that were acknowledged but not yet committed at the same
     /// time.
     fn in_flight_max(measured: &Measured) -> i32 {
-        // A client may pay at the instant at which its previous payment is committed, and sums of
-        // floats are inexact, so compare whole microseconds.
+        // A client may submit at the instant at which its previous transaction is committed, and
+        // sums of floats are inexact, so compare whole microseconds.
         let micros = |secs: f64| (secs * 1e6).round() as u64;
         let commits =
             measured.payments.iter().filter_map(|paid| Some((micros(paid.at + paid.took?), -1)));
@@ -132,7 +132,7 @@ mod tests {
         for think in [0, 20] {
             let (measured, _) = run(closed_loop(1, 12, Duration::from_secs(think)));
             assert_eq!(in_flight_max(&measured), 12, "with a think time of {think} s");
-            // Little's law: the rate of payments times the duration of a client's loop is the
+            // Little's law: the rate of transactions times the duration of a client's loop is the
             // number of clients.
             let figure = |name: &str| measured.figures[name];
             let clients = figure("offered_per_second") * (figure("latency_mean") + think as f64);
@@ -163,7 +163,7 @@ mod tests {
         plan.limits.mempool.payments_max = 3;
         let (measured, world) = run(plan);
         assert!(measured.figures["refused_share"] > 0.1, "{:?}", measured.figures);
-        // The mempool limits each block to three payments, every ten seconds.
+        // The mempool limits each block to three transactions, every ten seconds.
         assert!(
             (measured.figures["payments_per_second"] - 0.3).abs() < 0.05,
             "{:?}",
@@ -176,7 +176,7 @@ mod tests {
     #[test]
     fn a_client_whose_peer_crashes_before_answering_pays_again() {
         let mut plan = closed_loop(3, 12, Duration::ZERO);
-        // Answers wait for the disk sync, so some peers crash before they answer.
+        // Answers wait for the disk sync, so some nodes crash before they answer.
         plan.disk_sync = Duration::from_millis(200);
         for round in 0..100 {
             let peers = Vec::from_iter((0..4).map(|step| (round * 3 + step * 2) % 8));

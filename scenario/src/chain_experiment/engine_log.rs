@@ -10,7 +10,7 @@ use synod_consensus::engine::{BlockId, EngineEvent, Oracle, PeerId, Time};
 use crate::measure::RunLog;
 
 pub(crate) struct EngineLog {
-    /// The sums over all peers.
+    /// The sums over all nodes.
     pub(crate) counts: BTreeMap<&'static str, u64>,
     /// The number of rounds that each honest validator has begun.
     rounds: BTreeMap<PeerId, usize>,
@@ -18,7 +18,7 @@ pub(crate) struct EngineLog {
     round_starts: Vec<Time>,
     /// When each validator has decided a block, if that was before it had a certificate.
     pub(crate) decided: BTreeMap<(BlockId, PeerId), Time>,
-    /// In a traced run, the step in which each peer has first decided or connected a block.
+    /// In a traced run, the step in which each node has first decided or connected a block.
     pub(crate) commit_steps: BTreeMap<(BlockId, PeerId), u64>,
     /// The mutex is never locked. It keeps a [`Trial`](super::Trial) `Sync` although an oracle need
     /// not be.

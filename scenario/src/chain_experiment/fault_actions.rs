@@ -24,7 +24,7 @@ use crate::payer::signer;
 const PARTITION_NOTICE: Option<Duration> = Some(Duration::from_secs(15));
 
 impl Trial {
-    /// Executes an action now, whatever its time. Its peers must be listed, as by [`Action::draw`],
+    /// Executes an action now, whatever its time. Its nodes must be listed, as by [`Action::draw`],
     /// and have no roles among them.
     pub fn execute(&mut self, net: &mut NetOf<Self>, action: &Action) {
         let peers = self.starts.postpone(net, action);
@@ -54,7 +54,7 @@ impl Trial {
                 let mut shape = LinkShape::default();
                 shape.delay = delay.duration();
                 shape.loss = loss;
-                // Two roles can mean one peer.
+                // Two roles can mean one node.
                 if let [one, other] = peers[..] {
                     self.set_link(net, [one, other], cut, shape);
                 }
@@ -96,7 +96,7 @@ impl Trial {
         self.execute(net, &action);
     }
 
-    /// What decides the rank of a full peer that is up, or that is about to start with the run.
+    /// What decides the rank of a full node that is up, or that is about to start with the run.
     fn standing(&self, net: &NetOf<Self>, peer: PeerId) -> Option<Standing> {
         let stake_in = |state: &State| match self.plan.chain.about().makers() {
             Makers::Stakers => state.stake_of(&signer(peer).address()),
@@ -118,8 +118,9 @@ impl Trial {
         Some(standing)
     }
 
-    /// Creates two payments of one coin that is confirmed on a peer's chain, and submits neither.
-    /// Returns `None` if the peer is offline or synchronising, or if there is no such coin.
+    /// Creates two transactions that spend one UTXO that is confirmed on a node's chain, and
+    /// submits neither. Returns `None` if the node is offline or synchronising, or if there is no
+    /// such UTXO.
     pub fn conflicting_payments(&mut self, net: &NetOf<Self>, peer: PeerId) -> Option<(Tx, Tx)> {
         let replica =
             net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
@@ -133,7 +134,7 @@ impl Trial {
         }
     }
 
-    /// Erases a peer's disk. The new disk of a validator or staker has a marker, so that the peer
+    /// Erases a node's disk. The new disk of a validator or staker has a marker, so that the node
     /// does not vote or make blocks as if it had never done so.
     fn wipe(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         self.observed.finality.wiped(peer);
@@ -151,13 +152,13 @@ impl Trial {
         }
     }
 
-    /// Changes a peer's behaviour. The new behaviour survives restarts.
+    /// Changes a node's behaviour. The new behaviour survives restarts.
     fn turn(&mut self, net: &mut NetOf<Self>, peer: PeerId, behaviour: Behaviour) {
         self.dishonest.insert(peer, behaviour);
         net.command(net.now(), peer, Command::Behave(behaviour));
     }
 
-    /// Sends a peer an invalid block on its own tip or, if blocks are sealed with signatures, a
+    /// Sends a node an invalid block on its own tip or, if blocks are sealed with signatures, a
     /// flood of blocks. Some forgeries come from a neighbour.
     fn forge(&mut self, net: &mut NetOf<Self>, peer: PeerId, what: Forgery) {
         let Some(replica) =
@@ -191,7 +192,7 @@ impl Trial {
         }
     }
 
-    /// Lets a random neighbour of a peer send it forged messages.
+    /// Lets a random neighbour of a node send it forged messages.
     fn forge_as_neighbour(
         &mut self,
         net: &mut NetOf<Self>,
@@ -226,7 +227,7 @@ impl Trial {
         net.command(net.now(), peer, Command::Replica(command));
     }
 
-    /// Submits to a peer payments that spend the mature mining rewards on its chain.
+    /// Submits to a node transactions that spend the mature mining rewards on its chain.
     fn reap(&mut self, net: &mut NetOf<Self>, peer: PeerId, max: usize) {
         let Some(replica) =
             net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())
@@ -249,7 +250,7 @@ impl Trial {
     fn partition(&mut self, net: &mut NetOf<Self>, sides: &[PeerSelection]) {
         self.reconnect(net);
         let sides: Vec<Vec<PeerId>> = sides.iter().map(|side| side.listed().collect()).collect();
-        // If all peers are listed, the last side is the rest.
+        // If all nodes are listed, the last side is the rest.
         let has_all = sides.iter().map(Vec::len).sum::<usize>() == net.len();
         for side in &sides[..sides.len() - usize::from(has_all)] {
             net.cut(side, Direction::Both, PARTITION_NOTICE);
@@ -299,7 +300,7 @@ impl Trial {
         }
     }
 
-    /// Ends all faults and churn, and starts all offline peers.
+    /// Ends all faults and churn, and starts all offline nodes.
     fn heal(&mut self, net: &mut NetOf<Self>) {
         self.churn.clear();
         self.twins.stop();

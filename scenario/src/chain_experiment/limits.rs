@@ -13,10 +13,10 @@ use super::{FullPeers, Trial};
 use crate::measure::Bound;
 use crate::payer::PaymentOrder;
 
-/// Totals since the start of a run. They count simulated payments.
+/// Totals since the start of a run. They count simulated transactions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LimitLog {
-    /// The payments that were due.
+    /// The transactions that were due.
     pub(crate) due: u64,
     /// Those that a bound has stopped.
     pub(crate) stopped: BTreeMap<Bound, u64>,
@@ -31,7 +31,7 @@ pub(crate) struct LimitLog {
 }
 
 impl LimitLog {
-    /// For how long each peer has led until now.
+    /// For how long each node has led until now.
     pub(crate) fn terms(&self, now: Time) -> BTreeMap<PeerId, Duration> {
         let mut terms = self.terms.clone();
         if let Some((leader, since)) = self.leader {
@@ -40,7 +40,7 @@ impl LimitLog {
         terms
     }
 
-    /// `engines/ordering` counts the payments that it holds back.
+    /// `engines/ordering` counts the transactions that it holds back.
     pub(super) fn on_engine_event(&mut self, event: &EngineEvent) {
         match event {
             EngineEvent::Count("held back") => {
@@ -55,7 +55,7 @@ impl LimitLog {
         let bound = match error {
             SubmitError::TooMany { .. } => Bound::Unconfirmed,
             SubmitError::Tx(error) if error.reason() == Reject::TxPoolFull => Bound::Mempool,
-            // The payment spends the change of one that is not confirmed yet.
+            // The transaction spends the change of one that is not confirmed yet.
             SubmitError::Tx(error)
                 if matches!(error.reason(), Reject::TxMissingCoin | Reject::TooMany) =>
             {
@@ -68,7 +68,7 @@ impl LimitLog {
 }
 
 impl Trial {
-    /// Makes the payment that is due, unless the users lack the coins.
+    /// Makes the transaction that is due, unless the users lack the UTXOs.
     pub(super) fn next_payment(&mut self) -> Option<PaymentOrder> {
         let order = self.payer.next_payment(&self.plan.chain);
         self.limits.due += 1;
@@ -78,7 +78,7 @@ impl Trial {
         order
     }
 
-    /// Asks the first peer that reaches a height who the leader is.
+    /// Asks the first node that reaches a height who the leader is.
     pub(super) fn note_leader(&mut self, net: &NetOf<Self>, peer: PeerId, height: Height) {
         let limits = &mut self.limits;
         if height <= limits.height {

@@ -1,4 +1,4 @@
-//! What each peer of a trial is made of.
+//! What each node of a trial is made of.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ impl Trial {
         parts
     }
 
-    /// The parameters of a full peer with plain gossip and without overlays.
+    /// The parameters of a full node with plain gossip and without overlays.
     pub(super) fn plain_params(&self, peer: PeerId) -> Params {
         let plan = &self.plan;
         Params {

@@ -1,4 +1,4 @@
-//! The payments of the open loop, and the submission of all payments to peers.
+//! The transactions of the open loop, and the submission of all transactions to nodes.
 
 use std::collections::btree_map::Entry;
 
@@ -30,8 +30,8 @@ impl Trial {
         }
     }
 
-    /// Creates a payment that spends a coin confirmed on a peer's chain, and submits it to that
-    /// peer. Returns `None` if the peer is offline or synchronising, or if there is no such coin.
+    /// Creates a transaction that spends a UTXO confirmed on a node's chain, and submits it to that
+    /// node. Returns `None` if the node is offline or synchronising, or if there is no such UTXO.
     pub fn pay_at(&mut self, net: &mut NetOf<Self>, peer: PeerId) -> Option<Tx> {
         let replica =
             net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
@@ -40,8 +40,8 @@ impl Trial {
         Some(tx)
     }
 
-    /// Submits a payment to a full peer that is online. Returns the payment's ticket, or `None` if
-    /// no such peer is found.
+    /// Submits a transaction to a full node that is online. Returns the transaction's ticket, or
+    /// `None` if no such node is found.
     pub(super) fn submit(&mut self, net: &mut NetOf<Self>, tx: Tx) -> Option<u64> {
         let is_bundle = self.plan.chain.bundling().size() > 1;
         let receiver = if is_bundle { self.peer_in_turn(net) } else { self.random_peer(net) };
@@ -59,7 +59,7 @@ impl Trial {
         draws.into_iter().find(|peer| net.full_peer(*peer).is_some())
     }
 
-    /// Bundles go to the peers in turn. At random, they would load them far less evenly than their
+    /// Bundles go to the nodes in turn. At random, they would load them far less evenly than their
     /// transactions do.
     fn peer_in_turn(&mut self, net: &NetOf<Self>) -> Option<PeerId> {
         let turns = self.next_receiver..self.next_receiver + net.len();
@@ -69,7 +69,7 @@ impl Trial {
         Some(peer)
     }
 
-    /// Submits a payment to a peer and returns the payment's ticket.
+    /// Submits a transaction to a node and returns the transaction's ticket.
     pub(super) fn submit_at(&mut self, net: &mut NetOf<Self>, peer: PeerId, tx: Tx) -> u64 {
         self.last_ticket += 1;
         self.submitted.insert(self.last_ticket, (tx.clone(), net.now()));

@@ -1,7 +1,7 @@
-//! Starts peers, and keeps the actions that come before a start from being lost.
+//! Starts nodes, and keeps the actions that come before a start from being lost.
 //!
 //! A start is scheduled, while an action is executed at once. An action in the first second, or
-//! right after a `start` or `heal`, can therefore name a peer that is not up yet.
+//! right after a `start` or `heal`, can therefore name a node that is not up yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,16 +11,16 @@ use synod_sim::{NetOf, UnsyncedWrites};
 use super::Trial;
 use crate::config::{Action, PeerSelection};
 
-/// The scheduled starts, and what has happened to their peers meanwhile.
+/// The scheduled starts, and what has happened to their nodes meanwhile.
 #[derive(Debug)]
 pub(super) struct Starts {
-    /// The time of each peer's last scheduled start.
+    /// The time of each node's last scheduled start.
     due: Vec<Option<Time>>,
-    /// For each peer, whether it starts with the run and has not done so yet.
+    /// For each node, whether it starts with the run and has not done so yet.
     is_first_ahead: Vec<bool>,
-    /// The peers that were stopped after their start was scheduled.
+    /// The nodes that were stopped after their start was scheduled.
     cancelled: BTreeSet<PeerId>,
-    /// The actions that wait for a peer's start. Each names only that peer.
+    /// The actions that wait for a node's start. Each names only that node.
     waiting: BTreeMap<PeerId, Vec<Action>>,
 }
 
@@ -34,7 +34,7 @@ impl Starts {
         }
     }
 
-    /// Schedules the start of a peer that starts with the run.
+    /// Schedules the start of a node that starts with the run.
     pub(super) fn schedule_first(&mut self, net: &mut NetOf<Trial>, at: Time, peer: PeerId) {
         self.is_first_ahead[peer.0 as usize] = true;
         self.schedule(net, at, peer);
@@ -47,12 +47,12 @@ impl Starts {
         net.start(at, peer);
     }
 
-    /// Whether a peer starts with the run, and has neither done so nor been stopped.
+    /// Whether a node starts with the run, and has neither done so nor been stopped.
     pub(super) fn is_first_ahead(&self, peer: PeerId) -> bool {
         self.is_first_ahead[peer.0 as usize]
     }
 
-    /// Takes the peers that are about to start out of an action that needs them up. It is executed
+    /// Takes the nodes that are about to start out of an action that needs them up. It is executed
     /// for each of them when it starts.
     pub(super) fn postpone(&mut self, net: &NetOf<Trial>, action: &Action) -> Vec<PeerId> {
         let mut peers = action.peers();
@@ -84,7 +84,7 @@ impl Starts {
 }
 
 impl Trial {
-    /// Crashes a peer. A start that is scheduled already does not bring it back.
+    /// Crashes a node. A start that is scheduled already does not bring it back.
     pub(super) fn stop_peer(&mut self, net: &mut NetOf<Self>, peer: PeerId, tail: UnsyncedWrites) {
         net.crash(peer, tail);
         self.observed.stopped(peer);
@@ -95,8 +95,8 @@ impl Trial {
         }
     }
 
-    /// Crashes a peer that has just started, if that start was cancelled, and returns whether it
-    /// was. The peer has no connections yet, so no other peer notices it.
+    /// Crashes a node that has just started, if that start was cancelled, and returns whether it
+    /// was. The node has no connections yet, so no other node notices it.
     pub(super) fn undo_cancelled_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) -> bool {
         self.starts.is_first_ahead[peer.0 as usize] = false;
         let is_cancelled = self.starts.cancelled.contains(&peer) && self.starts.is_due(net, peer);
@@ -106,7 +106,7 @@ impl Trial {
         is_cancelled
     }
 
-    /// Executes the actions that have waited for a peer's start.
+    /// Executes the actions that have waited for a node's start.
     pub(super) fn execute_waiting(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         for action in self.starts.waiting.remove(&peer).unwrap_or_default() {
             self.execute(net, &action);
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
     use crate::Scenario;
 
-    /// Four peers after five seconds. `fields` has the rest of their scenario.
+    /// Four nodes after five seconds. `fields` has the rest of their scenario.
     fn run(fields: &str) -> World<Trial> {
         let text = format!(
             "name = 'starts'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '10 ms'\n\
@@ -133,7 +133,7 @@ mod tests {
         world
     }
 
-    /// Actions from words such as `crash@0`, each for peer 2.
+    /// Actions from words such as `crash@0`, each for node 2.
     fn actions(script: &str) -> String {
         let action = |word: &str| {
             let (kind, millis) = word.split_once('@').expect("a kind and a time");
@@ -143,7 +143,7 @@ mod tests {
         format!("actions = [{}]", Vec::from_iter(script.split(' ').map(action)).join(", "))
     }
 
-    /// The peers that are up, and those that have sent a message.
+    /// The nodes that are up, and those that have sent a message.
     fn up_and_heard(world: &World<Trial>) -> [Vec<u32>; 2] {
         let net = world.net();
         let up = net.peers().filter(|peer| net.is_up(*peer));

@@ -11,29 +11,29 @@ use crate::Trial;
 use crate::config::{Action, PeerSelection};
 use crate::forge::Forgery;
 
-/// One of the kinds of [`Action`] that a plan of the first releases has, with its peers drawn.
-/// If a scenario names the leader or its followers, ids above those of all peers stand for them
+/// One of the kinds of [`Action`] that a plan of the first releases has, with its nodes drawn.
+/// If a scenario names the leader or its followers, ids above those of all nodes stand for them
 /// until the action is due.
 #[deprecated(note = "use `config::Action`")]
 #[derive(Clone, Debug, PartialEq)]
 pub enum FaultAction {
     /// Changes the offset and the drift of clocks.
     Clock {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
         /// The offset in nanoseconds; negative if the clock is behind.
         ahead_ns: i64,
         /// The drift in parts per million; negative if the clock is slow.
         drift_ppm: i64,
     },
-    /// Crashes peers.
+    /// Crashes nodes.
     Crash {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
         /// What happens to writes that were not synced.
         tail: UnsyncedWrites,
     },
-    /// Partitions a group from the other peers.
+    /// Partitions a group from the other nodes.
     Cut {
         /// The group.
         peers: Vec<PeerId>,
@@ -42,66 +42,66 @@ pub enum FaultAction {
         /// The delay until both ends of each connection notice; `None` if they never do.
         notice: Option<Duration>,
     },
-    /// Sends an invalid block, and its invalid payment if there is one, to peers.
+    /// Sends an invalid block, and its invalid transaction if there is one, to nodes.
     Forge {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
         /// The rule that the block violates.
         what: Forgery,
     },
-    /// Ends all faults: partitions, omissions, pauses, clock errors, dishonest behaviour and churn.
-    /// Starts all offline peers.
+    /// Ends all faults: partitions, omissions, pauses, clock errors, Byzantine behaviour and churn.
+    /// Starts all offline nodes.
     Heal,
-    /// Makes peers drop a share of their messages.
+    /// Makes nodes drop a share of their messages.
     Omit {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
         /// The share of sent messages that are dropped.
         sent: f64,
         /// The share of received messages that are dropped.
         received: f64,
     },
-    /// Pauses peers.
+    /// Pauses nodes.
     Pause {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
     },
-    /// Submits payments to each of these peers. They spend the mature mining rewards on the peer's
-    /// own chain.
+    /// Submits transactions to each of these nodes. They spend the mature mining rewards on the
+    /// node's own chain.
     Reap {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
-        /// The maximum number of rewards for each peer.
+        /// The maximum number of rewards for each node.
         most: usize,
     },
     /// Ends all partitions.
     Reconnect,
-    /// Resumes paused peers.
+    /// Resumes paused nodes.
     Resume {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
     },
-    /// Starts peers with the contents of their disks.
+    /// Starts nodes with the contents of their disks.
     Start {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
     },
-    /// Changes the behaviour of peers.
+    /// Changes the behaviour of nodes.
     Turn {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
         /// The new behaviour.
         behaviour: Behaviour,
     },
-    /// Crashes peers and erases their disks.
+    /// Crashes nodes and erases their disks.
     Wipe {
-        /// The peers.
+        /// The nodes.
         peers: Vec<PeerId>,
     },
 }
 
 impl FaultAction {
-    /// The peers that the action names.
+    /// The nodes that the action names.
     fn peers_mut(&mut self) -> Option<&mut Vec<PeerId>> {
         match self {
             Self::Clock { peers, .. }

@@ -1,4 +1,4 @@
-//! The hosts that ran one overlay outside a peer, before scenarios had overlays. They stay because
+//! The hosts that ran one overlay outside a node, before scenarios had overlays. They stay because
 //! they are generic over a user's protocol. All else in these modules runs a scenario.
 
 #[deprecated(note = "use a scenario with `overlays`")]

@@ -52,7 +52,7 @@ pub const COUNTS: [MetricInfo; 2] = [
     info(ChainMetric::BlocksFound),
     with_about(
         info(ChainMetric::CpuSecondsPerPayment),
-        "processor time of all peers per committed payment, without mining",
+        "processor time of all nodes per committed transaction, without mining",
     ),
 ];
 
@@ -78,7 +78,7 @@ pub const THEORY_METRICS: [MetricInfo; 3] = [
     info(ChainMetric::LatencyTheory),
 ];
 
-/// The messages and bytes per committed payment, by purpose.
+/// The messages and bytes per committed transaction, by purpose.
 #[deprecated(note = "use `metrics::ChainMetric`")]
 #[doc(hidden)]
 pub const TRAFFIC_METRICS: [MetricInfo; 8] = [
@@ -113,7 +113,7 @@ pub const RECOVERY: MetricInfo = info(ChainMetric::RecoveryTime);
 pub const SAFETY_AGAINST_PRE_MINING: MetricInfo = info(ChainMetric::SafetyTimePreMining);
 
 /// The figures of [`TRAFFIC_METRICS`], from what was sent by kind of message while this many
-/// payments were committed. Empty without payments.
+/// transactions were committed. Empty without transactions.
 #[deprecated(note = "use `Measurement::figures`")]
 #[doc(hidden)]
 pub fn traffic_figures<'a>(
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn the_released_lists_keep_their_entries() {
-        let offered = "payments acknowledged within the window, per second";
+        let offered = "transactions acknowledged within the window, per second (tx/s)";
         assert_eq!(METRICS[1], ("offered_per_second", "1/s", None, offered));
         let stale = "the share of the blocks found that are not on the chain";
         assert_eq!(METRICS[19], ("stale_rate", "", Some(false), stale));

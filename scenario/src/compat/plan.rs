@@ -31,12 +31,12 @@ pub struct Plan {
     pub seed: u64,
     /// The simulated chain.
     pub chain: Arc<Chain>,
-    /// The gossip protocol for blocks and payments. Each peer replaces the random stream and the
-    /// peer id by its own.
+    /// The gossip protocol for blocks and transactions. Each node replaces the random stream and
+    /// the node id by its own.
     pub gossip: GossipParams,
     /// The limits of each replica's memory.
     pub limits: Limits,
-    /// Each peer's hash power, in any unit; 0 for peers that do not mine.
+    /// Each node's hash power, in any unit; 0 for nodes that do not mine.
     pub power: Vec<u64>,
     /// The total hash power, as a multiple of the power that finds one block per block time at the
     /// genesis's target.
@@ -49,18 +49,18 @@ pub struct Plan {
     pub disk_sync: Duration,
     /// Whether every message is encoded and decoded, instead of shared in memory.
     pub codec: bool,
-    /// The payments to make.
+    /// The transactions to make.
     pub load: Load,
     /// The scheduled fault actions, in order of time.
     pub deeds: Vec<(Time, FaultAction)>,
-    /// The peers that leave and return, with their schedules.
+    /// The nodes that leave and return, with their schedules.
     pub churn: Vec<(PeerId, ChurnSchedule)>,
     /// When the run ends.
     pub stop: Stop,
-    /// Peers that do not start at the beginning of the run.
+    /// Nodes that do not start at the beginning of the run.
     pub absent: Vec<PeerId>,
-    /// The number of confirmations after which a payment counts as committed, if the engine makes
-    /// no block final.
+    /// The number of confirmations after which a transaction counts as committed, if the engine
+    /// makes no block final.
     pub confirmations: u64,
     /// The Byzantine validators and their behaviour during the whole run.
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
@@ -90,7 +90,7 @@ pub struct RunPlan {
 }
 
 impl RunPlan {
-    /// Whether the peers have a chain.
+    /// Whether the nodes have a chain.
     pub const fn has_chain(&self) -> bool {
         self.roster.has_chain
     }
@@ -100,12 +100,12 @@ impl RunPlan {
         &self.warnings
     }
 
-    /// Whether a peer stores and checks whole blocks.
+    /// Whether a node stores and checks whole blocks.
     pub fn is_full(&self, peer: PeerId) -> bool {
         self.roster.is_full(peer)
     }
 
-    /// The overlays and searches, if the peers have any.
+    /// The overlays and searches, if the nodes have any.
     pub const fn overlays(&self) -> Option<&OverlayPlan> {
         self.overlays.as_ref()
     }
@@ -124,7 +124,7 @@ impl RunPlan {
         actions
     }
 
-    /// The gossip of a peer, with its own random stream.
+    /// The gossip of a node, with its own random stream.
     pub fn gossip_of(&self, peer: PeerId) -> Gossip {
         with_own_stream(self.any_gossip(), self.seed, peer)
     }
@@ -298,7 +298,7 @@ impl DerefMut for RunPlan {
 }
 
 impl Scenario {
-    /// Like [`Scenario::draw`], for a scenario of full peers without overlays or trees.
+    /// Like [`Scenario::draw`], for a scenario of full nodes without overlays or trees.
     #[deprecated(note = "use `draw`")]
     pub fn plan(
         &self,
@@ -308,7 +308,7 @@ impl Scenario {
         self.run_plan(seed, read)?.into_base()
     }
 
-    /// Like [`Scenario::draw_in`], for a scenario of full peers without overlays or trees.
+    /// Like [`Scenario::draw_in`], for a scenario of full nodes without overlays or trees.
     #[deprecated(note = "use `draw_in`")]
     pub fn plan_in(&self, seed: u64, folder: &Path) -> Result<Plan, ScenarioError> {
         self.run_plan_in(seed, folder)?.into_base()

@@ -17,7 +17,7 @@ pub struct SwarmRun {
     pub swarm: Swarm,
     /// The seed.
     pub seed: u64,
-    /// The number of peers.
+    /// The number of nodes.
     pub peers: u32,
     /// The result.
     pub report: RunReport,
@@ -96,9 +96,9 @@ pub fn failure(run: &SwarmRun, commit: &str) -> String {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[deprecated(note = "use `oracle::Verdict`")]
 pub enum OverlayVerdict {
-    /// A peer's assertion failed, or other code panicked.
+    /// A node's assertion failed, or other code panicked.
     Broken(String),
-    /// The peers did not form one consistent network after all faults had ended.
+    /// The nodes did not form one consistent network after all faults had ended.
     Diverged(String),
     /// A request did not complete, or found too little after all faults had ended.
     NoProgress(String),

@@ -1,5 +1,5 @@
 //! Actions: faults and other changes at set times. Scenario files, `synod fault` and the page's
-//! buttons all write this type, and both hosts execute it.
+//! buttons all write this type, and both backends execute it.
 //!
 //! This file has all that the rest of the program knows about a kind of action: its fields, their
 //! bounds, its impact, and what it needs.
@@ -26,9 +26,9 @@ use crate::forge::Forgery;
 pub enum Action {
     /// Changes clocks and their speed.
     Clock {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
         /// Sets the clocks forward by this time.
         #[serde(default, skip_serializing_if = "is_zero")]
@@ -41,22 +41,22 @@ pub enum Action {
         #[serde(default)]
         drift_ppm: i64,
     },
-    /// Crashes peers. They stay offline until a `start` or `heal`, even if churn would bring them
+    /// Crashes nodes. They stay offline until a `start` or `heal`, even if churn would bring them
     /// back.
     Crash {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
         /// What happens to writes that were not synced.
         #[serde(default)]
         tail: Tail,
     },
-    /// Cuts a group off from all other peers until a `reconnect` or `heal`.
+    /// Cuts a group off from all other nodes until a `reconnect` or `heal`.
     Cut {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The group.
+        /// The nodes that are cut off.
         peers: PeerSelection,
         /// The direction in which messages are lost.
         #[serde(default)]
@@ -66,25 +66,25 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         notice: Option<Span>,
     },
-    /// Sends forged blocks and payments to peers, which must refuse them.
+    /// Sends forged blocks and transactions to nodes, which must refuse them.
     Forge {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The receivers.
+        /// The nodes that receive the forgeries.
         peers: PeerSelection,
         /// The rule that the forgery breaks.
         what: Forgery,
     },
-    /// Does what `repair` does, resumes and starts all peers, and ends churn.
+    /// Does what `repair` does, resumes and starts all nodes, and ends churn.
     Heal {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
     },
-    /// Makes peers lose a share of their messages.
+    /// Makes nodes lose a share of their messages.
     Omit {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
         /// The share of sent messages that are lost, from 0 to 1.
         #[serde(default)]
@@ -93,86 +93,87 @@ pub enum Action {
         #[serde(default)]
         received: f64,
     },
-    /// Pauses peers. Their messages and timers wait until a `resume` or `heal`.
+    /// Pauses nodes. Their messages and timers wait until a `resume` or `heal`.
     Pause {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
     },
-    /// Spends mature mining rewards on each peer's chain. The payments are submitted to that peer.
+    /// Spends mature mining rewards on each node's chain. The transactions are submitted to that
+    /// node.
     Reap {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
-        /// The maximum number of rewards to spend through each peer.
+        /// The maximum number of rewards to spend through each node.
         most: u32,
     },
     /// Ends all cuts.
     Reconnect {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
     },
-    /// Resumes paused peers.
+    /// Resumes paused nodes.
     Resume {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
     },
-    /// Starts peers from their disks, after a crash or for the first time if they were `absent`.
+    /// Starts nodes from their disks, after a crash or for the first time if they were `absent`.
     Start {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
     },
-    /// Changes the behaviour of peers until another `turn` or a `heal`.
+    /// Makes nodes Byzantine, or honest again, until another `turn` or a `heal`.
     Turn {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
         /// The new behaviour.
         behaviour: PeerBehaviour,
     },
-    /// Stops peers and erases their disks.
+    /// Stops nodes and erases their disks.
     Wipe {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
     },
     // New variants go below, so that the released ones keep their discriminants.
-    /// Limits what each peer sends, over all its links together.
+    /// Limits what each node sends, over all its links together.
     Bandwidth {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
-        /// The limit. Without it, an earlier limit ends.
+        /// The uplink bandwidth of each node. Without it, an earlier limit ends.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         rate: Option<Rate>,
     },
-    /// Delays what peers send, in addition to the delays of their links.
+    /// Delays what nodes send, in addition to the delays of their links.
     Delay {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
-        /// The delay, up to an hour. It replaces an earlier one.
+        /// The added delay, up to an hour. It replaces an earlier one.
         delay: Span,
-        /// The largest random deviation from it, up or down.
+        /// The largest random deviation from `delay`, up or down.
         #[serde(default, skip_serializing_if = "is_zero")]
         jitter: Span,
     },
-    /// Cuts the link between two peers, or gives it a delay and a loss in both directions, in place
+    /// Cuts the link between two nodes, or gives it a delay and a loss in both directions, in place
     /// of those of `delay` and `loss`. Without any of these, it repairs the link.
     Link {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The two peers.
+        /// The nodes at the two ends of the link.
         peers: PeerSelection,
         /// Whether the link is cut, as by a `partition`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -184,37 +185,37 @@ pub enum Action {
         #[serde(default)]
         loss: f64,
     },
-    /// Loses a share of the packets that peers send. TCP sends them again, so messages only stall.
+    /// Loses a share of the packets that nodes send. TCP sends them again, so messages only stall.
     Loss {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
-        /// The share, from 0 to 1.
+        /// The share of lost packets, from 0 to 1.
         share: f64,
     },
-    /// Divides the network, in place of all earlier cuts. Peers notice it after 15 seconds without
-    /// an answer to their pings.
+    /// Partitions the network, and replaces all earlier cuts. Nodes notice it after 15 seconds
+    /// without an answer to their pings.
     Partition {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers of each side. Those that are on none form one more side.
+        /// The nodes of each side. Nodes that are not listed form one more side.
         sides: Vec<PeerSelection>,
     },
-    /// Ends the cuts, delays, losses, limits, omissions, wrong clocks, rests and turns of peers, as
-    /// `synod fault heal` does. Peers that are down or paused stay so.
+    /// Ends the faults of nodes, as `synod fault heal` does: cuts, delays, losses, bandwidth
+    /// limits, omissions, wrong clocks, `rest` and `turn`. Nodes that are down or paused stay so.
     Repair {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers. A cut ends when both its ends are repaired.
+        /// The nodes to which the action applies. A cut ends when both its ends are repaired.
         #[serde(default = "PeerSelection::all_peers")]
         peers: PeerSelection,
     },
     /// Suspends mining and minting until a `repair` or `heal`. Validators go on voting.
     Rest {
-        /// The time since the beginning.
+        /// The time of the action, from the start of the run.
         at: Span,
-        /// The peers.
+        /// The nodes to which the action applies.
         peers: PeerSelection,
     },
 }
@@ -230,16 +231,17 @@ pub enum Tail {
     Lost,
 }
 
-/// The behaviour of a peer.
+/// The behaviour of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "Conduct")]
 pub enum PeerBehaviour {
     /// Sends false evidence of double signing to its neighbours, once a second.
     Accuse,
-    /// Corrupts what it forwards: blocks get a wrong Merkle root, payments lose their signatures.
+    /// Corrupts what it forwards: blocks get a wrong Merkle root, transactions lose their
+    /// signatures.
     Corrupt,
-    /// Ignores requests for headers, blocks and payments.
+    /// Ignores requests for headers, blocks and transactions.
     Deny,
     /// Claims to have a chain with the maximum possible work.
     Exaggerate,
@@ -276,7 +278,7 @@ pub enum Direction {
     Out,
 }
 
-/// What an action does to the health of the peers that it names.
+/// What an action does to the health of the nodes that it names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Impact {
     /// They still take part, but slowly or wrongly.
@@ -345,13 +347,13 @@ impl Action {
         self
     }
 
-    /// The peers that the action lists by their numbers. After [`Action::draw`], these are all that
+    /// The nodes that the action lists by their numbers. After [`Action::draw`], these are all that
     /// it names.
     pub fn peers(&self) -> Vec<PeerId> {
         self.selections().iter().flat_map(PeerSelection::listed).collect()
     }
 
-    /// The groups of peers that the action names.
+    /// The groups of nodes that the action names.
     pub(crate) fn selections(&self) -> &[PeerSelection] {
         match self {
             Self::Bandwidth { peers, .. }
@@ -425,7 +427,7 @@ impl Action {
         }
     }
 
-    /// Whether the action would be lost on a peer that is about to start, and so waits for it.
+    /// Whether the action would be lost on a node that is about to start, and so waits for it.
     pub(crate) const fn needs_running_peers(&self) -> bool {
         matches!(
             self,
@@ -436,8 +438,8 @@ impl Action {
     /// Why real nodes cannot execute the action, if only the simulator can.
     pub(crate) const fn why_only_simulated(&self) -> Option<&'static str> {
         match self {
-            Self::Forge { .. } => Some("forged blocks are made from a simulated peer's memory"),
-            Self::Reap { .. } => Some("rewards are reaped from a simulated peer's memory"),
+            Self::Forge { .. } => Some("forged blocks are made from a simulated node's memory"),
+            Self::Reap { .. } => Some("rewards are reaped from a simulated node's memory"),
             _ => None,
         }
     }

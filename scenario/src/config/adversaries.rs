@@ -1,4 +1,4 @@
-//! The dishonest validators of a scenario.
+//! The Byzantine validators of a scenario.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +12,21 @@ use synod_machine::PeerId;
 use super::{EngineConfig, PeerSelection, ScenarioError};
 use crate::twins::TWINS;
 
-/// Validators that are dishonest during the whole run.
+/// Validators that are Byzantine during the whole run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct AdversaryConfig {
-    /// The peers, which must be validators. A random selection draws among these.
+    /// The nodes, which must be validators. A random selection draws among these.
     pub peers: PeerSelection,
     /// Their behaviour. With `twins`, each of them runs twice with one key, under partitions that
-    /// change with the rounds. An added engine also has `replayer`, `silent`, `slow`, and those
-    /// that it brings.
+    /// change with the rounds. Engines other than pBFT have `replayer`, `silent`, `slow`, and
+    /// behaviours of their own.
     #[serde(serialize_with = "write_behaviour", deserialize_with = "read_behaviour")]
     #[schemars(with = "ValidatorBehaviour")]
     pub behaviour: ValidatorBehaviour,
 }
 
-/// The behaviour of a dishonest validator.
+/// The behaviour of a Byzantine validator.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -35,9 +35,9 @@ pub struct AdversaryConfig {
 pub enum ValidatorBehaviour {
     /// Votes for all proposals, and proposes two blocks for each height.
     Colluder,
-    /// As the primary, proposes one block to half of the peers and a different one to the others.
+    /// As the primary, proposes one block to half of the nodes and a different one to the others.
     EquivocatingPrimary,
-    /// Sends votes for the proposed block to half of the peers, and votes for an invented block to
+    /// Sends votes for the proposed block to half of the nodes, and votes for an invented block to
     /// the others.
     EquivocatingVoter,
     /// Equivocates as primary and as voter.
@@ -49,14 +49,14 @@ pub enum ValidatorBehaviour {
     LyingChanger,
     /// Sends corrupt blocks to validators that are catching up.
     LyingDonor,
-    /// `twins`, or a behaviour that only added engines have.
+    /// `twins`, or a behaviour that only engines other than pBFT have.
     #[serde(skip)]
     Other(&'static str),
     /// Repeats old messages.
     Replayer,
     /// Sends messages to half of its neighbours only.
     Selective,
-    /// Sends no PBFT messages.
+    /// Sends no consensus messages.
     Silent,
     /// As the primary, delays every proposal by nine tenths of the view timeout.
     Slow,
@@ -118,7 +118,7 @@ fn read_behaviour<'de, D: Deserializer<'de>>(
     ValidatorBehaviour::named(&String::deserialize(deserializer)?).map_err(de::Error::custom)
 }
 
-/// Draws the dishonest validators and their behaviour, for a network of this many peers.
+/// Draws the Byzantine validators and their behaviour, for a network of this many nodes.
 pub(super) fn draw(
     adversaries: &[AdversaryConfig],
     engine: &EngineConfig,
@@ -140,21 +140,21 @@ pub(super) fn draw(
                 return Err(ScenarioError::field(
                     field("peers"),
                     "validators",
-                    format!("peer {}", peer.0),
+                    format!("node {}", peer.0),
                 ));
             }
             drawn.insert(peer, behaviour);
         }
         groups.push((group, behaviour));
     }
-    // The last entry for a peer counts, which must leave each earlier entry a peer.
+    // The last entry for a node counts, which must leave each earlier entry a node.
     for (index, (group, behaviour)) in groups.iter().enumerate() {
         if let Some(first) = group.first()
             && group.iter().all(|peer| drawn[peer] != *behaviour)
         {
-            let expected = "a peer that no later entry names, because a peer has one behaviour";
+            let expected = "a node that no later entry names, because a node has one behaviour";
             let field = format!("adversaries[{index}].peers");
-            return Err(ScenarioError::field(field, expected, format!("peer {}", first.0)));
+            return Err(ScenarioError::field(field, expected, format!("node {}", first.0)));
         }
     }
     Ok(drawn)

@@ -8,7 +8,7 @@ use synod_ledger::Bundling;
 use super::{ChainConfig, LoadConfig, Scenario, ScenarioError};
 use crate::payer::PEOPLE;
 
-/// A coin that the plan provides pays this many fees. Its value halves with each payment.
+/// A UTXO that the plan provides pays this many fees. Its value halves with each transaction.
 const FEES_PER_COIN: u64 = 10_000;
 /// A run warns if bundles leave more than this share of a full block unused.
 const UNUSED_SHARE_MAX: f64 = 0.05;
@@ -39,9 +39,9 @@ impl Scenario {
         Ok(chain.with_bundling(Bundling::new(load.bundle_size(), load.transaction_bytes)))
     }
 
-    /// The number of coins of each wallet in the simulator. With `load.bundle` or
-    /// `load.transaction-bytes`, the default rises, so that no payment has to spend the change of
-    /// an unconfirmed one.
+    /// The number of UTXOs of each wallet in the simulator. With `load.bundle` or
+    /// `load.transaction-bytes`, the default rises, so that no transaction has to spend the change
+    /// of an unconfirmed one.
     ///
     /// It does not depend on the size of bundles. The genesis decides elections and lotteries, so
     /// runs that differ only in their bundles can be compared seed by seed.
@@ -79,7 +79,7 @@ impl Scenario {
     }
 }
 
-/// The most coins that the plan provides for a wallet. With automatic bundles, the eight wallets
+/// The most UTXOs that the plan provides for a wallet. With automatic bundles, the eight wallets
 /// then spend no change that is younger than 32 s.
 const COINS_MAX: u32 = 4_000;
 

@@ -8,7 +8,7 @@ use synod_consensus::Chain;
 
 use super::ScenarioError;
 
-/// The size of certificates, and the time to check one.
+/// The form of quorum certificates, which sets their size and the time to verify one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

@@ -22,7 +22,7 @@ pub struct Coins(pub Amount);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ChainConfig {
-    /// Without a chain, peers have overlays only, and need much less memory.
+    /// Whether nodes run a chain. Without one, they have overlays only, and need much less memory.
     #[serde(skip_serializing_if = "Clone::clone")]
     pub enabled: bool,
     /// The consensus engine. `kind` may also name one that the program has added, with `validators`
@@ -39,43 +39,45 @@ pub struct ChainConfig {
     pub block_time: Span,
     /// The maximum size of a block in bytes. The default is Bitcoin's 1 MB.
     pub block_bytes_max: u32,
-    /// Gossip pads smaller blocks to this many bytes, as if they had payments that are not
+    /// Gossip pads smaller blocks to this many bytes, as if they had transactions that are not
     /// simulated. With it, large networks with full blocks cost no more to simulate than with empty
     /// ones.
     #[serde(default, skip_serializing_if = "is_default")]
     pub block_bytes_min: u32,
-    /// How blocks travel from peer to peer.
+    /// How blocks travel from node to node.
     #[serde(default, skip_serializing_if = "is_default")]
     pub relay: Relay,
-    /// How payments reach those who make blocks. Each engine has a default: pBFT's is the leader.
+    /// The dissemination of transactions: how they reach the nodes that make blocks. Each engine
+    /// has a default; pBFT's is `leader`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
-    /// The size of certificates, and the time to check one.
+    /// The form of quorum certificates, which sets their size and the time to verify one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub certificates: Certificates,
     /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to
     /// the online stake.
     #[serde(deserialize_with = "super::kinds::read_retarget")]
     pub retarget: Retarget,
-    /// From which seed stakes draw. Without effect unless the chain uses proof of stake.
+    /// The seed of the lottery among stakes. It has no effect unless the chain uses proof of stake.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lottery: Lottery,
-    /// The initial block subsidy. The default is Bitcoin's.
+    /// The initial block subsidy in coins. The default is Bitcoin's.
     pub subsidy: Coins,
     /// The number of blocks between halvings of the subsidy. The default is lower than Bitcoin's
     /// 210,000, so that a part of the 21 million coins is left for the genesis.
     pub halving_interval: u64,
     /// The number of blocks after which a coinbase can be spent. The default is Bitcoin's.
     pub maturity: u64,
-    /// The lowest fee of a payment. The default is Bitcoin's 1 satoshi per byte for a payment of
-    /// 1,000 bytes.
+    /// The minimum fee of a transaction in coins. The default is Bitcoin's 1 satoshi per byte for a
+    /// transaction of 1,000 bytes.
     pub fee_min: Coins,
-    /// The initial balance of each of the eight wallets. The default is enough for long runs, and
-    /// little compared with the subsidies.
+    /// The initial balance of each of the eight wallets in coins. The default is enough for long
+    /// runs, and little compared with the subsidies.
     pub balance: Coins,
-    /// The number of unspent outputs into which each initial balance is split. The more outputs a
-    /// wallet has, the fewer of its payments spend unconfirmed change. With `load.bundle` or
-    /// `load.transaction-bytes`, the simulator raises the default to what the load needs.
+    /// The number of unspent outputs (UTXOs) into which each initial balance is split. The more
+    /// outputs a wallet has, the fewer of its transactions spend unconfirmed change. With
+    /// `load.bundle` or `load.transaction-bytes`, the simulator raises the default to what the load
+    /// needs.
     pub coins: u32,
 }
 
@@ -91,21 +93,21 @@ pub enum EngineConfig {
     /// An engine that the program has added.
     #[serde(skip)]
     Other(OtherEngine),
-    /// Practical Byzantine fault tolerance. The first peers are the validators. The others accept
+    /// Practical Byzantine fault tolerance. The first nodes are the validators. The others accept
     /// blocks that have a certificate of the validators.
     Pbft {
         /// The number of validators, from 4 to 128.
         validators: u32,
-        /// How long a payment may wait before the validators replace the primary. Doubles with each
-        /// view without progress. The default is enough for a few round trips between continents.
-        /// Rounded up to milliseconds, like `batch-delay`.
+        /// How long a transaction may wait before the validators replace the primary. Doubles with
+        /// each view without progress. The default is enough for a few round trips between
+        /// continents. Rounded up to milliseconds, like `batch-delay`.
         #[serde(default = "defaults::view_timeout")]
         view_timeout: Span,
-        /// How long the primary collects payments for a proposal while another proposal is in
+        /// How long the primary collects transactions for a proposal while another proposal is in
         /// progress.
         #[serde(default = "defaults::batch_delay")]
         batch_delay: Span,
-        /// The maximum number of payments in a proposal.
+        /// The maximum number of transactions in a proposal.
         #[serde(default = "defaults::batch_max")]
         batch_max: u32,
         /// The number of blocks between checkpoints. The default is from Castro and Liskov (TOCS
@@ -117,15 +119,15 @@ pub enum EngineConfig {
         #[serde(default = "defaults::watermark_window")]
         watermark_window: u64,
     },
-    /// Proof of stake. The first peers have a stake, which changes during the run only if it is
+    /// Proof of stake. The first nodes have a stake, which changes during the run only if it is
     /// slashed.
     Pos {
-        /// The number of peers with a stake, at most 100,000.
+        /// The number of nodes with a stake, at most 100,000.
         minters: u32,
-        /// The stake of each of these peers, unless `shares` multiplies it.
+        /// The stake of each of these nodes in coins, unless `shares` multiplies it.
         #[serde(default = "a_thousand_coins")]
         stake: Coins,
-        /// The factor by which `stake` is multiplied for each of these peers, in the order of their
+        /// The factor by which `stake` is multiplied for each of these nodes, in the order of their
         /// numbers. By default 1 for each.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         shares: Vec<u32>,
@@ -136,7 +138,7 @@ pub enum EngineConfig {
         /// in 256ths. The default is the same as in a genesis file.
         #[serde(default = "defaults::finder_share")]
         finder_share: u8,
-        /// The depth below a block's parent at which stakes are read.
+        /// The depth in blocks below a block's parent at which stakes are read.
         #[serde(default = "defaults::stake_depth")]
         stake_depth: u32,
         /// The number of blocks between the unlocking of a stake and the first block in which it
@@ -215,7 +217,7 @@ pub enum Retarget {
     Off,
 }
 
-/// From which seed the stakes of a proof-of-stake chain draw.
+/// The seed of the lottery among the stakes of a proof-of-stake chain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Lottery {
@@ -236,16 +238,16 @@ impl From<Lottery> for synod_ledger::Lottery {
     }
 }
 
-/// What a peer sends to the neighbours that gossip chooses, when it has a new block.
+/// What a node sends to the peers that gossip chooses, when it has a new block.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Relay {
     /// Its id, and the block on request, as Bitcoin did until 2016.
     Announce,
-    /// Its header and short ids of its payments, and on request the payments that a neighbour lacks
-    /// (BIP 152).
+    /// Its header and short ids of its transactions, and on request the transactions that a peer
+    /// lacks (BIP 152).
     Compact,
-    /// Its header, and the block on request (BIP 130). A neighbour with a longer chain does not
+    /// Its header, and the block on request (BIP 130). A peer with a longer chain does not
     /// request it.
     Headers,
     /// The block, as real synod nodes do.
@@ -253,12 +255,12 @@ pub enum Relay {
     Push,
 }
 
-/// How payments reach those who make blocks.
+/// The dissemination of transactions: how they reach the nodes that make blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum PaymentRoute {
-    /// They are gossiped to all peers.
+    /// They are gossiped to all nodes.
     Gossip,
     /// They are sent to the leader. Proof of work and proof of stake have none.
     Leader,
@@ -360,7 +362,7 @@ impl EngineConfig {
             Self::Other(other) if other.validator_count(peers) > peers => {
                 Err(ScenarioError::field(
                     "engine.validators",
-                    format!("at most the {peers} peers"),
+                    format!("at most the {peers} nodes"),
                     other.validator_count(peers),
                 ))
             }
@@ -405,7 +407,7 @@ impl EngineConfig {
         if let Self::Other(other) = self { Some(&other.params) } else { None }
     }
 
-    /// The number of validators in a network of this many peers. They are the first peers.
+    /// The number of validators in a network of this many nodes. They are the first nodes.
     pub fn validator_count(&self, peers: u32) -> u32 {
         match self {
             Self::Other(other) => other.validator_count(peers),

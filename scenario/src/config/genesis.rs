@@ -1,4 +1,4 @@
-//! The one way from a scenario's chain to a genesis, for simulated peers and for real nodes.
+//! The one way from a scenario's chain to a genesis, for simulated nodes and for real nodes.
 
 use synod_consensus::pow;
 use synod_ledger::{
@@ -11,7 +11,7 @@ use super::chain::NANOS_PER_MILLI;
 use super::{ChainConfig, EngineConfig, OtherEngine, Retarget, ScenarioError};
 use crate::payer::{balances, signer};
 
-/// What a genesis has beside the scenario: its name and time, and the keys of wallets and peers.
+/// What a genesis has beside the scenario: its name and time, and the keys of wallets and nodes.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Founders {
@@ -21,9 +21,9 @@ pub struct Founders {
     pub time_unix_ms: u64,
     /// The balances of the wallets.
     pub wallets: Vec<Balance>,
-    /// The names and keys of the first peers. The others have the simulator's.
+    /// The names and keys of the first nodes. The others have the simulator's.
     pub nodes: Vec<Validator>,
-    /// The name of a stake is this text and the name of its peer.
+    /// The name of a stake is this text and the name of its node.
     pub stake_prefix: &'static str,
     /// The hashes per second of all miners. Without it, proofs of work are simulated.
     pub hash_rate: Option<u64>,
@@ -32,7 +32,7 @@ pub struct Founders {
 }
 
 impl Founders {
-    /// The simulator's users and peers.
+    /// The simulator's users and nodes.
     pub fn simulated(chain: &ChainConfig, time_unix_ms: u64) -> Self {
         Self {
             name: "simulated".to_owned(),
@@ -53,7 +53,7 @@ impl Founders {
 }
 
 impl ChainConfig {
-    /// The genesis for a network of this many peers. The result still needs
+    /// The genesis for a network of this many nodes. The result still needs
     /// [its own check](Genesis::check).
     pub fn genesis(
         &self,

@@ -16,16 +16,16 @@ use synod_sim::model::Span;
 use super::{ScenarioError, check_period};
 use crate::overlay::Overlay;
 
-/// The gossip protocol for blocks and payments.
+/// The gossip protocol for blocks and transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum GossipConfig {
-    /// A broadcast along Chord's fingers (El-Ansary et al. 2003). The peers run Chord, as
+    /// A broadcast along Chord's fingers (El-Ansary et al. 2003). The nodes run Chord, as
     /// `overlays` configures it.
     Chord {},
     /// Flooding: every item goes once over every link.
     Flood(FloodConfig),
-    /// A broadcast down Kademlia's buckets (Rohrer and Tschorsch 2019). The peers run Kademlia, as
+    /// A broadcast down Kademlia's buckets (Rohrer and Tschorsch 2019). The nodes run Kademlia, as
     /// `overlays` configures it.
     Kadcast(KadcastConfig),
     /// A mesh with eager push and lazy pull, like gossipsub.
@@ -59,14 +59,14 @@ pub struct KadcastConfig {
     pub beta: u8,
 }
 
-/// The parameters of Plumtree. The paper leaves both open.
+/// The parameters of Plumtree. The paper gives no values for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct PlumtreeConfig {
     /// How long ids are collected before they are announced outside the tree.
     pub announce_delay: Span,
-    /// How long a peer waits for an announced item before it requests it. Should be longer than an
+    /// How long a node waits for an announced item before it requests it. Should be longer than an
     /// item takes through the tree.
     pub graft_delay: Span,
 }
@@ -85,7 +85,7 @@ pub struct MeshConfig {
     pub degree: usize,
     /// The maximum number of mesh links. A larger mesh is pruned to `degree`.
     pub degree_high: usize,
-    /// Whether a peer sends its own items to all neighbours instead of the mesh only.
+    /// Whether a node sends its own items to all neighbours instead of the mesh only.
     pub flood_publish: bool,
     /// The number of heartbeats at which an item is announced outside the mesh.
     pub gossip_beats: u64,
@@ -112,10 +112,10 @@ pub struct MeshConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct RumourConfig {
-    /// When a peer stops spreading a rumour. The default is after four contacts that already knew
+    /// When a node stops spreading a rumour. The default is after four contacts that already knew
     /// it (Demers et al. 1987, Table 1).
     pub interest: Interest,
-    /// Whether peers exchange ids first and send only missing items.
+    /// Whether nodes exchange ids first and send only missing items.
     pub lazy: bool,
     /// The direction of transfer in a round.
     pub mode: Mode,
@@ -123,17 +123,17 @@ pub struct RumourConfig {
     pub period: Span,
     /// How rounds are timed.
     pub phase: Phase,
-    /// The number of view entries that two peers swap in a shuffle. With 0 there are no shuffles,
+    /// The number of view entries that two nodes swap in a shuffle. With 0 there are no shuffles,
     /// and a view contains only neighbours. Voulgaris et al. 2005 evaluate 3 to 8.
     pub shuffle_length: usize,
-    /// The time between two shuffles that the same peer starts.
+    /// The time between two shuffles that the same node starts.
     pub shuffle_period: Span,
     /// The maximum number of peers in a view, at least 1. The default is what Jelasity et al. 2007,
-    /// section 5, use for ten thousand peers.
+    /// section 5, use for ten thousand nodes.
     pub view_max: usize,
 }
 
-/// When a peer stops spreading a rumour.
+/// When a node stops spreading a rumour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Interest {
@@ -158,7 +158,7 @@ pub enum Interest {
 pub enum Mode {
     /// The contacted peer sends.
     Pull,
-    /// The peer that makes the contact sends.
+    /// The node that makes the contact sends.
     Push,
     /// Both send.
     PushPull,
@@ -168,9 +168,9 @@ pub enum Mode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
-    /// All peers at the same time: the synchronous rounds that the papers analyse.
+    /// All nodes at the same time: the synchronous rounds that the papers analyse.
     Aligned,
-    /// Each peer at a random offset, which is the same in every period.
+    /// Each node at a random offset, which is the same in every period.
     Random,
 }
 
@@ -192,7 +192,7 @@ impl GossipConfig {
         }
     }
 
-    /// The protocol's parameters. Each peer's own number and random generator are set when the peer
+    /// The protocol's parameters. Each node's own number and random generator are set when the node
     /// is created.
     pub(super) fn params(&self, seed: u64) -> Result<Gossip, ScenarioError> {
         let rng = Rng::new(seed, 0, "gossip");
@@ -377,7 +377,7 @@ impl RumourConfig {
                 Mode::Push => rumour::Mode::Push,
                 Mode::PushPull => rumour::Mode::PushPull,
             },
-            // Set when a peer is created.
+            // Set when a node is created.
             own: PeerId(0),
             period: self.period.duration(),
             phase: match self.phase {

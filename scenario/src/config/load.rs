@@ -1,4 +1,4 @@
-//! The section `load` of a scenario: when payments are made, and what they look like.
+//! The section `load` of a scenario: when transactions are made, and what they look like.
 
 mod bundle;
 mod pace;
@@ -20,12 +20,12 @@ use crate::{Clients, Load, padding};
 pub use bundle::Bundle;
 pub use pace::RateChange;
 
-/// Payments with real signatures, submitted to random peers.
+/// Signed transactions, submitted to random nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct LoadConfig {
-    /// Open loop: the mean number of transactions per second of virtual time, above 0. They do not
-    /// wait for earlier ones.
+    /// Open loop: the mean number of transactions per second (tx/s), above 0. They do not wait for
+    /// earlier ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<f64>,
     /// Later values of `rate`, in the order of their times, as in `[{ at = "10 s", rate = 50.0 }]`.
@@ -37,64 +37,64 @@ pub struct LoadConfig {
     /// Unix timestamps, which count from the earliest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<String>,
-    /// Closed loop, instead of `rate`: each client waits until its payment is confirmed before it
-    /// makes the next.
+    /// Closed loop, instead of `rate`: each client waits until its transaction is confirmed before
+    /// it makes the next.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsConfig>,
-    /// The distribution of the times between payments, or of clients' think times.
+    /// The distribution of the times between transactions, or of clients' think times.
     #[serde(default)]
     pub arrivals: Arrivals,
-    /// The exponent, from 0 to 10, of the Zipf distribution from which the paying wallet is drawn.
-    /// With 0, all eight wallets pay equally often.
+    /// The exponent, from 0 to 10, of the Zipf distribution from which the sending wallet is drawn.
+    /// With 0, all eight wallets send equally often.
     #[serde(default)]
     pub hot: f64,
-    /// The maximum number of inputs of a payment, from 1 to 512. Payments with many inputs fill
-    /// blocks with few messages.
+    /// The maximum number of inputs of a transaction, from 1 to 512. Transactions with many inputs
+    /// fill blocks with few messages.
     #[serde(default = "one_input")]
     pub inputs: u32,
-    /// The number of outputs of a payment, including change, from 2 to 2048.
+    /// The number of outputs of a transaction, including change, from 2 to 2048.
     #[serde(default = "two_outputs")]
     pub outputs: u32,
     /// The size of a transaction in bytes, from 1 to 102,400. By default, a transaction is as long
     /// as its inputs and outputs make it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transaction_bytes: Option<u32>,
-    /// The number of transactions that one simulated payment stands for, from 1 (the default) to
+    /// The number of transactions that one simulated bundle stands for, from 1 (the default) to
     /// 10,000, or `"auto"`: the highest rate divided by 1,000, rounded up. Rates, sizes and metrics
     /// still count transactions. Real nodes take no bundles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bundle: Option<Bundle>,
-    /// The share of double spends among the payments, from 0 to 1. A double spend pays the same
-    /// coins to two receivers, through two peers.
+    /// The share of double spends among the transactions, from 0 to 1. A double spend is two
+    /// transactions that spend the same UTXOs, submitted to two nodes.
     #[serde(default)]
     pub conflicts: f64,
-    /// The earliest time of a payment. The default is late enough for all peers to have started,
-    /// which takes one second.
+    /// The earliest time of a transaction. The default is late enough for all nodes to have
+    /// started, which takes one second.
     #[serde(default = "after_start")]
     pub from: Span,
-    /// The latest time of a payment. By default, payments continue until the run ends.
+    /// The latest time of a transaction. By default, transactions continue until the run ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Span>,
 }
 
-/// Clients in a closed loop. Each client makes a payment, waits until it is confirmed, thinks, and
-/// makes the next. A payment is confirmed when half of the peers have the block that gives it the
-/// scenario's `confirmations`.
+/// Clients in a closed loop. Each client makes a transaction, waits until it is confirmed, thinks,
+/// and makes the next. A transaction is confirmed when half of the nodes have the block that gives
+/// it the scenario's `confirmations`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ClientsConfig {
     /// The number of clients, from 1 to 100,000.
     pub count: u32,
-    /// The mean think time between payments.
+    /// The mean think time between transactions.
     #[serde(default)]
     pub think: Span,
-    /// The time after which a client makes another payment if its last one was refused or not
+    /// The time after which a client makes another transaction if its last one was refused or not
     /// answered. Must be longer than `disk.sync`. The default is TCP's initial timeout (RFC 6298).
     #[serde(default = "a_second")]
     pub retry: Span,
 }
 
-/// The distribution of times between payments.
+/// The distribution of times between transactions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Arrivals {
@@ -127,13 +127,13 @@ impl Default for LoadConfig {
 }
 
 impl LoadConfig {
-    /// The number of transactions that one simulated payment stands for.
+    /// The number of transactions that one simulated bundle stands for.
     pub fn bundle_size(&self) -> u32 {
         self.bundle.map_or(1, |bundle| bundle.size(self.rate_max().unwrap_or_default()))
     }
 
-    /// The expected number of simulated payments in a run that ends at `end`: the transactions of
-    /// the open loop divided by the size of a bundle. It is 0 for `clients` and for `times`.
+    /// The expected number of simulated transactions in a run that ends at `end`: the transactions
+    /// of the open loop divided by the size of a bundle. It is 0 for `clients` and for `times`.
     pub fn payments_until(&self, end: Span) -> f64 {
         let until = self.until.map_or(end, |until| until.min(end));
         self.transactions_until(until) / f64::from(self.bundle_size())
@@ -161,7 +161,7 @@ impl LoadConfig {
         match (self.rate, clients) {
             (Some(_), None) if !(rate > 0.0 && rate <= RATE_MAX) => {
                 let expected =
-                    format!("a number of payments per second above 0 and at most {RATE_MAX}");
+                    format!("a number of transactions per second above 0 and at most {RATE_MAX}");
                 return Err(ScenarioError::field("rate", expected, rate));
             }
             (Some(_), Some(_)) => {
@@ -191,8 +191,8 @@ impl LoadConfig {
             return Err(ScenarioError::field("conflicts", "a share from 0 to 1", self.conflicts));
         }
         if clients.is_some() && self.conflicts > 0.0 {
-            let expected = "0 with `clients`, because a client would wait for a payment that is \
-                            never confirmed";
+            let expected = "0 with `clients`, because a client would wait for a transaction that \
+                            is never confirmed";
             return Err(ScenarioError::field("conflicts", expected, self.conflicts));
         }
         if !(0.0..=HOT_MAX).contains(&self.hot) {
@@ -276,10 +276,10 @@ impl ClientsConfig {
     }
 }
 
-/// The highest valid [`LoadConfig::hot`], with which one wallet makes 999 of 1,000 payments.
+/// The highest valid [`LoadConfig::hot`], with which one wallet makes 999 of 1,000 transactions.
 const HOT_MAX: f64 = 10.0;
 
-/// The highest valid [`LoadConfig::rate`]: one payment per microsecond.
+/// The highest valid [`LoadConfig::rate`]: one transaction per microsecond.
 const RATE_MAX: f64 = 1e6;
 
 /// The highest valid [`ClientsConfig::count`].

@@ -9,7 +9,7 @@ use super::{PeerSelection, ScenarioError};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct MiningConfig {
-    /// The peers that mine.
+    /// The nodes that mine.
     pub miners: PeerSelection,
     /// The distribution of the hash power.
     pub power: Power,
@@ -26,7 +26,7 @@ pub enum Power {
     Equal {},
     /// As listed.
     Listed {
-        /// The hash power of each miner in any unit, in the order of their peer numbers.
+        /// The hash power of each miner in any unit, in the order of their node numbers.
         shares: Vec<u64>,
     },
     /// The k-th miner has a share proportional to k^-exponent, so that a few miners have most of
@@ -44,7 +44,7 @@ impl Default for MiningConfig {
 }
 
 impl MiningConfig {
-    /// Each peer's share of the hash power.
+    /// Each node's share of the hash power.
     pub(super) fn power(&self, peers: u32, seed: u64) -> Result<Vec<u64>, ScenarioError> {
         if !(0.0..=HASH_RATE_MAX).contains(&self.hash_rate) {
             let expected = format!("a number from 0 to {HASH_RATE_MAX}");

@@ -12,14 +12,14 @@ use super::{EngineConfig, kinds};
 pub struct OtherEngine {
     /// The engine.
     pub engine: &'static EngineType,
-    /// The number of validators, which are the first peers. By default all peers, up to 128.
+    /// The number of validators, which are the first nodes. By default all nodes, up to 128.
     pub validators: Option<u32>,
     /// All its parameters.
     pub params: EngineFields,
 }
 
 impl OtherEngine {
-    /// The number of validators in a network of this many peers.
+    /// The number of validators in a network of this many nodes.
     pub fn validator_count(&self, peers: u32) -> u32 {
         self.validators.unwrap_or(peers.min(VALIDATORS_MAX as u32))
     }

@@ -16,7 +16,7 @@ use synod_sim::model::Span;
 use super::{PeerSelection, ScenarioError, StopConfig};
 use crate::overlay::{Overlay, OverlayPlan, SearchPlan, Tables, node_of};
 
-/// The overlays that every peer runs beside its chain. The defaults are those of real nodes.
+/// The overlays that every node runs beside its chain. The defaults are those of real nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -24,17 +24,17 @@ pub struct OverlaysConfig {
     /// Any of `chord`, `flood`, `index`, `kademlia` and `superpeer`, and of the overlays that the
     /// program has added.
     pub kinds: Vec<String>,
-    /// The interval of Chord's upkeep, of which all others are multiples: two rounds for the
+    /// The interval of Chord's maintenance. Other intervals are multiples of it: two rounds for the
     /// heartbeats of superpeers, five for those of an index, and ten for the shuffles of views.
     pub round: Span,
     /// The time after which an unanswered request has failed.
     pub timeout: Span,
-    /// How long a flood waits for each hop.
+    /// The time that a flooding search waits for each hop.
     pub hop: Span,
-    /// The time in which the number of peers doubles while they start one after the other. With 0,
+    /// The time in which the number of nodes doubles while they start one after the other. With 0,
     /// all start in the first second. A ring of thousands forms sooner with ten seconds.
     pub doubling: Span,
-    /// The number of nodes of a table that store a provider record, from 1 to 20.
+    /// The number of nodes of a DHT that store a provider record, from 1 to 20.
     pub replicas: u8,
     /// The length of Chord's successor lists, from `replicas` − 1 to 32.
     pub successors: usize,
@@ -54,12 +54,12 @@ pub struct OverlaysConfig {
     pub redundancy: usize,
     /// The number of other superpeers to which a superpeer forwards a query, from 1 to 64.
     pub superpeer_degree: usize,
-    /// The number of random peers to which a peer forwards a flood, at most 64. With 0, it uses its
+    /// The number of random peers to which a node forwards a flood, at most 64. With 0, it uses its
     /// links of the topology, and does not replace those that fail.
     pub flood_degree: usize,
     /// How a flood spreads.
     pub flood_strategy: FloodStrategy,
-    /// The number of hops after which a query ends, among all peers or superpeers, from 1 to 64.
+    /// The number of hops after which a query ends, among all nodes or superpeers, from 1 to 64.
     pub ttl: u8,
 }
 
@@ -77,7 +77,7 @@ pub enum FloodStrategy {
     Walks,
 }
 
-/// The searches of a run, at even intervals. Each comes from a random online peer, and the overlays
+/// The searches of a run, at even intervals. Each comes from a random online node, and the overlays
 /// take turns.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
@@ -90,33 +90,34 @@ pub struct SearchesConfig {
     /// The end of the searches. By default, a tenth of the time after `from` remains for answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Span>,
-    /// What peers search for.
+    /// What nodes search for.
     pub target: SearchTarget,
     /// The number of different items, which are named `item0`, `item1` and so on. By default a
-    /// tenth of the peers, and at least ten.
+    /// tenth of the nodes, and at least ten.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub items: Option<usize>,
-    /// The number of copies of all items, by default two for each peer.
+    /// The number of copies of all items, by default two for each node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copies: Option<usize>,
     /// The exponent of Zipf's law, by which items are copied and searched for; 0 is uniform. The
     /// default was measured in Gnutella (Sripanidkulchai 2001).
     pub popularity: f64,
-    /// The share of peers that share nothing. The default was measured in Gnutella (Adar and
-    /// Huberman 2000).
+    /// The share of nodes that offer no items, from 0 to below 1. The default was measured in
+    /// Gnutella (Adar and Huberman 2000).
     pub free_riders: f64,
-    /// With 0, peers share their items when they start. Otherwise they do so one after the other,
-    /// from this time until two thirds of the way to `from`.
+    /// The time at which nodes begin to share their items. With 0, they do so when they start.
+    /// Otherwise they do so one after the other, from this time until two thirds of the way to
+    /// `from`.
     pub shared: Span,
 }
 
-/// What peers search for.
+/// What nodes search for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum SearchTarget {
-    /// An item by its name, which the peer lacks and another online peer has. The search succeeds
-    /// when such a peer has said so.
+    /// An item by its name, which the node lacks and another online node has. The search succeeds
+    /// when such a node has said so.
     Items,
     /// The node that is responsible for a random key, in Chord or Kademlia. Nothing is shared.
     Keys,
@@ -124,9 +125,9 @@ pub enum SearchTarget {
 
 /// Thousands in each second of an hour.
 pub(crate) const SEARCHES_MAX: u32 = 10_000_000;
-/// A hundred at each of the maximum number of peers.
+/// A hundred at each of the maximum number of nodes.
 pub(crate) const COPIES_MAX: usize = 100_000_000;
-/// The shortest interval of upkeep, and the shortest timeout.
+/// The shortest interval of maintenance, and the shortest timeout.
 const SPAN_MIN: Span = Span::from_millis(1);
 /// The longest: a day, whose multiples do not overflow.
 const SPAN_MAX: Span = Span::from_millis(86_400_000);
@@ -165,7 +166,7 @@ impl OverlaysConfig {
         Self { kinds: kinds.into_iter().map(|kind| kind.to_string()).collect(), ..Self::default() }
     }
 
-    /// The plan, without searches. `needed` is the table that gossip needs, if any.
+    /// The plan, without searches. `needed` is the DHT that gossip needs, if any.
     pub(super) fn plan(
         &self,
         needed: Option<Overlay>,
@@ -176,7 +177,7 @@ impl OverlaysConfig {
         let modes = self.modes(needed)?;
         let servers = self.servers.draw(peers, seed, "servers")?;
         if !(1..=index::SERVERS_MAX).contains(&servers.len()) {
-            let expected = format!("1 to {} peers", index::SERVERS_MAX);
+            let expected = format!("1 to {} nodes", index::SERVERS_MAX);
             return Err(ScenarioError::field("servers", expected, servers.len()));
         }
         let mut wiring = Wiring::default();
@@ -324,12 +325,12 @@ impl SearchesConfig {
         if !(0.0..1.0).contains(&self.free_riders) {
             return wrong("free-riders", "a share from 0 to below 1", self.free_riders.to_string());
         }
-        // Copies go to random peers, so some get more than the mean.
+        // Copies go to random nodes, so some get more than the mean.
         let sharers = (f64::from(peers) * (1.0 - self.free_riders)).max(1.0);
         let most = sharers as usize * (ITEMS_MAX / 2);
         if copies > most && items > ITEMS_MAX {
             let expected =
-                format!("at most {most}, because a peer shares at most {ITEMS_MAX} items");
+                format!("at most {most}, because a node shares at most {ITEMS_MAX} items");
             return wrong("copies", &expected, copies.to_string());
         }
         Ok(())

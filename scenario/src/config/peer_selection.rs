@@ -1,4 +1,4 @@
-//! Selects the peers that a setting or action applies to.
+//! Selects the nodes that a setting or action applies to.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -12,30 +12,30 @@ use synod_machine::{PeerId, Rng};
 use super::ScenarioError;
 use crate::by_role::{self, FOLLOWER_FIRST, FOLLOWERS_MAX, LEADER};
 
-/// A selection of peers: `"all"`; a list of peer numbers and ranges, as in `[3, "10-19"]`; or a
+/// A selection of nodes: `"all"`; a list of node numbers and ranges, as in `[3, "10-19"]`; or a
 /// random selection, as in `{ share = 0.3 }` or `{ count = 5 }`.
 ///
-/// A random selection takes the first peers of a random order that depends on the seed and a group
-/// name. Within a group, the same selection always means the same peers, and a larger share
-/// includes the peers of a smaller one. Another group, as in `{ share = 0.3, group = "b" }`, has
+/// A random selection takes the first nodes of a random order that depends on the seed and a group
+/// name. Within a group, the same selection always means the same nodes, and a larger share
+/// includes the nodes of a smaller one. Another group, as in `{ share = 0.3, group = "b" }`, has
 /// its own order.
 ///
-/// An action can also name peers by their role at its time: `"leader"`, or a list such as
+/// An action can also name nodes by their role at its time: `"leader"`, or a list such as
 /// `["leader", "3 followers"]`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PeerSelection {
-    /// All peers.
+    /// All nodes.
     All,
-    /// A number of random peers.
+    /// A number of random nodes.
     Count {
-        /// The number of peers.
+        /// The number of nodes.
         count: u32,
         /// The group whose random order is used.
         group: String,
     },
-    /// The listed peers.
+    /// The listed nodes.
     Listed(Vec<PeerRange>),
-    /// A random share of all peers, from 0 to 1, rounded to the nearest number of peers.
+    /// A random share of all nodes, from 0 to 1, rounded to the nearest number of nodes.
     Share {
         /// The share.
         share: f64,
@@ -44,27 +44,27 @@ pub enum PeerSelection {
     },
 }
 
-/// A range of peers.
+/// A range of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PeerRange {
-    /// The number of the first peer.
+    /// The number of the first node.
     pub first: u32,
-    /// The number of the last peer, at least `first`.
+    /// The number of the last node, at least `first`.
     pub last: u32,
 }
 
 impl PeerSelection {
-    /// All peers.
+    /// All nodes.
     pub(super) const fn all_peers() -> Self {
         Self::All
     }
 
-    /// No peers.
+    /// No nodes.
     pub(super) const fn no_peers() -> Self {
         Self::Listed(Vec::new())
     }
 
-    /// The given peers.
+    /// The given nodes.
     pub fn of(peers: impl IntoIterator<Item = PeerId>) -> Self {
         let peers: BTreeSet<u32> = peers.into_iter().map(|peer| peer.0).collect();
         let mut ranges: Vec<PeerRange> = Vec::new();
@@ -77,13 +77,13 @@ impl PeerSelection {
         Self::Listed(ranges)
     }
 
-    /// The peers that are listed by their numbers.
+    /// The nodes that are listed by their numbers.
     pub fn listed(&self) -> impl Iterator<Item = PeerId> + '_ {
         let ranges = if let Self::Listed(ranges) = self { &ranges[..] } else { &[] };
         ranges.iter().flat_map(|range| range.first..=range.last).map(PeerId)
     }
 
-    /// The number of selected peers in a network with `peers` peers. A peer counts as often as it
+    /// The number of selected nodes in a network with `peers` nodes. A node counts as often as it
     /// is listed.
     pub(super) fn count(&self, peers: u32) -> u64 {
         let existing = |range: &PeerRange| match range.is_role() {
@@ -98,7 +98,7 @@ impl PeerSelection {
         }
     }
 
-    /// The number of peers that [`Self::draw`] goes through.
+    /// The number of nodes that [`Self::draw`] goes through.
     pub(super) fn visited(&self, peers: u32) -> u64 {
         match self {
             Self::All | Self::Listed(_) => self.count(peers),
@@ -106,7 +106,7 @@ impl PeerSelection {
         }
     }
 
-    /// The selected peers of a network with `peers` peers, in ascending order.
+    /// The selected nodes of a network with `peers` nodes, in ascending order.
     pub(super) fn draw(
         &self,
         peers: u32,
@@ -116,7 +116,7 @@ impl PeerSelection {
         if let Self::Listed(ranges) = self
             && let Some(role) = ranges.iter().find(|range| range.is_role())
         {
-            let expected = "peer numbers, because only actions can name a role";
+            let expected = "node numbers, because only actions can name a role";
             return Err(ScenarioError::field(field, expected, role));
         }
         self.draw_with_roles(peers, seed, field)
@@ -157,7 +157,7 @@ impl PeerSelection {
                 if *count > peers {
                     return Err(ScenarioError::field(
                         field,
-                        format!("at most {peers}, the number of peers"),
+                        format!("at most {peers}, the number of nodes"),
                         count,
                     ));
                 }
@@ -165,7 +165,7 @@ impl PeerSelection {
             }
             Self::Listed(ranges) => {
                 if let Some(wrong) = ranges.iter().find(|it| it.last >= peers && !it.is_role()) {
-                    let expected = format!("peer numbers from 0 to {}", peers.saturating_sub(1));
+                    let expected = format!("node numbers from 0 to {}", peers.saturating_sub(1));
                     return Err(ScenarioError::field(field, expected, wrong));
                 }
                 let mut followers = ranges.iter().filter(|it| it.first == FOLLOWER_FIRST.0);
@@ -186,7 +186,7 @@ impl PeerSelection {
     }
 }
 
-/// The first `count` peers of a group's random order, sorted by number.
+/// The first `count` nodes of a group's random order, sorted by number.
 fn first_of(peers: u32, count: u32, seed: u64, group: &str) -> Vec<PeerId> {
     let mut order = order(peers, seed, group);
     order.truncate(count as usize);
@@ -195,7 +195,7 @@ fn first_of(peers: u32, count: u32, seed: u64, group: &str) -> Vec<PeerId> {
     order
 }
 
-/// All peers in a group's random order.
+/// All nodes in a group's random order.
 fn order(peers: u32, seed: u64, group: &str) -> Vec<PeerId> {
     let mut order: Vec<PeerId> = (0..peers).map(PeerId).collect();
     Rng::new(seed, 0, &format!("group {group}")).shuffle(&mut order);
@@ -203,7 +203,7 @@ fn order(peers: u32, seed: u64, group: &str) -> Vec<PeerId> {
 }
 
 impl PeerRange {
-    /// The peers that a text such as `leader` or `3 followers` stands for.
+    /// The nodes that a text such as `leader` or `3 followers` stands for.
     fn of_role(text: &str) -> Option<Self> {
         if text == "leader" {
             return Some(Self { first: LEADER.0, last: LEADER.0 });
@@ -239,10 +239,10 @@ impl fmt::Display for PeerRange {
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[schemars(rename = "Drawn")]
 struct RandomSelection {
-    /// The number of peers; either this or `share`.
+    /// The number of nodes; either this or `share`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     count: Option<u32>,
-    /// The share of all peers, from 0 to 1; either this or `count`.
+    /// The share of all nodes, from 0 to 1; either this or `count`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     share: Option<f64>,
     /// The group name. Selections with the same name use the same random order.
@@ -321,7 +321,7 @@ impl de::Visitor<'_> for PeerRangeVisitor {
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(
-            "a peer number such as 3, a range such as \"10-19\", \"leader\", or \"3 followers\"",
+            "a node number such as 3, a range such as \"10-19\", \"leader\", or \"3 followers\"",
         )
     }
 
@@ -371,16 +371,16 @@ impl JsonSchema for PeerSelection {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let random_selection = generator.subschema_for::<RandomSelection>();
         json_schema!({
-            "description": "All peers, a list, or a random selection. A random selection takes \
-                the first peers of an order that depends on the seed and the group's name, so the \
-                same selection means the same peers in all actions.",
+            "description": "All nodes, a list, or a random selection. A random selection takes \
+                the first nodes of an order that depends on the seed and the group's name, so the \
+                same selection means the same nodes in all actions.",
             "oneOf": [
-                { "const": "all", "description": "All peers." },
+                { "const": "all", "description": "All nodes." },
                 { "const": "leader", "description": "In an action: the leader at its time." },
                 {
                     "type": "array",
-                    "description": "Numbers from 0, and ranges. In an action also `leader`, and other \
-                        peers that make blocks, as in `3 followers`.",
+                    "description": "Numbers from 0, and ranges. In an action also `leader`, and \
+                        other nodes that make blocks, as in `3 followers`.",
                     "items": { "oneOf": [
                         { "type": "integer", "minimum": 0 },
                         { "type": "string", "pattern": "^(\\d+-\\d+|leader|\\d+ followers?)$" }

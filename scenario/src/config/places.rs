@@ -1,4 +1,4 @@
-//! The places of a scenario: peers with a region, lines, links or processors of their own.
+//! The places of a scenario: nodes with a region, bandwidths, links or processors of their own.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,33 +7,32 @@ use synod_sim::model::{Graph, LinkModel, Place, Processor, Rate};
 
 use super::{PeerSelection, Scenario, ScenarioError};
 
-/// Peers that differ from the others. A peer can be in several places; where they set the same
-/// field, the last counts.
+/// Nodes that differ from the others. A node can be in several places; where they set the same
+/// field, the last one applies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct PlaceConfig {
     /// The name in reports, such as `pools`.
     pub name: String,
-    /// The peers.
+    /// The nodes in this place.
     pub peers: PeerSelection,
-    /// One of the regions of `links.regions`, such as `europe`. By default, each peer has a random
+    /// One of the regions of `links.regions`, such as `europe`. By default, each node has a random
     /// one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// The upload bandwidth of each of these peers. By default that of `links`.
+    /// The uplink bandwidth of each of these nodes. By default that of `links`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Rate>,
-    /// The download bandwidth of each of these peers. By default that of `links`.
+    /// The downlink bandwidth of each of these nodes. By default that of `links`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub download: Option<Rate>,
-    /// The number of random peers to which each of these peers has a link, in addition to the
-    /// topology.
+    /// The number of links from each of these nodes to random peers, in addition to the topology.
     #[serde(default)]
     pub links: u32,
-    /// Whether these peers are all linked to each other, in addition to the topology.
+    /// Whether these nodes are all linked to each other, in addition to the topology.
     #[serde(default)]
     pub complete: bool,
-    /// Their processors. By default the scenario's.
+    /// The processor of each of these nodes. By default the scenario's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processor: Option<Processor>,
 }
@@ -53,7 +52,7 @@ impl Scenario {
             check(place.processor).map_err(within)?;
             place.peers.draw(self.peers, self.seed, "peers").map_err(within)?;
             if place.links >= self.peers {
-                let expected = format!("fewer than the {} peers", self.peers);
+                let expected = format!("fewer than the {} nodes", self.peers);
                 return Err(within(ScenarioError::field("links", expected, place.links)));
             }
             if let Some(region) = place.region.as_ref().filter(|_| self.links.regions.is_none()) {
@@ -129,7 +128,7 @@ impl PlaceConfig {
         let linked = if self.complete { own } else { &[] };
         let mut others: Vec<u32> = (0..peers).collect();
         let random = own.iter().flat_map(move |&peer| {
-            // A partial shuffle (Fisher and Yates). It draws one more peer, in case that this peer
+            // A partial shuffle (Fisher and Yates). It draws one more node, in case that this node
             // is among them.
             for index in 0..=count {
                 others.swap(index, index + rng.below(u64::from(peers) - index as u64) as usize);

@@ -9,29 +9,30 @@ use synod_sim::model::{Churn, Distribution, Span};
 use super::{FOREVER, PeerSelection, ScenarioError, check_period};
 use crate::ChurnSchedule;
 
-/// Churn: each peer alternates between being online and being offline. Churn begins in its
-/// stationary state, so some peers are offline as soon as it begins. A peer that goes offline is
+/// Churn: each node alternates between being online and being offline. Churn begins in its
+/// stationary state, so some nodes are offline as soon as it begins. A node that goes offline is
 /// killed and keeps its disk.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ChurnConfig {
-    /// The time that a peer stays online.
+    /// The distribution of the time that a node stays online.
     pub sessions: Distribution,
-    /// The time that a peer stays offline.
+    /// The distribution of the time that a node stays offline.
     pub gaps: Distribution,
-    /// The peers with churn.
+    /// The nodes that leave and return.
     #[serde(default = "PeerSelection::all_peers")]
     pub peers: PeerSelection,
-    /// The time at which churn begins. Before that, all peers are online.
+    /// The time at which churn begins. Before that, all nodes are online.
     #[serde(default)]
     pub from: Span,
-    /// The time at which churn ends and all peers are online again. By default, churn lasts until
+    /// The time at which churn ends and all nodes are online again. By default, churn lasts until
     /// the run ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Span>,
 }
 
-/// Limits of each replica. The defaults are those of real peers.
+/// The limits of each node's memory for blocks and transactions. The defaults are those of real
+/// nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct LimitsConfig {
@@ -39,11 +40,11 @@ pub struct LimitsConfig {
     pub bodies: u32,
     /// The maximum number of blocks that wait for their parents.
     pub orphans: u32,
-    /// The maximum number of payments in the mempool.
+    /// The maximum number of transactions in the mempool.
     pub payments: u32,
 }
 
-/// The disks of the peers.
+/// The disks of the nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct DiskConfig {
@@ -57,8 +58,8 @@ pub struct DiskConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct StopConfig {
-    /// Ends the run when the chain has reached this height and all online peers have the same tip.
-    /// Mining and payments stop at this height. By default, only the time ends the run.
+    /// Ends the run when the chain has reached this height and all online nodes have the same tip.
+    /// Mining and transactions stop at this height. By default, only the time ends the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<u64>,
     /// Ends the run at this virtual time.
@@ -71,12 +72,12 @@ pub struct StopConfig {
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum Check {
-    /// The chain reached the height `stop.blocks` in time, and all online peers have the same tip.
+    /// The chain reached the height `stop.blocks` in time, and all online nodes have the same tip.
     /// Without `stop.blocks`, this checks nothing.
     Agreement,
-    /// No oracle finds a violation. The oracles check blocks, coins, fork choice, durability and
+    /// No oracle finds a violation. The oracles check blocks, UTXOs, fork choice, durability and
     /// limits with a ledger of their own, which is only practical for small networks. If the last
-    /// action is `heal`, the chain must then grow and all peers must agree and settle, which
+    /// action is `heal`, the chain must then grow and all nodes must agree and settle, which
     /// can take the run a little beyond `stop`.
     Oracles,
 }
@@ -89,7 +90,7 @@ pub struct OutputsConfig {
     /// The outcome as JSON: `NAME-SEED.json`.
     pub outcome: bool,
     /// The finder and time of each block, and the times at which 50, 90, 99 and 100 percent of the
-    /// peers had received it: `NAME-SEED.blocks.csv`.
+    /// nodes had received it: `NAME-SEED.blocks.csv`.
     pub blocks: bool,
 }
 
@@ -128,7 +129,7 @@ impl LimitsConfig {
 }
 
 impl ChurnConfig {
-    /// The churn schedule of each peer.
+    /// The churn schedule of each node.
     pub(super) fn schedules(
         &self,
         peers: u32,

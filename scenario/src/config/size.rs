@@ -7,7 +7,7 @@ use super::{Scenario, ScenarioError};
 
 impl Scenario {
     /// The number of links of the topology and the places. One that both have counts twice. An edge
-    /// list is not read, and counts with the fewest links that connect the peers.
+    /// list is not read, and counts with the fewest links that connect the nodes.
     pub fn link_count(&self) -> u64 {
         let peers = u64::from(self.peers);
         let pairs = |peers: u64| peers * peers.saturating_sub(1) / 2;
@@ -31,7 +31,7 @@ impl Scenario {
         }
         if self.link_count() > LINKS_MAX {
             let expected = format!(
-                "at most {LINKS_MAX} links in total (use fewer peers or a sparser topology)"
+                "at most {LINKS_MAX} links in total (use fewer nodes or a sparser topology)"
             );
             return Err(ScenarioError::field("peers", expected, self.link_count()));
         }
@@ -53,8 +53,8 @@ impl Scenario {
         let visited: u64 = selections.map(|selection| selection.visited(self.peers)).sum();
         if visited > SELECTED_PEERS_MAX {
             let expected = format!(
-                "at most {SELECTED_PEERS_MAX} peers in all selections together, where a random one \
-                 counts as all peers"
+                "at most {SELECTED_PEERS_MAX} nodes in all selections together, where a random one \
+                 counts as all nodes"
             );
             return Err(ScenarioError::field("peers", expected, visited));
         }
@@ -62,15 +62,15 @@ impl Scenario {
     }
 }
 
-/// The maximum number of peers. More would need more memory than usual machines have.
+/// The maximum number of nodes. More would need more memory than usual machines have.
 pub(crate) const PEERS_MAX: u32 = 1_000_000;
 /// The maximum number of actions: enough for a trace of failures that a program has written.
 const ACTIONS_MAX: usize = 200_000;
-/// The maximum number of groups of dishonest validators, of which there are 128 at most.
+/// The maximum number of groups of Byzantine validators, of which there are 128 at most.
 const ADVERSARIES_MAX: usize = 1_000;
 /// Each place costs time in proportion to the size of the network.
 const PLACES_MAX: usize = 1_000;
-/// The maximum number of peers in all selections. Their lists take 400 MB.
+/// The maximum number of nodes in all selections. Their lists take 400 MB.
 const SELECTED_PEERS_MAX: u64 = 100_000_000;
 
 #[cfg(test)]
@@ -130,7 +130,7 @@ mod tests {
         assert_eq!(with(4, 0, 0, 1_001), "places: expected at most 1000, got 1001");
         // The miners are a selection, too.
         assert_eq!(with(1_000_000, 99, 0, 0), "");
-        assert!(with(1_000_000, 99, 0, 1).ends_with("counts as all peers, got 100000001"));
+        assert!(with(1_000_000, 99, 0, 1).ends_with("counts as all nodes, got 100000001"));
     }
 
     #[test]

@@ -241,7 +241,7 @@ fn syntax_errors_name_the_line() {
     let range = error_message("absent = ['5-2']\n");
     assert_eq!(
         range,
-        "line 6, column 11: invalid value: string \"5-2\", expected a peer number such as 3, a \
+        "line 6, column 11: invalid value: string \"5-2\", expected a node number such as 3, a \
          range such as \"10-19\", \"leader\", or \"3 followers\""
     );
     let coins = error_message("[chain]\nsubsidy = '1,5'\n");
@@ -260,7 +260,7 @@ fn invalid_values_name_the_field_and_the_line() {
     for (more, expected) in [
         (
             actions,
-            "line 12, column 9: actions[1].peers: expected peer numbers from 0 to 11, got 12",
+            "line 12, column 9: actions[1].peers: expected node numbers from 0 to 11, got 12",
         ),
         (
             "absent = { share = 1.5 }\n",
@@ -268,7 +268,7 @@ fn invalid_values_name_the_field_and_the_line() {
         ),
         (
             "absent = { count = 13 }\n",
-            "line 6, column 10: absent: expected at most 12, the number of peers, got 13",
+            "line 6, column 10: absent: expected at most 12, the number of nodes, got 13",
         ),
         (
             "[chain]\nblock-time = '1 us'\n",
@@ -283,7 +283,7 @@ fn invalid_values_name_the_field_and_the_line() {
         (
             "[chain]\nengine = { kind = 'pbft', validators = 4 }\n[[adversaries]]\npeers = \
              [4]\nbehaviour = 'silent'\n",
-            "line 9, column 9: adversaries[0].peers: expected validators, got peer 4",
+            "line 9, column 9: adversaries[0].peers: expected validators, got node 4",
         ),
         ("[chain]\ncoins = 0\n", "chain: the balance of \"person0\" cannot be split into 0 coins"),
         (
@@ -301,8 +301,8 @@ fn invalid_values_name_the_field_and_the_line() {
         ),
         (
             "[load]\nrate = 0.0\n",
-            "line 7, column 8: load.rate: expected a number of payments per second above 0 and at \
-             most 1000000, got 0",
+            "line 7, column 8: load.rate: expected a number of transactions per second above 0 and \
+             at most 1000000, got 0",
         ),
         (
             "[load]\nhot = 1.0\n",
@@ -325,12 +325,12 @@ fn invalid_values_name_the_field_and_the_line() {
         (
             "[load.clients]\ncount = 3\nretry = '5 ms'\n[disk]\nsync = '5 ms'\n",
             "line 8, column 9: load.clients.retry: expected longer than disk.sync, because a \
-             client would otherwise pay again before it gets an answer, got 5ms",
+             client would otherwise send another transaction before it gets an answer, got 5ms",
         ),
         (
             "[load]\nconflicts = 0.5\nclients = { count = 3 }\n",
             "line 7, column 13: load.conflicts: expected 0 with `clients`, because a client would \
-             wait for a payment that is never confirmed, got 0.5",
+             wait for a transaction that is never confirmed, got 0.5",
         ),
         (
             "[load]\nrate = 1.0\noutputs = 1\n",
@@ -421,8 +421,8 @@ fn every_field_is_documented() {
 fn the_reference_shows_types_defaults_and_forms() {
     let reference = reference();
     for part in [
-        "# The number of peers, from 1 to 1,000,000.\npeers = <whole number>  # required\n",
-        "# The chain.\n[chain]\n",
+        "# The number of nodes, from 1 to 1,000,000.\npeers = <whole number>  # required\n",
+        "# The blockchain: its consensus engine, blocks and genesis.\n[chain]\n",
         "block-time = \"10m\"  # duration\n",
         "\n[[actions]]  # one of:\n",
         "    kind = \"mesh\"\n",
@@ -466,7 +466,7 @@ fn an_adversary_that_later_ones_replace_is_refused() {
     };
     assert!(with("[0, 1]").is_ok());
     let error = with("[1]").expect_err("no peer would be silent");
-    assert!(error.contains("adversaries[0].peers: expected a peer that no later"), "{error}");
+    assert!(error.contains("adversaries[0].peers: expected a node that no later"), "{error}");
 }
 
 #[test]

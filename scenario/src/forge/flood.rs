@@ -1,7 +1,7 @@
 //! Floods of blocks that cost their sender nothing, on chains whose seals are signatures.
 //!
-//! Peers must neither keep nor forward these blocks. The oracles therefore limit how many of them a
-//! peer may have.
+//! Nodes must neither keep nor forward these blocks. The oracles therefore limit how many of them a
+//! node may have.
 
 use synod_consensus::Replica;
 use synod_ledger::{
@@ -18,14 +18,14 @@ const BLOCKS: u64 = 20;
 /// A flood of blocks.
 pub(crate) struct Flood {
     pub(crate) blocks: Vec<Block>,
-    /// The peer that signed different blocks for one win, and is therefore dishonest.
+    /// The node that signed different blocks for one win, and is therefore Byzantine.
     pub(crate) double_signer: Option<PeerId>,
 }
 
-/// Makes the blocks of a flood. `now` is the receiver's time, and `peers` the number of peers.
+/// Makes the blocks of a flood. `now` is the receiver's time, and `peers` the number of nodes.
 ///
 /// With validators, the blocks have the vote of one validator. With stake, [`Forgery::Twice`] makes
-/// variants of the receiver's tip, signed by the peer that won it. All other forgeries make blocks
+/// variants of the receiver's tip, signed by the node that won it. All other forgeries make blocks
 /// without stake on random parents.
 pub(crate) fn flood(
     replica: &Replica,
@@ -93,14 +93,14 @@ fn variants(replica: &Replica, peers: u32, header: &Header, draw: u64) -> Flood 
     Flood { blocks: (0..BLOCKS).map(variant).collect(), double_signer }
 }
 
-/// A key that no peer has.
+/// A key that no node has.
 fn stranger(number: u64) -> SecretKey {
     let mut bytes = [0xa5; 32];
     bytes[..8].copy_from_slice(&number.to_le_bytes());
     SecretKey::from_bytes(bytes)
 }
 
-/// A block without payments and reward. `extra` makes it unique.
+/// A block without transactions and reward. `extra` makes it unique.
 fn empty_block(
     parent: &Header,
     time: Time,

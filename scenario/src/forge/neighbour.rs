@@ -26,7 +26,7 @@ pub(crate) fn repeated_greeting(replica: &Replica, sender: PeerId, draw: u64) ->
 /// targets. On a real chain, a branch from the time when blocks were easy costs just as little.
 #[derive(Clone, Debug)]
 pub struct CheapBranch {
-    /// The peer that it was made for.
+    /// The node that it was made for.
     pub peer: PeerId,
     headers: Vec<SharedHeader>,
     /// The total work of the branch, and that of the replica's chain when the branch was made.
@@ -35,7 +35,7 @@ pub struct CheapBranch {
 }
 
 impl CheapBranch {
-    /// Returns `None` if the peer's chain is too short: a replica takes branches that are at most
+    /// Returns `None` if the node's chain is too short: a replica takes branches that are at most
     /// [`BLOCKS_BEHIND_MAX`] blocks behind.
     pub(crate) fn new(peer: PeerId, replica: &Replica, draw: u64) -> Option<Self> {
         let tree = replica.tree();
@@ -73,14 +73,14 @@ impl CheapBranch {
         ]
     }
 
-    /// A header that the peer's replica has stored although the branch had too little work for it.
+    /// A header that the node's replica has stored although the branch had too little work for it.
     /// That depends on the best header at the time, which can be any with more work than the tip
     /// had when the branch was made.
     pub(crate) fn stored_header(&self, replica: &Replica) -> Option<BlockId> {
         let tree = replica.tree();
         let stored = self.headers.iter().map(|header| header.id()).find(|id| tree.contains(id))?;
         let best_headers = || tree.iter().filter(|node| node.weight() >= self.chain_weight);
-        // Without any, the peer has lost its disk since.
+        // Without any, the node has lost its disk since.
         let is_cheap = best_headers().next().is_some()
             && best_headers().all(|best| self.weight < weight_min(replica, best));
         is_cheap.then_some(stored)

@@ -40,46 +40,46 @@ impl AttackMetric {
                 title: "attack's success",
                 unit: Unit::Share,
                 better: Better::Less,
-                about: "the share of the attempts that took back a payment after its delivery",
+                about: "the share of the attempts that reversed a payment after its delivery",
             },
             Self::SuccessTheory => MetricSpec {
                 name: "success_theory",
                 title: "success in theory",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "its probability in theory, with this delay and this limit to the \
-                        attacker's patience",
+                about: "the probability of success in theory, for this delay and the deficit at \
+                        which the attacker gives up",
             },
             Self::SuccessRosenfeld => MetricSpec {
                 name: "success_rosenfeld",
                 title: "Rosenfeld's theory",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "its probability by Rosenfeld 2014: an attacker that never gives up, and no \
-                        delay",
+                about: "the probability of success by Rosenfeld 2014: an attacker that never gives \
+                        up, and no delay",
             },
             Self::SuccessNakamoto => MetricSpec {
                 name: "success_nakamoto",
                 title: "Nakamoto's theory",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "its probability by Nakamoto 2008, who lets honest blocks come at fixed \
-                        times",
+                about: "the probability of success by Nakamoto 2008, who lets honest blocks come \
+                        at fixed times",
             },
             Self::SuccessPreMining => MetricSpec {
                 name: "success_pre_mining",
                 title: "success with pre-mining",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "its probability for an attacker that mines ahead, wins ties and never \
-                        gives up",
+                about: "the probability of success for an attacker that mines ahead, wins ties and \
+                        never gives up",
             },
             Self::AttackerNeeds => MetricSpec {
                 name: "attacker_needs",
                 title: "share that an attacker needs",
                 unit: Unit::Number,
                 better: Better::More,
-                about: "the share of the hash rate, stake or validators from which on success is \
+                about: "the share of the hash rate, stake or validators at which success becomes \
                         certain",
             },
             Self::MerchantWait => MetricSpec {
@@ -120,24 +120,24 @@ impl AttackMetric {
             },
             Self::RevenueTheory => MetricSpec {
                 name: "revenue_theory",
-                title: "revenue theory",
+                title: "revenue in theory",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "that share by theory, or its bound for a grinding attacker",
+                about: "the attacker's revenue in theory, or its bound for a grinding attacker",
             },
             Self::DepthMean => MetricSpec {
                 name: "depth_mean",
-                title: "depth mean",
+                title: "mean reorganisation depth",
                 unit: Unit::Blocks,
                 better: Better::Less,
-                about: "the mean number of blocks that are taken back after a partition",
+                about: "the mean number of blocks that are reverted after a partition",
             },
             Self::DepthTheory => MetricSpec {
                 name: "depth_theory",
-                title: "depth theory",
+                title: "reorganisation depth in theory",
                 unit: Unit::Blocks,
                 better: Better::Neither,
-                about: "that number in theory",
+                about: "the mean number of reverted blocks in theory",
             },
             Self::AttackTries => MetricSpec {
                 name: "attack_tries",

@@ -85,100 +85,100 @@ impl ChainMetric {
         match self {
             Self::Knee => MetricSpec {
                 name: "knee",
-                title: "capacity",
+                title: "saturation throughput",
                 unit: Unit::PerSecond,
                 better: Better::More,
-                about: "the highest rate of payments that the network sustains; all other metrics \
-                        are measured at a share of it",
+                about: "the highest throughput that the network sustains, in tx/s; all other \
+                        metrics are measured at a share of it",
             },
             Self::PaymentsPerSecond => MetricSpec {
                 name: "payments_per_second",
-                title: "payments carried",
+                title: "throughput",
                 unit: Unit::PerSecond,
                 better: Better::More,
-                about: "payments carried: those that were committed within the window, per second",
+                about: "transactions committed within the window, per second (tx/s)",
             },
             Self::OfferedPerSecond => MetricSpec {
                 name: "offered_per_second",
-                title: "payments offered",
+                title: "offered load",
                 unit: Unit::PerSecond,
                 better: Better::Neither,
-                about: "payments acknowledged within the window, per second",
+                about: "transactions acknowledged within the window, per second (tx/s)",
             },
             Self::UnconfirmedShare => MetricSpec {
                 name: "unconfirmed_share",
-                title: "payments never confirmed",
+                title: "transactions never confirmed",
                 unit: Unit::Share,
                 better: Better::Less,
-                about: "the share of the window's payments that were not committed by the end",
+                about: "the share of the window's transactions that were not committed by the end",
             },
             Self::RefusedShare => MetricSpec {
                 name: "refused_share",
                 title: "refused share",
                 unit: Unit::Share,
                 better: Better::Less,
-                about: "the share of the whole run's payments that a peer refused",
+                about: "the share of the whole run's transactions that a node refused",
             },
             Self::LatencyMean => MetricSpec {
                 name: "latency_mean",
                 title: "mean latency",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "mean time from the acknowledgement of a payment until half of the peers \
-                        have committed it",
+                about: "mean time from the acknowledgement of a transaction until half of the \
+                        nodes have committed it",
             },
             Self::LatencyP50 => MetricSpec {
                 name: "latency_p50",
                 title: "median latency",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "median time from the acknowledgement of a payment until half of the peers \
-                        have committed it",
+                about: "median time from the acknowledgement of a transaction until half of the \
+                        nodes have committed it",
             },
             Self::LatencyP95 => MetricSpec {
                 name: "latency_p95",
                 title: "latency, 95th percentile",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time from the acknowledgement within which half of the peers have \
-                        committed 95 % of the payments",
+                about: "time from the acknowledgement within which half of the nodes have \
+                        committed 95 % of the transactions",
             },
             Self::LatencyP99 => MetricSpec {
                 name: "latency_p99",
                 title: "latency, 99th percentile",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time from the acknowledgement within which half of the peers have \
-                        committed 99 % of the payments",
+                about: "time from the acknowledgement within which half of the nodes have \
+                        committed 99 % of the transactions",
             },
             Self::LatencyMax => MetricSpec {
                 name: "latency_max",
                 title: "longest latency",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "the longest time from the acknowledgement of a payment until half of the \
-                        peers have committed it",
+                about: "the longest time from the acknowledgement of a transaction until half of \
+                        the nodes have committed it",
             },
             Self::MessagesPerPayment => MetricSpec {
                 name: "messages_per_payment",
-                title: "messages per payment",
+                title: "messages per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "messages sent by all peers per committed payment",
+                about: "messages sent by all nodes per committed transaction",
             },
             Self::BytesPerPayment => MetricSpec {
                 name: "bytes_per_payment",
-                title: "bytes per payment",
+                title: "bytes per transaction",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes sent by all peers per committed payment",
+                about: "bytes sent by all nodes per committed transaction",
             },
             Self::MessagesPerBlock => MetricSpec {
                 name: "messages_per_block",
                 title: "messages per block",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "messages sent by all peers per block of the chain",
+                about: "messages sent by all nodes per block of the chain",
             },
             Self::VotesPerBlock => MetricSpec {
                 name: "votes_per_block",
@@ -192,14 +192,14 @@ impl ChainMetric {
                 title: "bytes per block",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes sent by all peers per block of the chain",
+                about: "bytes sent by all nodes per block of the chain",
             },
             Self::BytesPerPeerSecond => MetricSpec {
                 name: "bytes_per_peer_second",
-                title: "bytes per peer second",
+                title: "bytes per node and second",
                 unit: Unit::BytesPerSecond,
                 better: Better::Less,
-                about: "bytes sent by a peer per second",
+                about: "bytes sent by a node per second",
             },
             Self::BlocksPerSecond => MetricSpec {
                 name: "blocks_per_second",
@@ -210,31 +210,31 @@ impl ChainMetric {
             },
             Self::PaymentsPerBlock => MetricSpec {
                 name: "payments_per_block",
-                title: "payments per block",
+                title: "transactions per block",
                 unit: Unit::Number,
                 better: Better::Neither,
-                about: "payments per block of the chain",
+                about: "transactions per block of the chain",
             },
             Self::BlockDelayP50 => MetricSpec {
                 name: "block_delay_p50",
-                title: "block delay to half of the peers",
+                title: "block delay to half of the nodes",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time until half of the peers have a block, averaged over the blocks",
+                about: "time until half of the nodes have a block, averaged over the blocks",
             },
             Self::BlockDelayP99 => MetricSpec {
                 name: "block_delay_p99",
-                title: "block delay to 99 % of the peers",
+                title: "block delay to 99 % of the nodes",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time until 99% of the peers have a block, averaged over the blocks",
+                about: "time until 99 % of the nodes have a block, averaged over the blocks",
             },
             Self::BlockDelayMax => MetricSpec {
                 name: "block_delay_max",
-                title: "block delay to the last peer",
+                title: "block delay to the last node",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time until the last peer has a block, averaged over the blocks",
+                about: "time until the last node has a block, averaged over the blocks",
             },
             Self::StaleRate => MetricSpec {
                 name: "stale_rate",
@@ -255,37 +255,37 @@ impl ChainMetric {
                 title: "reorganisation depth",
                 unit: Unit::Blocks,
                 better: Better::Less,
-                about: "the depth of the deepest reorganisation of any peer, in the whole run",
+                about: "the depth of the deepest reorganisation of any node, in the whole run",
             },
             Self::HashesPerPayment => MetricSpec {
                 name: "hashes_per_payment",
-                title: "hashes per payment",
+                title: "hashes per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "hashes per committed payment, at the hash rate of the energy model",
+                about: "hashes per committed transaction, at the hash rate of the energy model",
             },
             Self::JoulesPerPayment => MetricSpec {
                 name: "joules_per_payment",
-                title: "energy per payment",
+                title: "energy per transaction",
                 unit: Unit::Joules,
                 better: Better::Less,
-                about: "energy of mining, processor time and traffic per committed payment, by the \
-                        energy model",
+                about: "energy of mining, processor time and traffic per committed transaction, by \
+                        the energy model",
             },
             Self::SafetyTime => MetricSpec {
                 name: "safety_time",
                 title: "time until safe",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time until the assumed attacker's chance of reverting a payment is as low \
-                        as accepted (Rosenfeld 2014)",
+                about: "time until the assumed attacker's chance of reverting a transaction is \
+                        down to the accepted risk (Rosenfeld 2014)",
             },
             Self::RewardDistance => MetricSpec {
                 name: "reward_distance",
                 title: "reward distance",
                 unit: Unit::Fraction,
                 better: Better::Less,
-                about: "half the sum of the differences between the peers' shares of blocks and of \
+                about: "half the sum of the differences between the nodes' shares of blocks and of \
                         power, in the whole run",
             },
             Self::RecoveryTime => MetricSpec {
@@ -294,71 +294,71 @@ impl ChainMetric {
                 unit: Unit::Seconds,
                 better: Better::Less,
                 about: "time from the end of the last partition (without one: from the first \
-                        fault) to the commit of a later payment",
+                        fault) to the commit of a later transaction",
             },
             Self::SafetyTimePreMining => MetricSpec {
                 name: "safety_time_pre_mining",
                 title: "time until safe from pre-mining",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time until a payment is as safe from an attacker that mines ahead and wins \
-                        ties",
+                about: "time until a transaction is equally safe from an attacker that mines ahead \
+                        and wins ties",
             },
             Self::ClientLatencyMean => MetricSpec {
                 name: "client_latency_mean",
                 title: "mean client latency",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "mean time from the submission of a payment until the client's own peer has \
-                        it confirmed",
+                about: "mean time from the submission of a transaction until the client's own node \
+                        has it confirmed",
             },
             Self::ClientLatencyP50 => MetricSpec {
                 name: "client_latency_p50",
                 title: "median client latency",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "median time from the submission of a payment until the client's own peer \
-                        has it confirmed",
+                about: "median time from the submission of a transaction until the client's own \
+                        node has it confirmed",
             },
             Self::ClientLatencyP99 => MetricSpec {
                 name: "client_latency_p99",
                 title: "client latency, 99th percentile",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time from the submission within which 99 % of the payments are confirmed \
-                        at their client's peer",
+                about: "time from the submission within which 99 % of the transactions are \
+                        confirmed at their client's node",
             },
             Self::AcceptShare => MetricSpec {
                 name: "accept_share",
                 title: "latency spent on acceptance",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "the share of the client's mean latency until its peer has accepted the \
-                        payment",
+                about: "the share of the client's mean latency until its node has accepted the \
+                        transaction",
             },
             Self::WaitShare => MetricSpec {
                 name: "wait_share",
                 title: "latency spent waiting for a block",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "the share of the client's mean latency from then until a block is mined or \
-                        proposed",
+                about: "the share of the client's mean latency from acceptance until a block is \
+                        mined or proposed",
             },
             Self::AgreeShare => MetricSpec {
                 name: "agree_share",
                 title: "latency spent on gossip or votes",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "the share of the client's mean latency from then until its peer has that \
-                        block, by gossip or votes",
+                about: "the share of the client's mean latency from a block's creation until its \
+                        node has the block, by gossip or votes",
             },
             Self::ConfirmShare => MetricSpec {
                 name: "confirm_share",
                 title: "latency spent on confirmations",
                 unit: Unit::Share,
                 better: Better::Neither,
-                about: "the share of the client's mean latency from then until the last \
-                        confirmation, or finality",
+                about: "the share of the client's mean latency from the block's arrival until the \
+                        last confirmation, or finality",
             },
             Self::BlocksFound => MetricSpec {
                 name: "blocks_found",
@@ -369,11 +369,11 @@ impl ChainMetric {
             },
             Self::CpuSecondsPerPayment => MetricSpec {
                 name: "cpu_seconds_per_payment",
-                title: "processor time per payment",
+                title: "processor time per transaction",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "processor time of all peers per committed payment; simulated miners take \
-                        none, and real ones hash at a toy rate",
+                about: "processor time of all nodes per committed transaction; simulated miners \
+                        take none, and real ones hash at a toy rate",
             },
             Self::CertificateDelay => MetricSpec {
                 name: "certificate_delay",
@@ -387,15 +387,15 @@ impl ChainMetric {
                 title: "mean latency to the first commit",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "mean time from a transaction's submission until the first peer has \
+                about: "mean time from a transaction's submission until the first node has \
                         committed it",
             },
             Self::GossipReach => MetricSpec {
                 name: "gossip_reach",
-                title: "peers that gossip reaches",
+                title: "nodes that gossip reaches",
                 unit: Unit::Share,
                 better: Better::More,
-                about: "the share of the online honest peers to which gossip sends a block; the \
+                about: "the share of the online honest nodes to which gossip sends a block; the \
                         others download it",
             },
             Self::MessagesToDecide => MetricSpec {
@@ -408,120 +408,120 @@ impl ChainMetric {
             },
             Self::MessagesToDecideTheory => MetricSpec {
                 name: "messages_to_decide_theory",
-                title: "messages to decide theory",
+                title: "messages that decide a block, in theory",
                 unit: Unit::Number,
                 better: Better::Neither,
-                about: "those messages by the engine's formula, without faults; for a gossip mesh, \
-                        an upper bound",
+                about: "the messages that decide a block by the engine's formula, without faults; \
+                        for a gossip mesh, an upper bound",
             },
             Self::LatencyTheory => MetricSpec {
                 name: "latency_theory",
-                title: "latency theory",
+                title: "latency in theory",
                 unit: Unit::Seconds,
                 better: Better::Neither,
-                about: "the client's latency by the engine's formula: mean link delays if blocks \
-                        are final, otherwise block times",
+                about: "the client's latency by the engine's formula, from the mean link delay if \
+                        blocks are final, otherwise from the block time",
             },
             Self::ConsensusMessages => MetricSpec {
                 name: "consensus_messages",
                 title: "consensus messages",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "messages of the engine's protocol per committed payment",
+                about: "messages of the engine's protocol per committed transaction",
             },
             Self::ConsensusBytes => MetricSpec {
                 name: "consensus_bytes",
                 title: "consensus bytes",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes of the engine's protocol per committed payment",
+                about: "bytes of the engine's protocol per committed transaction",
             },
             Self::PaymentMessages => MetricSpec {
                 name: "payment_messages",
-                title: "payment messages",
+                title: "transaction messages",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "messages that carry payments, per committed payment",
+                about: "messages that carry transactions, per committed transaction",
             },
             Self::PaymentBytes => MetricSpec {
                 name: "payment_bytes",
-                title: "payment bytes",
+                title: "transaction bytes",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes that carry payments, per committed payment",
+                about: "bytes that carry transactions, per committed transaction",
             },
             Self::BlockMessages => MetricSpec {
                 name: "block_messages",
                 title: "block messages",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "messages that carry blocks, per committed payment",
+                about: "messages that carry blocks, per committed transaction",
             },
             Self::BlockBytes => MetricSpec {
                 name: "block_bytes",
                 title: "block bytes",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes that carry blocks, per committed payment",
+                about: "bytes that carry blocks, per committed transaction",
             },
             Self::UpkeepMessages => MetricSpec {
                 name: "upkeep_messages",
-                title: "upkeep messages",
+                title: "maintenance messages",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "all other messages per committed payment: tips, reminders, and the \
+                about: "all other messages per committed transaction: tips, reminders, and the \
                         maintenance of gossip and overlays",
             },
             Self::UpkeepBytes => MetricSpec {
                 name: "upkeep_bytes",
-                title: "upkeep bytes",
+                title: "maintenance bytes",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes of all other messages per committed payment",
+                about: "bytes of all other messages per committed transaction",
             },
             Self::WireBytesPerPayment => MetricSpec {
                 name: "wire_bytes_per_payment",
-                title: "wire bytes per payment",
+                title: "wire bytes per transaction",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes sent by all sockets per confirmed payment",
+                about: "bytes sent by all sockets per confirmed transaction",
             },
             Self::SignaturesMadePerPayment => MetricSpec {
                 name: "signatures_made_per_payment",
-                title: "signatures made per payment",
+                title: "signatures made per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "signatures made by all peers per confirmed payment, without the payer's \
-                        own",
+                about: "signatures made by all nodes per confirmed transaction, without the \
+                        sender's own",
             },
             Self::SignaturesCheckedPerPayment => MetricSpec {
                 name: "signatures_checked_per_payment",
-                title: "signatures checked per payment",
+                title: "signatures checked per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "signatures verified by all peers per confirmed payment, singly or in \
+                about: "signatures verified by all nodes per confirmed transaction, singly or in \
                         batches",
             },
             Self::CpuCoresPerPeer => MetricSpec {
                 name: "cpu_cores_per_peer",
-                title: "cpu cores per peer",
+                title: "processor cores per node",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "processor cores used by a peer, on average; miners hash at a toy rate",
+                about: "processor cores used by a node, on average; miners hash at a toy rate",
             },
             Self::MemoryPeak => MetricSpec {
                 name: "memory_peak",
-                title: "memory peak",
+                title: "peak memory",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "the peak memory of a peer, on average",
+                about: "the peak memory of a node, on average",
             },
             Self::PaymentsAccepted => MetricSpec {
                 name: "payments_accepted",
-                title: "payments accepted",
+                title: "transactions accepted",
                 unit: Unit::Number,
                 better: Better::Neither,
-                about: "the window's payments that were accepted",
+                about: "the window's transactions that were accepted",
             },
             Self::CoreWaitShare => MetricSpec {
                 name: "core_wait_share",
@@ -537,7 +537,7 @@ impl ChainMetric {
                 unit: Unit::Number,
                 better: Better::Less,
                 about: "messages that certify the blocks of an ordering protocol, per committed \
-                        payment",
+                        transaction",
             },
             Self::EndorsementBytes => MetricSpec {
                 name: "endorsement_bytes",
@@ -545,7 +545,7 @@ impl ChainMetric {
                 unit: Unit::Bytes,
                 better: Better::Less,
                 about: "bytes that certify the blocks of an ordering protocol, per committed \
-                        payment",
+                        transaction",
             },
             Self::ConsensusMessagesPerRound => MetricSpec {
                 name: "consensus_messages_per_round",

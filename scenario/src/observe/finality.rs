@@ -1,4 +1,4 @@
-//! When blocks become final at each peer, and whether two peers disagree about that.
+//! When blocks become final at each node, and whether two nodes disagree about that.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -12,20 +12,20 @@ use crate::ScenarioPlan;
 /// How the reason of a violation begins if two conflicting blocks are final.
 pub(crate) const FORK: &str = "two blocks are final";
 
-/// The final blocks of all peers. Empty if the engine makes none.
+/// The final blocks of all nodes. Empty if the engine makes none.
 #[derive(Debug)]
 pub(crate) struct Finality {
     peers: Vec<PeerFinality>,
-    /// The number of full peers. Only they are observed.
+    /// The number of full nodes. Only they are observed.
     full: usize,
     faulty: BTreeSet<PeerId>,
-    /// By height from 1 on: the block that is final at honest peers, and the first of them.
+    /// By height from 1 on: the block that is final at honest nodes, and the first of them.
     chain: Vec<(SharedHeader, PeerId)>,
     /// When blocks became final. `None` if that is when they arrive.
     times: Option<HashMap<BlockId, Times>>,
-    /// The blocks that half of the peers have as final since the last [`Self::take_committed`].
+    /// The blocks that half of the nodes have as final since the last [`Self::take_committed`].
     committed: Vec<BlockId>,
-    /// The first case of two conflicting final blocks, or of a peer that has left one.
+    /// The first case of two conflicting final blocks, or of a node that has left one.
     pub(crate) violation: Option<String>,
 }
 
@@ -60,17 +60,17 @@ impl Finality {
         }
     }
 
-    /// When a block was final at the first peer.
+    /// When a block was final at the first node.
     pub(crate) fn at_first(&self, block: &Found) -> Option<Time> {
         self.times.as_ref()?.get(&block.id)?.at_first
     }
 
-    /// When a block was final at half of the peers.
+    /// When a block was final at half of the nodes.
     pub(crate) fn at_half(&self, block: &Found) -> Option<Time> {
         self.times.as_ref()?.get(&block.id)?.at_half
     }
 
-    /// When a block was final at a peer, if arrivals are kept.
+    /// When a block was final at a node, if arrivals are kept.
     pub(crate) fn at_peer(&self, block: &Found, peer: PeerId) -> Option<Time> {
         self.times.as_ref()?.get(&block.id)?.by_peer.get(&peer).copied()
     }
@@ -85,7 +85,7 @@ impl Finality {
         }
     }
 
-    /// Notes the blocks that are final at a peer with this new tip.
+    /// Notes the blocks that are final at a node with this new tip.
     pub(super) fn on_tip(
         &mut self,
         now: Time,
@@ -101,7 +101,7 @@ impl Finality {
         let height = before.height.max(last.height());
         self.peers[peer.0 as usize] = PeerFinality { last: Some(last.id()), height };
         if is_honest && before.last.is_some_and(|before| !tree.is_on_chain(&before, &tip)) {
-            self.violation.get_or_insert(format!("peer {} has left a final block", peer.0));
+            self.violation.get_or_insert(format!("node {} has left a final block", peer.0));
         }
         let new = tree.ancestry(&last.id()).take_while(|header| header.height > before.height);
         for header in new.collect::<Vec<_>>().into_iter().rev() {
@@ -134,10 +134,10 @@ impl Finality {
     }
 }
 
-/// A block, a peer at which it is final, and who has signed it.
+/// A block, a node at which it is final, and who has signed it.
 fn describe(header: &SharedHeader, peer: PeerId) -> String {
     let certificate = header.seal.certificate().cloned().unwrap_or_default();
     let signers: Vec<u8> = certificate.votes().iter().map(|(signer, _)| *signer).collect();
     let view = certificate.view();
-    format!("{} at peer {}, certificate of view {view} by {signers:?}", header.id(), peer.0)
+    format!("{} at node {}, certificate of view {view} by {signers:?}", header.id(), peer.0)
 }

@@ -1,4 +1,4 @@
-//! Checks of a peer's blocks, tip and coins.
+//! Checks of a node's blocks, tip and UTXOs.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ use crate::chain_experiment::body;
 use crate::config::Action;
 
 impl Oracles {
-    /// Checks the blocks that a peer has accepted or refused since the last check.
+    /// Checks the blocks that a node has accepted or refused since the last check.
     pub(super) fn check_blocks(
         &mut self,
         world: &World<Trial>,
         peer: PeerId,
         host: &Peer,
     ) -> CheckResult {
-        let describe = |id: BlockId| format!("block {:?} at peer {}", id.0, peer.0);
+        let describe = |id: BlockId| format!("block {:?} at node {}", id.0, peer.0);
         for node in self.blocks_in_scope(peer, host) {
             let id = node.id();
             let status = node.status();
@@ -50,7 +50,7 @@ impl Oracles {
                     if !has_same_content(&block, &self.model.at(index).block) {
                         return Err(Verdict::Unsafe(
                             Oracle::Block,
-                            format!("{} has different content than at another peer", describe(id)),
+                            format!("{} has different content than at another node", describe(id)),
                         ));
                     }
                     let certificate = self.model.check_certificate(block.shared_header());
@@ -61,7 +61,7 @@ impl Oracles {
                 (true, Err((oracle, reason))) => {
                     return Err(Verdict::Unsafe(oracle, format!("{}: {reason}", describe(id))));
                 }
-                // Another peer has accepted this block. If the peers do not agree in the end,
+                // Another node has accepted this block. If the nodes do not agree in the end,
                 // `check_final` reports it.
                 (false, Ok(_)) if was_known => {}
                 (false, Ok(_)) => {
@@ -77,7 +77,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// Checks the certificate of a header that a peer knows, whether or not the peer has the
+    /// Checks the certificate of a header that a node knows, whether or not the node has the
     /// block's body.
     fn check_certificate(&mut self, peer: PeerId, node: &BlockNode) -> CheckResult {
         let id = node.id();
@@ -88,12 +88,12 @@ impl Oracles {
         }
         let certificate = self.model.check_certificate(node.shared_header());
         certificate.map_err(|(oracle, reason)| {
-            Verdict::Unsafe(oracle, format!("block {:?} at peer {}: {reason}", id.0, peer.0))
+            Verdict::Unsafe(oracle, format!("block {:?} at node {}: {reason}", id.0, peer.0))
         })
     }
 
-    /// Checks that all blocks of a peer's chain have been checked. Call this when the network is
-    /// idle: a block that has not been checked by then is neither in the peer's memory nor on its
+    /// Checks that all blocks of a node's chain have been checked. Call this when the network is
+    /// idle: a block that has not been checked by then is neither in the node's memory nor on its
     /// disk.
     pub(super) fn check_bodies(&self, peer: PeerId, host: &Peer) -> CheckResult {
         let replica = host.replica();
@@ -101,14 +101,14 @@ impl Oracles {
         let is_lost = |id: &BlockId| *id != self.plan.chain.id() && !checked.contains(id);
         match replica.tree().ancestry(&replica.tip()).map(|header| header.id()).find(is_lost) {
             Some(id) => {
-                let reason = format!("block {:?} of the chain of peer {} is missing", id.0, peer.0);
+                let reason = format!("block {:?} of the chain of node {} is missing", id.0, peer.0);
                 Err(Verdict::Unsafe(Oracle::Durability, reason))
             }
             None => Ok(()),
         }
     }
 
-    /// Checks that no header's time is further ahead of the peer's own clock than the rule allows.
+    /// Checks that no header's time is further ahead of the node's own clock than the rule allows.
     pub(super) fn check_clock(
         &self,
         world: &World<Trial>,
@@ -119,12 +119,12 @@ impl Oracles {
             matches!(action, Action::Clock { .. }) && action.peers().contains(&peer)
         };
         if self.plan.actions.iter().any(sets_own_clock) {
-            // The clock may have been further ahead when the peer accepted the header.
+            // The clock may have been further ahead when the node accepted the header.
             return Ok(());
         }
         let sets_any_clock = |action: &Action| matches!(action, Action::Clock { .. });
         let chain = &self.plan.chain;
-        // A peer accepts the time on which a quorum agreed, and the clocks of that quorum may be
+        // A node accepts the time on which a quorum agreed, and the clocks of that quorum may be
         // wrong.
         if chain.about().is_final() && self.plan.actions.iter().any(sets_any_clock) {
             return Ok(());
@@ -141,7 +141,7 @@ impl Oracles {
         match self.blocks_in_scope(peer, host).find(|node| node.header().time > latest) {
             Some(node) => {
                 let reason = format!(
-                    "block {:?} at peer {} has the time {}, at most {latest} is allowed",
+                    "block {:?} at node {} has the time {}, at most {latest} is allowed",
                     node.id().0,
                     peer.0,
                     node.header().time
@@ -152,8 +152,8 @@ impl Oracles {
         }
     }
 
-    /// Checks that a peer's tip is the end of the heaviest chain whose blocks it has, and that the
-    /// peer did not replace its previous tip by one with less or equal work.
+    /// Checks that a node's tip is the end of the heaviest chain whose blocks it has, and that the
+    /// node did not replace its previous tip by one with less or equal work.
     pub(super) fn check_tip(
         &mut self,
         world: &World<Trial>,
@@ -174,7 +174,7 @@ impl Oracles {
                 let id = node.id().0;
                 let peer = peer.0;
                 let reason = format!(
-                    "peer {peer} stays on {:?} with work {tip_work}, but has {id:?} with work \
+                    "node {peer} stays on {:?} with work {tip_work}, but has {id:?} with work \
                      {work}",
                     tip.0
                 );
@@ -188,14 +188,14 @@ impl Oracles {
         let Some((previous_tip, previous_work)) = previous else { return Ok(()) };
         if tip_work < previous_work {
             let reason = format!(
-                "peer {} went from {:?} to {:?}, which has less work",
+                "node {} went from {:?} to {:?}, which has less work",
                 peer.0, previous_tip.0, tip.0
             );
             return Err(Verdict::Unsafe(Oracle::Durability, reason));
         }
         if tip_work == previous_work && previous_tip != tip {
             let reason = format!(
-                "peer {} went from {:?} to {:?}, which has equal work",
+                "node {} went from {:?} to {:?}, which has equal work",
                 peer.0, previous_tip.0, tip.0
             );
             return Err(Verdict::Unsafe(Oracle::ForkChoice, reason));
@@ -203,7 +203,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// Checks that a peer's coins and their sum are the result of the blocks of its chain.
+    /// Checks that a node's UTXOs and their sum are the result of the blocks of its chain.
     pub(super) fn check_coins(&mut self, peer: PeerId, host: &Peer) -> CheckResult {
         let state = host.replica().state();
         // A tip that is not on the disk yet has not been checked.
@@ -211,7 +211,7 @@ impl Oracles {
         self.record_confirmed(index);
         let model = self.model.at(index);
         let wrong =
-            |reason| Err(Verdict::Unsafe(Oracle::Coins, format!("peer {}: {reason}", peer.0)));
+            |reason| Err(Verdict::Unsafe(Oracle::Coins, format!("node {}: {reason}", peer.0)));
         if state.supply().0 != model.supply || state.height().0 != model.height {
             return wrong(format!(
                 "the supply is {} at height {}, which is wrong",
@@ -221,7 +221,7 @@ impl Oracles {
         }
         let count = self.model.coins.count(index);
         if state.coin_count() != count {
-            return wrong(format!("it has {} coins, expected {count}", state.coin_count()));
+            return wrong(format!("it has {} UTXOs, expected {count}", state.coin_count()));
         }
         let previous = std::mem::replace(&mut self.peers[peer.0 as usize].coins_checked_at, index);
         let coins: Vec<(OutPoint, Option<Coin>)> = if self.scope == Scope::Recent {
@@ -241,7 +241,7 @@ impl Oracles {
             // Only to name the difference.
             let all = state.coins();
             if all.len() != count || !all.is_sorted_by(|one, next| one.0 < next.0) {
-                return wrong(format!("it does not list {count} different coins in order"));
+                return wrong(format!("it does not list {count} different UTXOs in order"));
             }
             all.into_iter().map(|(at, coin)| (at, Some(coin))).collect()
         };
@@ -255,7 +255,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// Records the blocks that are deep enough below a tip for their payments to count as
+    /// Records the blocks that are deep enough below a tip for their transactions to count as
     /// confirmed.
     fn record_confirmed(&mut self, tip: usize) {
         let blocks_above = self.plan.confirmations.saturating_sub(1);
@@ -299,7 +299,7 @@ fn has_same_content(block: &Block, expected: &Block) -> bool {
         && block.evidence() == expected.evidence()
 }
 
-/// Whether a peer has the bodies of all blocks of the chain that ends at `end`.
+/// Whether a node has the bodies of all blocks of the chain that ends at `end`.
 fn is_complete(tree: &BlockTree, end: &BlockNode) -> bool {
     let mut node = end;
     while node.height().0 > 0 {
@@ -312,7 +312,7 @@ fn is_complete(tree: &BlockTree, end: &BlockNode) -> bool {
     true
 }
 
-/// Whether a block's header is on a peer's disk and marked as valid.
+/// Whether a block's header is on a node's disk and marked as valid.
 fn is_on_disk(world: &World<Trial>, peer: PeerId, id: BlockId) -> bool {
     match world.net().disk(peer).get(&synod_consensus::Record::header_key(id)) {
         Some(Record::Replica(synod_consensus::Record::Header(stored))) => {

@@ -1,7 +1,7 @@
-//! The coins of the reference ledger after any block of any branch.
+//! The UTXOs of the reference ledger after any block of any branch.
 //!
 //! Only the changes that each block makes are stored, so memory grows linearly with the chain. A
-//! coin is what the last change among a block's ancestors made of it. The ledger under test shares
+//! UTXO is what the last change among a block's ancestors made of it. The ledger under test shares
 //! tables between states and undoes blocks; nothing of the kind is done here.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,20 +12,20 @@ use foldhash::quality::FixedState;
 use synod_ledger::{Coin, IdMap, OutPoint, OutputKind};
 use synod_machine::Bytes;
 
-/// A coin of the reference ledger.
+/// A UTXO of the reference ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ModelCoin {
     pub(super) amount: u64,
     pub(super) owner: Bytes<20>,
     pub(super) kind: OutputKind,
-    /// The height of the block that created the coin.
+    /// The height of the block that created the UTXO.
     pub(super) height: u64,
-    /// Whether a coinbase created the coin.
+    /// Whether a coinbase created the UTXO.
     pub(super) is_reward: bool,
 }
 
 impl ModelCoin {
-    /// A coin of the ledger under test.
+    /// A UTXO of the ledger under test.
     pub(super) const fn of(coin: &Coin) -> Self {
         Self {
             amount: coin.output.amount.0,
@@ -37,7 +37,7 @@ impl ModelCoin {
     }
 }
 
-/// The sum of the hashes of a set of coins, which does not depend on their order. Only a bug can
+/// The sum of the hashes of a set of UTXOs, which does not depend on their order. Only a bug can
 /// make sets differ, and no adversary, so a fast hash is enough.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Digest(Wrapping<u64>);
@@ -59,17 +59,17 @@ impl Digest {
     }
 }
 
-/// A tree of blocks and their changes to the coins. Blocks are numbered in the order in which they
+/// A tree of blocks and their changes to the UTXOs. Blocks are numbered in the order in which they
 /// are added, and the genesis has the number 0.
 #[derive(Default)]
 pub(super) struct CoinHistory {
     blocks: Vec<Node>,
-    /// By coin, in the order of blocks: a block, and the coin that it created, or `None` if it
-    /// removed the coin.
+    /// By UTXO, in the order of blocks: a block, and the UTXO that it created, or `None` if it
+    /// removed the UTXO.
     changes: IdMap<OutPoint, Vec<(usize, Option<ModelCoin>)>>,
-    /// By block: the coins that it changed.
+    /// By block: the UTXOs that it changed.
     changed: Vec<Vec<OutPoint>>,
-    /// By owner: the coins that are locked in any branch.
+    /// By owner: the UTXOs that are locked in any branch.
     locked: BTreeMap<Bytes<20>, BTreeSet<OutPoint>>,
 }
 
@@ -79,7 +79,7 @@ struct Node {
     height: u64,
     /// The ancestor whose height is this block's without its lowest set bit.
     shortcut: usize,
-    /// The number of coins after the block.
+    /// The number of UTXOs after the block.
     count: usize,
     /// The sum of their amounts.
     sum: u128,
@@ -125,13 +125,13 @@ impl CoinHistory {
         index
     }
 
-    /// A coin after the block `tip`.
+    /// A UTXO after the block `tip`.
     pub(super) fn coin(&self, tip: usize, outpoint: OutPoint) -> Option<ModelCoin> {
         let mut changes = self.changes.get(&outpoint)?.iter().rev();
         changes.find(|(block, _)| *block <= tip && self.is_in_chain(*block, tip))?.1
     }
 
-    /// The coins in which the states after two blocks can differ. Some may come several times.
+    /// The UTXOs in which the states after two blocks can differ. Some may come several times.
     pub(super) fn changed_between(&self, mut one: usize, mut other: usize) -> Vec<OutPoint> {
         let mut changed = Vec::new();
         while one != other {
@@ -143,12 +143,12 @@ impl CoinHistory {
         changed
     }
 
-    /// The number of coins after the block `tip`.
+    /// The number of UTXOs after the block `tip`.
     pub(super) fn count(&self, tip: usize) -> usize {
         self.blocks[tip].count
     }
 
-    /// The digest of the coins after the block `tip`.
+    /// The digest of the UTXOs after the block `tip`.
     pub(super) fn digest(&self, tip: usize) -> Digest {
         self.blocks[tip].digest
     }
@@ -186,7 +186,7 @@ impl CoinHistory {
 }
 
 impl Draft {
-    /// Adds coins. One that exists is replaced.
+    /// Adds UTXOs. One that exists is replaced.
     pub(super) fn create(
         &mut self,
         history: &CoinHistory,
@@ -201,7 +201,7 @@ impl Draft {
         }
     }
 
-    /// Removes a coin and returns it, if it exists.
+    /// Removes a UTXO and returns it, if it exists.
     pub(super) fn remove(&mut self, history: &CoinHistory, at: OutPoint) -> Option<ModelCoin> {
         let coin = self.coin(history, at)?;
         self.changes.insert(at, None);
@@ -211,7 +211,7 @@ impl Draft {
         Some(coin)
     }
 
-    /// The coins of an owner that are staked or unbonding.
+    /// The UTXOs of an owner that are staked or unbonding.
     pub(super) fn locked(
         &self,
         history: &CoinHistory,
@@ -222,7 +222,7 @@ impl Draft {
         coins.filter(|(_, coin)| coin.owner == owner && coin.kind != OutputKind::Plain).collect()
     }
 
-    /// The sum of all coins.
+    /// The sum of all UTXOs.
     pub(super) const fn sum(&self) -> u128 {
         self.sum
     }

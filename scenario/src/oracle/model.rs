@@ -1,4 +1,4 @@
-//! The reference ledger: all valid blocks, and the coins after each. It shares only hashing and
+//! The reference ledger: all valid blocks, and the UTXOs after each. It shares only hashing and
 //! encoding with the code under test.
 //!
 //! Whether a block is valid depends only on its content and its ancestors. Each signature is
@@ -63,14 +63,14 @@ pub(super) struct Model {
     rule: Rule,
     pub(super) chain: Bytes<8>,
     blocks: Vec<ModelBlock>,
-    /// The coins after each block, by the same indices.
+    /// The UTXOs after each block, by the same indices.
     pub(super) coins: CoinHistory,
     /// The owners whose stakes are slashed, each with the block that does it.
     slashed: BTreeSet<(Bytes<20>, usize)>,
     index: IdMap<BlockId, usize>,
-    /// By payment: the blocks that contain it.
+    /// By transaction: the blocks that contain it.
     blocks_with: IdMap<TxId, Vec<usize>>,
-    /// Payments with valid signatures, as hashes over the payment and its signatures.
+    /// Transactions with valid signatures, as hashes over the transaction and its signatures.
     signed: IdSet<Bytes<32>>,
 }
 
@@ -123,7 +123,7 @@ impl Model {
         &self.blocks[index]
     }
 
-    /// Whether the chain that ends with `tip` contains a payment.
+    /// Whether the chain that ends with `tip` contains a transaction.
     pub(super) fn has(&self, tip: usize, payment: &TxId) -> bool {
         let blocks_with = self.blocks_with.get(payment).map_or(&[][..], Vec::as_slice);
         blocks_with.iter().any(|at| self.coins.is_in_chain(*at, tip))
@@ -134,7 +134,7 @@ impl Model {
         self.slashed.iter().map(|(owner, at)| (*owner, self.blocks[*at].height))
     }
 
-    /// The number of different payments in all blocks.
+    /// The number of different transactions in all blocks.
     pub(super) fn payment_count(&self) -> usize {
         self.blocks_with.len()
     }
@@ -204,8 +204,8 @@ impl Model {
     }
 
     /// With pBFT, checks the certificate of a header, and that no other block at the same height
-    /// has a certificate. The peers may have different certificates for the same block, so each
-    /// peer's certificate is checked.
+    /// has a certificate. The nodes may have different certificates for the same block, so each
+    /// node's certificate is checked.
     pub(super) fn check_certificate(&mut self, header: &SharedHeader) -> Result<(), Violation> {
         match &mut self.rule {
             Rule::Agreed(checker) => {
@@ -234,7 +234,7 @@ impl Model {
         let mut coins = self.coins.draft(Some(parent));
         let mut fees = 0;
         for (index, tx) in block.payments().iter().enumerate() {
-            let wrong = |reason: String| (Oracle::Block, format!("payment {index}: {reason}"));
+            let wrong = |reason: String| (Oracle::Block, format!("transaction {index}: {reason}"));
             let fee = self.spend(&mut coins, tx, height).map_err(wrong)?;
             if !self.is_signed(tx) {
                 return Err(wrong("a signature is invalid".to_string()));
@@ -271,13 +271,13 @@ impl Model {
         if sum != u128::from(supply) {
             return Err((
                 Oracle::Emission,
-                format!("the sum of all coins is {sum}, expected {supply}"),
+                format!("the sum of all UTXOs is {sum}, expected {supply}"),
             ));
         }
         Ok(AppliedBlock { coins, supply, slashed_owners })
     }
 
-    /// Removes the coins that a payment spends, and returns the payment's fee.
+    /// Removes the UTXOs that a transaction spends, and returns the transaction's fee.
     fn spend(&self, coins: &mut Draft, tx: &Payment, height: u64) -> Result<u64, String> {
         if tx.chain.0 != self.chain {
             return Err("it belongs to another chain".to_string());
@@ -288,19 +288,19 @@ impl Model {
         let mut available: u128 = 0;
         for input in &tx.inputs {
             let coin = coins.remove(&self.coins, input.coin).ok_or_else(|| {
-                format!("the coin {} does not exist or has been spent", input.coin)
+                format!("the UTXO {} does not exist or has been spent", input.coin)
             })?;
             if coin.is_reward && height < coin.height + self.ledger.maturity {
                 return Err(format!(
-                    "the coin {} of height {} is not mature at {height}",
+                    "the UTXO {} of height {} is not mature at {height}",
                     input.coin, coin.height
                 ));
             }
             if input.key.address().0 != coin.owner {
-                return Err(format!("the coin {} has another owner", input.coin));
+                return Err(format!("the UTXO {} has another owner", input.coin));
             }
             if coin.kind != OutputKind::Plain {
-                return Err(format!("the coin {} is locked", input.coin));
+                return Err(format!("the UTXO {} is locked", input.coin));
             }
             available += u128::from(coin.amount);
         }
@@ -350,7 +350,7 @@ impl Model {
         Ok(Slashing { slashed_owners, lost: lost_sum, reward })
     }
 
-    /// Whether all signatures of a payment are valid.
+    /// Whether all signatures of a transaction are valid.
     fn is_signed(&mut self, tx: &Tx) -> bool {
         let content = Bytes(Sha256::digest(wire::encode(tx)).into());
         if self.signed.contains(&content) {
@@ -366,7 +366,7 @@ impl Model {
     }
 }
 
-/// The coins and the supply after a block, and the owners whose stakes it slashes.
+/// The UTXOs and the supply after a block, and the owners whose stakes it slashes.
 struct AppliedBlock {
     coins: Draft,
     supply: u64,

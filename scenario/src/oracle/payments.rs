@@ -1,4 +1,5 @@
-//! Checks of payments: peers keep what they acknowledged, and confirmed payments stay confirmed.
+//! Checks of transactions: nodes keep what they acknowledged, and confirmed transactions stay
+//! confirmed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +13,13 @@ use crate::Trial;
 use crate::chain_experiment::FullPeers;
 use crate::config::Action;
 
-/// A peer forgets an accepted payment when the block that confirms it, or conflicts with it, lies
-/// this deep below the tip.
+/// A node forgets an accepted transaction when the block that confirms it, or conflicts with it,
+/// lies this deep below the tip.
 const FINAL_DEPTH: u64 = 100;
 
 impl Oracles {
-    /// Checks that each payment that a peer acknowledged is in its mempool or in its chain, or can
-    /// no longer be confirmed.
+    /// Checks that each transaction that a node acknowledged is in its mempool or in its chain, or
+    /// can no longer be confirmed.
     pub(super) fn check_acknowledged(
         &self,
         world: &World<Trial>,
@@ -43,8 +44,8 @@ impl Oracles {
                 && self.is_acceptable(world, pool, tip, &acknowledged.tx)
             {
                 let reason = format!(
-                    "peer {} acknowledged payment {:?} at {}, but has it neither in its chain nor \
-                     in its mempool",
+                    "node {} acknowledged transaction {:?} at {}, but has it neither in its chain \
+                     nor in its mempool",
                     peer.0, id.0, acknowledged.at
                 );
                 return Err(Verdict::Unsafe(Oracle::Promise, reason));
@@ -53,7 +54,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// Whether a payment is in the chains of all online peers that are not faulty.
+    /// Whether a transaction is in the chains of all online nodes that are not faulty.
     pub(super) fn is_everywhere(&self, world: &World<Trial>, tx: &Tx) -> bool {
         let peers = world.net().peers().filter(|peer| !self.is_faulty(*peer));
         let mut hosts = peers.filter_map(|peer| world.net().full_peer(peer));
@@ -63,8 +64,8 @@ impl Oracles {
         })
     }
 
-    /// Whether no peer acknowledged a payment, or the peer that did can no longer confirm it: the
-    /// payment is not in the peer's chain, and one of its coins does not exist there.
+    /// Whether no node acknowledged a transaction, or the node that did can no longer confirm it:
+    /// the transaction is not in the node's chain, and one of its UTXOs does not exist there.
     pub(super) fn cannot_be_confirmed(&self, world: &World<Trial>, tx: &Tx) -> bool {
         let id = tx.id();
         let Some(acknowledged) = world.experiment().acknowledged().get(&id) else { return true };
@@ -77,10 +78,10 @@ impl Oracles {
         !self.model.has(tip, &id) && !tx.inputs.iter().all(exists)
     }
 
-    /// Checks that payments that were confirmed at any peer are confirmed or pending at the end. A
-    /// conflicting payment may have replaced a confirmed one, but only in a reorganisation that was
-    /// at least as deep as the number of confirmations. [`Oracle::ForkChoice`] checks that the
-    /// peers were right to reorganise.
+    /// Checks that transactions that were confirmed at any node are confirmed or pending at the
+    /// end. A conflicting transaction may have replaced a confirmed one, but only in a
+    /// reorganisation that was at least as deep as the number of confirmations.
+    /// [`Oracle::ForkChoice`] checks that the nodes were right to reorganise.
     pub(super) fn check_finality(&self, world: &World<Trial>) -> CheckResult {
         let net = world.net();
         let peers = net.peers().filter(|peer| !self.is_faulty(*peer));
@@ -102,24 +103,24 @@ impl Oracles {
             };
         }
         if self.plan.actions.iter().any(|action| matches!(action, Action::Wipe { .. })) {
-            return Ok(()); // The peers that had the payment may have lost their disks.
+            return Ok(()); // The nodes that had the transaction may have lost their disks.
         }
         if !world.experiment().twins.is_empty() {
-            return Ok(()); // The peer that took the payment may be a twin, which promises nothing.
+            return Ok(()); // The node that took it may be a twin, which promises nothing.
         }
         let abandoned = self
             .confirmed
             .difference(&main_chain)
             .flat_map(|index| self.model.at(*index).block.payments());
         let abandoned: BTreeMap<TxId, &Tx> = abandoned.map(|tx| (tx.id(), tx)).collect();
-        // After a deep reorganisation, a mempool may have no room for all payments that return.
-        // Their peers have forgotten them by then.
+        // After a deep reorganisation, a mempool may have no room for all transactions that return.
+        // Their nodes have forgotten them by then.
         let room = self.plan.limits.mempool.payments_max;
         let lost_max =
             if has_left_final_blocks(world) { abandoned.len().saturating_sub(room) } else { 0 };
         let is_lost = |(id, tx): &(&TxId, &&Tx)| {
             let is_pending = || hosts.iter().any(|host| host.replica().mempool().contains(id));
-            // A mempool that contains a conflicting payment cannot accept this one.
+            // A mempool that contains a conflicting transaction cannot accept this one.
             let all_can_accept = || {
                 hosts
                     .iter()
@@ -130,15 +131,17 @@ impl Oracles {
         match abandoned.iter().filter(is_lost).nth(lost_max) {
             Some((id, _)) => {
                 let depth = self.plan.confirmations;
-                let reason =
-                    format!("payment {:?} had {depth} confirmations, but is lost at the end", id.0);
+                let reason = format!(
+                    "transaction {:?} had {depth} confirmations, but is lost at the end",
+                    id.0
+                );
                 Err(Verdict::Unsafe(Oracle::Finality, reason))
             }
             None => Ok(()),
         }
     }
 
-    /// Whether the mempool of a peer whose chain ends with `tip` can accept a payment.
+    /// Whether the mempool of a node whose chain ends with `tip` can accept a transaction.
     fn is_acceptable(&self, world: &World<Trial>, pool: &Mempool, tip: usize, tx: &Tx) -> bool {
         let mut ancestors = BTreeSet::new();
         let limits = &self.plan.limits.mempool;
@@ -149,8 +152,8 @@ impl Oracles {
             && ancestors.len() <= limits.ancestors_max
     }
 
-    /// Whether all coins that a payment spends are available. Adds the unconfirmed payments on
-    /// which it depends to `ancestors`.
+    /// Whether all UTXOs that a transaction spends are available. Adds the unconfirmed transactions
+    /// on which it depends to `ancestors`.
     fn has_coins(
         &self,
         world: &World<Trial>,
@@ -162,7 +165,7 @@ impl Oracles {
         let id = tx.id();
         let height = self.model.at(tip).height;
         tx.inputs.iter().all(|input| {
-            // Of two conflicting payments, the mempool keeps the first.
+            // Of two conflicting transactions, the mempool keeps the first.
             if pool.spender(&input.coin).is_some_and(|spender| spender != id) {
                 return false;
             }
@@ -172,7 +175,7 @@ impl Oracles {
             }
             let parent_id = input.coin.tx;
             if self.model.has(tip, &parent_id) {
-                return false; // The coin existed and has been spent.
+                return false; // The UTXO existed and has been spent.
             }
             ancestors.insert(parent_id);
             let acknowledged =

@@ -3,14 +3,14 @@
 //!
 //! If the last action of a plan heals the network, its run has two phases, as in TigerBeetle's
 //! simulator. In the first, safety is checked, and progress only while the engine claims to
-//! tolerate the faults. In the second, the chain must grow within a bounded time, and all peers
+//! tolerate the faults. In the second, the chain must grow within a bounded time, and all nodes
 //! must reach one tip when mining ends. Any other plan has only the first phase.
 //!
-//! At the height [`Stop::blocks`](crate::Stop::blocks), mining and payments stop. In the first
-//! phase, the run then ends as soon as the peers agree. In the second, they must agree and settle.
+//! At the height [`Stop::blocks`](crate::Stop::blocks), mining and transactions stop. In the first
+//! phase, the run then ends as soon as the nodes agree. In the second, they must agree and settle.
 //!
-//! Validators produce blocks only when there are payments. On their chains, the second phase
-//! therefore requires that a new payment is confirmed at all peers, within a bounded time and
+//! Validators produce blocks only when there are transactions. On their chains, the second phase
+//! therefore requires that a new transaction is confirmed at all nodes, within a bounded time and
 //! number of views. If too few live leaders follow each other for the engine to commit, only safety
 //! is checked.
 //!
@@ -49,7 +49,7 @@ use crate::{Broken, ScenarioPlan, Trial, advance};
 pub struct RunReport {
     /// The verdict.
     pub verdict: Verdict,
-    /// The number of steps of all peers.
+    /// The number of steps of all nodes.
     pub step: u64,
     /// The virtual time at the end.
     pub at: Time,
@@ -61,11 +61,11 @@ pub struct RunReport {
     pub height: u64,
     /// The number of blocks.
     pub blocks: u64,
-    /// The number of acknowledged payments.
+    /// The number of acknowledged transactions.
     pub payments: u64,
     /// The depth of the deepest reorganisation.
     pub deepest: u64,
-    /// The number of forged items that peers rejected.
+    /// The number of forged items that nodes rejected.
     pub refused: u64,
     /// The counts of other notable events, such as crashes, by name. Swarm runs without such events
     /// test little.
@@ -104,7 +104,7 @@ const GROWTH: u64 = 5;
 /// The time limit for this growth, in block times. After a fault of the clocks, blocks can be ten
 /// times too difficult, and the difficulty recovers only after some of these slow blocks.
 const GROWTH_BLOCK_TIMES: u32 = 400;
-/// After the growth, all peers must agree within this time plus [`AGREEMENT_BLOCK_TIMES`]. A peer
+/// After the growth, all nodes must agree within this time plus [`AGREEMENT_BLOCK_TIMES`]. A node
 /// announces its tip every half minute, and announcements can be lost.
 const AGREEMENT: Duration = Duration::from_secs(900);
 const AGREEMENT_BLOCK_TIMES: u32 = 30;
@@ -114,7 +114,7 @@ const TIES_MAX: u32 = 10;
 /// After this many checks in a row that find branches of equal work, only another block can decide
 /// between them.
 const TIED_CHECKS_MAX: u32 = 10;
-/// The time in which peers that agree finish their exchanges, such as offers of payments.
+/// The time in which nodes that agree finish their exchanges, such as offers of transactions.
 const SETTLE_TIME: Duration = Duration::from_secs(60);
 /// The interval between checks for a common tip. It is shorter than a second because stakes win
 /// blocks at full seconds. A tip that lasts this long has reached all disks.
@@ -129,24 +129,24 @@ const PACE: std::ops::RangeInclusive<f64> = 0.3..=3.0;
 /// targets fluctuate as much as intervals do.
 const PACE_WINDOW_MIN: u32 = 10;
 
-/// A payment must be confirmed within this many times the duration of the faults plus
+/// A transaction must be confirmed within this many times the duration of the faults plus
 /// [`PAYMENT_TIMEOUTS`]. The timeouts of views double, and may have become as long as the faults.
 const PAYMENT_HEALING_TIMES: u32 = 8;
 /// See [`PAYMENT_HEALING_TIMES`]; in initial view timeouts.
 const PAYMENT_TIMEOUTS: u32 = 60;
-/// The additional time for payments that are pending when the plan's time is over, per block that
-/// they need, in initial view timeouts.
+/// The additional time for transactions that are pending when the plan's time is over, per block
+/// that they need, in initial view timeouts.
 const PAYMENT_TIMEOUTS_PER_BLOCK: u32 = 8;
-/// The number of views that may pass until the pending payments are confirmed, in addition to twice
-/// the number of faulty validators. Timeouts may be too short at first.
+/// The number of views that may pass until the pending transactions are confirmed, in addition to
+/// twice the number of faulty validators. Timeouts may be too short at first.
 const BACKLOG_VIEWS: u64 = 12;
 /// One more view may pass for each group of this many blocks, because an undisturbed view shortens
 /// the timeout again.
 const BACKLOG_BLOCKS_PER_VIEW: u64 = 4;
-/// The maximum number of attempts to have a payment confirmed. Its coin may have been spent by
-/// another payment.
+/// The maximum number of attempts to have a transaction confirmed. Its UTXO may have been spent by
+/// another transaction.
 const PAYMENT_ATTEMPTS: u32 = 20;
-/// The number of views that a new payment may take, in addition to twice the number of faulty
+/// The number of views that a new transaction may take, in addition to twice the number of faulty
 /// validators.
 const PAYMENT_VIEWS: u64 = 4;
 
@@ -231,7 +231,7 @@ fn report(world: &World<Trial>, verdict: Verdict) -> RunReport {
     let trial = world.experiment();
     let observed = trial.observed();
     let peer_count = net.len() as u32;
-    // The sender of forged items is none of the peers.
+    // The sender of forged items is none of the nodes.
     let refused = trial
         .rejects()
         .iter()
@@ -265,7 +265,7 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
     for behaviour in trial.scenario_plan().adversaries.values() {
         *met.entry(behaviour.name()).or_default() += 1;
     }
-    // State transfers: blocks that peers requested, and certified decisions that validators had
+    // State transfers: blocks that nodes requested, and certified decisions that validators had
     // missed.
     let received = |kind| net.counters().traffic.of(kind).received.messages;
     let starts = net.stats().starts;
@@ -287,7 +287,7 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
     met
 }
 
-/// The number of peers whose stakes are slashed in the chain of the most common tip.
+/// The number of nodes whose stakes are slashed in the chain of the most common tip.
 fn slashed_stakes(world: &World<Trial>) -> u64 {
     let net = world.net();
     let at_tip = peer_at_common_tip(world);
@@ -380,9 +380,9 @@ impl OracleRun<'_> {
         }
     }
 
-    /// Checks that validators make progress. Payments are made until the plan stops them. The
-    /// payments that are pending at that time must be confirmed. Then a new payment must be
-    /// confirmed at all peers within a few views.
+    /// Checks that validators make progress. Transactions are made until the plan stops them. The
+    /// transactions that are pending at that time must be confirmed. Then a new transaction must be
+    /// confirmed at all nodes within a few views.
     fn check_payments_progress(&mut self, healed_at: Time) -> CheckResult {
         let is_high_enough =
             self.run_until(self.plan.stop.time, |_, world| has_planned_height(world))?;
@@ -402,7 +402,7 @@ impl OracleRun<'_> {
         })? {
             let pending = pending_payments(self.world);
             let reason = format!(
-                "{pending} payments from before {payments_end} are still pending at validators"
+                "{pending} transactions from before {payments_end} are still pending at validators"
             );
             return Err(Verdict::NoProgress(reason));
         }
@@ -412,8 +412,8 @@ impl OracleRun<'_> {
             + u64::from(blocks) / BACKLOG_BLOCKS_PER_VIEW;
         if views > views_max {
             let reason = format!(
-                "{blocks} blocks of pending payments took {views} views, at most {views_max} are \
-                 allowed"
+                "{blocks} blocks of pending transactions took {views} views, at most {views_max} \
+                 are allowed"
             );
             return Err(Verdict::NoProgress(reason));
         }
@@ -436,16 +436,16 @@ impl OracleRun<'_> {
                 let views_max = 2 * faulty_max(self.validator_count()) as u64 + PAYMENT_VIEWS;
                 let late = || {
                     Verdict::NoProgress(format!(
-                        "a payment took {views} views, at most {views_max} are allowed"
+                        "a transaction took {views} views, at most {views_max} are allowed"
                     ))
                 };
                 return if views > views_max { Err(late()) } else { Ok(()) };
             }
         }
         if !has_paid && self.run_until(self.now() + time_limit, |_, world| is_agreed(world))? {
-            return Ok(()); // All coins are spent, too small, or rewards that cannot be spent yet.
+            return Ok(()); // All UTXOs are spent, too small, or rewards that cannot be spent yet.
         }
-        Err(Verdict::NoProgress("no new payment was confirmed at all peers".to_string()))
+        Err(Verdict::NoProgress("no new transaction was confirmed at all nodes".to_string()))
     }
 
     /// Runs the simulation and checks it after each time unit, until `is_done` returns true or the
@@ -469,7 +469,7 @@ impl OracleRun<'_> {
         Ok(false)
     }
 
-    /// The minimum number of blocks for the payments that are pending at validators.
+    /// The minimum number of blocks for the transactions that are pending at validators.
     fn backlog_blocks(&self) -> u32 {
         let batch_max =
             self.plan.chain.pbft().map_or(u32::MAX, |rule| rule.params().batch_max.max(1));
@@ -477,7 +477,7 @@ impl OracleRun<'_> {
         let pending_max = pools().map(Mempool::len).max().unwrap_or_default();
         let payments_max = (batch_max / self.plan.chain.bundling().size()).max(1);
         let by_count = u32::try_from(pending_max).unwrap_or(u32::MAX).div_ceil(payments_max);
-        // A long payment may leave half of a block empty.
+        // A long transaction may leave half of a block empty.
         let bytes_max = 2 * pools().map(Mempool::room_needed).max().unwrap_or_default();
         by_count.max(bytes_max.div_ceil(self.plan.chain.rules().payload_bytes_max()) as u32)
     }
@@ -517,7 +517,7 @@ impl OracleRun<'_> {
         Ok(())
     }
 
-    /// Checks that all peers reach one tip and become idle.
+    /// Checks that all nodes reach one tip and become idle.
     fn agree(&mut self) -> CheckResult {
         for _ in 0..TIES_MAX {
             self.set_mining(false);
@@ -538,13 +538,13 @@ impl OracleRun<'_> {
             if !is_tied(self.world) {
                 break;
             }
-            // A peer stays on the first of two equal branches until the next block.
+            // A node stays on the first of two equal branches until the next block.
             self.set_mining(true);
             self.grow(self.world.net().now(), 1)?;
         }
         let deadline = self.now() + AGREEMENT;
         self.run_to(self.now() + SETTLE_TIME)?;
-        // Slow uplinks may still be sending the blocks and payments that peers forwarded before
+        // Slow uplinks may still be sending the blocks and transactions that nodes forwarded before
         // they agreed.
         while !is_idle(self.world) && self.now() < deadline {
             self.run_to(self.now() + SETTLE_TIME)?;
@@ -554,7 +554,7 @@ impl OracleRun<'_> {
         catch_panic(|| oracles.check_final(world))
     }
 
-    /// The same check where the peers never stop producing blocks. All peers must have the same tip
+    /// The same check where the nodes never stop producing blocks. All nodes must have the same tip
     /// for a while between two blocks. On a slow network that may never happen. Then their chains
     /// must share a block that is younger than the beginning of this check (the common prefix
     /// property of Garay, Kiayias and Leonardos 2015, section 3.2).
@@ -585,13 +585,13 @@ impl OracleRun<'_> {
         catch_panic(|| oracles.check_final(world))
     }
 
-    /// Stops or restarts mining. While it is stopped, no payments are made either.
+    /// Stops or restarts mining. While it is stopped, no transactions are made either.
     fn set_mining(&mut self, is_on: bool) {
         let (trial, net) = self.world.parts_mut();
         trial.set_mining(net, is_on);
     }
 
-    /// The height of the highest tip, also while a peer that has just started connects its stored
+    /// The height of the highest tip, also while a node that has just started connects its stored
     /// blocks again. It starts again at 0 if all disks are lost.
     fn height(&self) -> u64 {
         let net = self.world.net();
@@ -630,7 +630,7 @@ impl OracleRun<'_> {
     }
 }
 
-/// Runs a check. If it panics, a peer is in a state that should be impossible.
+/// Runs a check. If it panics, a node is in a state that should be impossible.
 fn catch_panic(check: impl FnOnce() -> CheckResult) -> CheckResult {
     let result = catch_unwind(AssertUnwindSafe(check));
     result.unwrap_or_else(|panic| {

@@ -1,7 +1,7 @@
 //! How much of a run a check looks at.
 //!
 //! A healed network is checked once per block time. If each of these checks read all blocks,
-//! payments and coins, their time would grow with the square of the run's length. So each reads
+//! transactions and UTXOs, their time would grow with the square of the run's length. So each reads
 //! what is new or recent, and those that read everything become rarer as the run goes on.
 
 use synod_ledger::{BlockNode, TxId};
@@ -17,8 +17,8 @@ use crate::Trial;
 pub(super) enum Scope {
     /// Everything.
     All,
-    /// The blocks and payments since the last check and some before them, the tips, the mempools,
-    /// the number and sum of the coins, and those that have changed.
+    /// The blocks and transactions since the last check and some before them, the tips, the
+    /// mempools, the number and sum of the UTXOs, and those that have changed.
     Recent,
 }
 
@@ -44,11 +44,11 @@ impl Scope {
 
 /// The number of the first check in a row that reads everything.
 const FULL_CHECK_FIRST: u64 = 16;
-/// The number of blocks, and of payments, from before the last check that are checked again.
+/// The number of blocks, and of transactions, from before the last check that are checked again.
 const RECENT_ITEMS: usize = 64;
 
 impl Oracles {
-    /// The blocks of a peer that the current check looks at, parents before children.
+    /// The blocks of a node that the current check looks at, parents before children.
     pub(super) fn blocks_in_scope<'a>(
         &self,
         peer: PeerId,
@@ -59,7 +59,7 @@ impl Oracles {
         tree.iter().skip(self.scope.first(count))
     }
 
-    /// The acknowledged payments that the current check looks at.
+    /// The acknowledged transactions that the current check looks at.
     pub(super) fn payments_in_scope<'a>(&self, world: &'a World<Trial>) -> &'a [TxId] {
         &world.experiment().acknowledged_order[self.scope.first(self.payment_count)..]
     }

@@ -12,7 +12,7 @@ use super::{CheckResult, Oracles, Verdict};
 use crate::Trial;
 
 impl Oracles {
-    /// Checks that a peer stores no blocks that cost nothing.
+    /// Checks that a node stores no blocks that cost nothing.
     ///
     /// With proof of work, these are headers of branches with much less work than the chain. With
     /// proof of stake, they are blocks by a signer without stake, and further blocks for a second
@@ -31,7 +31,7 @@ impl Oracles {
             .filter(|branch| branch.peer == peer);
         if let Some(id) = cheap.find_map(|branch| branch.stored_header(host.replica())) {
             let reason = format!(
-                "peer {} stores the header {:?}, whose branch has too little work",
+                "node {} stores the header {:?}, whose branch has too little work",
                 peer.0, id.0
             );
             return Err(Verdict::OverBounds(reason));
@@ -45,7 +45,7 @@ impl Oracles {
             let id = header.id().0;
             if !self.signers.contains(&key) {
                 let reason =
-                    format!("peer {} stores block {id:?}, whose signer has no stake", peer.0);
+                    format!("node {} stores block {id:?}, whose signer has no stake", peer.0);
                 return Err(Verdict::OverBounds(reason));
             }
             let blocks =
@@ -53,7 +53,7 @@ impl Oracles {
             *blocks += 1;
             if *blocks > self.peers.len() {
                 let reason = format!(
-                    "peer {} stores {blocks} blocks for one win, among them {id:?}",
+                    "node {} stores {blocks} blocks for one win, among them {id:?}",
                     peer.0
                 );
                 return Err(Verdict::OverBounds(reason));
@@ -110,7 +110,7 @@ pub(super) fn offender(
     Ok((key.address().0, offence_height))
 }
 
-/// Removes the coins that `owner` loses if it is slashed in a block at `height`, and returns their
+/// Removes the UTXOs that `owner` loses if it is slashed in a block at `height`, and returns their
 /// sum.
 pub(super) fn slash(
     history: &CoinHistory,

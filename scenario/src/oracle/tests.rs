@@ -19,7 +19,7 @@ fn healthy_world() -> (World<Trial>, Oracles) {
     (world, oracles)
 }
 
-/// Four peers with payments and the fields of `rest`.
+/// Four nodes with transactions and the fields of `rest`.
 fn scenario(engine: &str, rest: &str) -> ScenarioPlan {
     let text = format!(
         "name = 'test'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
@@ -39,7 +39,7 @@ fn a_run_ends_at_the_planned_height_before_and_after_healing() {
             let rest = format!("stop = {{ blocks = 20, time = '1 h' }}\nactions = [{actions}]");
             let report = run_with_oracles(scenario(engine, &rest));
             assert_eq!(report.verdict, Verdict::Pass, "{engine} {actions}");
-            // Stakers go on while the peers settle, and validators confirm a last payment.
+            // Stakers go on while the nodes settle, and validators confirm a last transaction.
             assert!((20..=25).contains(&report.height), "{engine} {actions}: {report:?}");
         }
     }
@@ -84,7 +84,7 @@ fn each_forgery_is_found_by_the_oracle_of_the_violated_rule() {
         };
         let result = oracles.model.add_block(&forged.block).map_err(|(oracle, _)| oracle);
         let expected = match forgery {
-            // A time in the future can only be detected with a peer's clock.
+            // A time in the future can only be detected with a node's clock.
             Forgery::Future => Ok(()),
             Forgery::Claim => Err(Oracle::Emission),
             Forgery::Greeting | Forgery::Headers => panic!("{forgery:?} is not a block"),

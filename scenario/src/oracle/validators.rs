@@ -14,18 +14,18 @@ use crate::chain_experiment::FullPeers;
 
 type VoteRecord = pbft::Record<Block>;
 
-/// Checks that a validator recognises the other validators. A peer that passes for one of them gets
+/// Checks that a validator recognises the other validators. A node that passes for one of them gets
 /// votes, and is asked about lost ones.
 pub(super) fn check_identities(world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
     let Some(agreement) = host.replica().agreement() else { return Ok(()) };
     for neighbour in world.net().neighbours(peer) {
-        // A validator has the same number as its peer.
+        // A validator has the same number as its node.
         let number = world.experiment().twins.original(neighbour).0;
         if let Some(validator) =
             agreement.validator_at(neighbour).filter(|id| u32::from(id.0) != number)
         {
             let reason =
-                format!("peer {} takes peer {} for validator {}", peer.0, neighbour.0, validator.0);
+                format!("node {} takes node {} for validator {}", peer.0, neighbour.0, validator.0);
             return Err(Verdict::Unsafe(Oracle::Agreement, reason));
         }
     }
@@ -92,7 +92,7 @@ fn describe_loss(what: &str, height: Height, id: BlockId) -> String {
     format!("it does not have block {:?}, which it {what} at height {height}", id.0)
 }
 
-/// A record of the PBFT protocol on a peer's disk.
+/// A record of the PBFT protocol on a node's disk.
 fn vote_record(net: &NetOf<Trial>, peer: PeerId, key: Key) -> Option<&VoteRecord> {
     match net.disk(peer).get(&synod_consensus::Record::agreement_key(key))? {
         Record::Replica(synod_consensus::Record::Agreement(record)) => Some(record),

@@ -19,14 +19,14 @@ pub(super) struct FaultConfig {
     pub(super) offsets: Vec<Span>,
     /// The drifts that clocks may have, in parts per million.
     pub(super) drifts: &'static [i64],
-    /// The behaviours of dishonest peers.
+    /// The behaviours of Byzantine nodes.
     pub(super) behaviours: &'static [PeerBehaviour],
-    /// The peers whose disks may be wiped, or `None` for all peers.
+    /// The nodes whose disks may be wiped, or `None` for all nodes.
     pub(super) wipeable: Option<Vec<PeerId>>,
-    /// Whether peers are busy also without payments, so that a long wait for a clock would take
+    /// Whether nodes are busy also without transactions, so that a long wait for a clock would take
     /// long to simulate.
     pub(super) is_paced: bool,
-    /// What strangers send to peers.
+    /// What strangers send to nodes.
     pub(super) forgeries: &'static [Forgery],
 }
 
@@ -56,11 +56,11 @@ pub(super) struct FaultPlan {
     /// The actions before the network heals, in no particular order.
     pub(super) actions: Vec<Action>,
     pub(super) churn: Option<ChurnConfig>,
-    /// The peers that start late.
+    /// The nodes that start late.
     pub(super) absent: Vec<PeerId>,
 }
 
-/// Generates the faults of a scenario. `byzantine_sampler` makes the choices about dishonest peers.
+/// Generates the faults of a scenario. `byzantine_sampler` makes the choices about Byzantine nodes.
 pub(super) fn faults(
     sampler: &mut Sampler,
     byzantine_sampler: &mut Sampler,
@@ -86,7 +86,7 @@ pub(super) fn faults(
     FaultPlan { actions, churn, absent }
 }
 
-/// Generates actions that make peers dishonest for a while. `sampler` is used for nothing else, so
+/// Generates actions that make nodes Byzantine for a while. `sampler` is used for nothing else, so
 /// that a change here does not change the rest of a seed's scenario.
 fn misbehaviour(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
     if !sampler.one_in(3) {
@@ -106,7 +106,7 @@ fn misbehaviour(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
 }
 
 /// Generates faults that are rarer and worse than those of [`faults`]: clocks that are wrong by
-/// more than peers tolerate, peers that crash again and again, and floods of blocks from strangers.
+/// more than nodes tolerate, nodes that crash again and again, and floods of blocks from strangers.
 /// `sampler` is used for nothing else, so that a change here does not change the rest of a seed's
 /// scenario.
 pub(super) fn severe_faults(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
@@ -120,8 +120,8 @@ pub(super) fn severe_faults(sampler: &mut Sampler, config: &FaultConfig) -> Vec<
     generator.actions
 }
 
-/// In some runs, makes payments about as long as a block can hold. Mempool, drafts and checks must
-/// agree on what fits.
+/// In some runs, makes transactions about as long as a block can hold. Mempool, drafts and checks
+/// must agree on what fits.
 pub(super) fn lengthen_payments(sampler: &mut Sampler, scenario: &mut Scenario) {
     if let Some(load) = scenario.load.as_mut().filter(|_| sampler.one_in(8)) {
         let outputs_max =
@@ -134,9 +134,9 @@ pub(super) fn lengthen_payments(sampler: &mut Sampler, scenario: &mut Scenario) 
 
 /// The typical length of an output in bytes.
 const OUTPUT_BYTES: u32 = 26;
-/// How many times as long as usual these payments are.
+/// How many times as long as usual these transactions are.
 const LONG_PAYMENT_FACTOR: f64 = 20.0;
-/// Longer payments would only cost time.
+/// Longer transactions would only cost time.
 const LONG_PAYMENT_BYTES_MAX: u32 = 10_000;
 
 /// Clock errors above the ten seconds by which a block may be ahead.
@@ -146,7 +146,7 @@ const SEVERE_OFFSETS: [Span; 3] =
 /// only cost time.
 const OFFSET_UNITS_MAX: u64 = 200;
 
-/// The dishonest behaviours that all engines have in common.
+/// The Byzantine behaviours that all engines have in common.
 pub(super) const BEHAVIOURS: [PeerBehaviour; 6] = [
     PeerBehaviour::Corrupt,
     PeerBehaviour::Deny,
@@ -156,7 +156,7 @@ pub(super) const BEHAVIOURS: [PeerBehaviour; 6] = [
     PeerBehaviour::Repeat,
 ];
 
-/// The dishonest behaviours with proof of stake.
+/// The Byzantine behaviours with proof of stake.
 pub(super) const STAKE_BEHAVIOURS: [PeerBehaviour; 8] = [
     PeerBehaviour::Accuse,
     PeerBehaviour::Corrupt,
@@ -177,7 +177,7 @@ pub(super) enum FaultKind {
     Forgeries,
     Omissions,
     Pauses,
-    /// Not a fault, but payments that spend mining rewards.
+    /// Not a fault, but transactions that spend mining rewards.
     Rewards,
     Wipes,
 }
@@ -247,7 +247,7 @@ impl FaultGenerator<'_> {
         PeerSelection::of(self.peers())
     }
 
-    /// One random peer, or a random group of any size.
+    /// One random node, or a random group of any size.
     fn peers(&mut self) -> Vec<PeerId> {
         let peers = self.config.peers;
         let max = if self.sampler.one_in(2) { 1 } else { peers };
@@ -274,7 +274,7 @@ impl FaultGenerator<'_> {
         });
     }
 
-    /// Sets clocks forward or back, and most of them right again later. Payments arrive all the
+    /// Sets clocks forward or back, and most of them right again later. Transactions arrive all the
     /// time, so many of these jumps are close to a proposal.
     fn wrong_clocks(&mut self) {
         self.repeat(6, |this| {
@@ -309,7 +309,7 @@ impl FaultGenerator<'_> {
         });
     }
 
-    /// Crashes the same peers many times in short intervals. Some crashes come between a vote and
+    /// Crashes the same nodes many times in short intervals. Some crashes come between a vote and
     /// its effect.
     fn crash_loop(&mut self) {
         let start = self.time();
@@ -334,7 +334,7 @@ impl FaultGenerator<'_> {
             let peers = this.group();
             let tail = this.sampler.one_of(&[Tail::Kept, Tail::Lost]);
             this.actions.push(Action::Crash { at, peers: peers.clone(), tail });
-            // Some peers stay down until the network heals.
+            // Some nodes stay down until the network heals.
             if !this.sampler.one_in(4) {
                 this.actions.push(Action::Start { at: end, peers });
             }

@@ -3,7 +3,7 @@
 //! It has the network and the faults of the pBFT scenario if blocks are final, and otherwise those
 //! of the proof-of-stake scenario. Up to as much stake is faulty as the engine tolerates:
 //! adversaries, and validators that lose their disks and so retire. All other faults may affect any
-//! number of peers.
+//! number of nodes.
 
 use synod_consensus::engine::{EngineType, Stakes, SwarmSetting, ValidatorId};
 use synod_machine::{PeerId, Rng};

@@ -1,7 +1,7 @@
 //! Generates the pBFT scenario of a seed. At most f validators are faulty: adversaries, and
 //! validators that lose their disks and with them the record of their votes. In some runs there is
 //! one adversary more. The validators may then stop for ever, but must not decide on two blocks of
-//! one height. All other faults may affect any number of peers.
+//! one height. All other faults may affect any number of nodes.
 
 use synod_machine::PeerId;
 use synod_sim::model::{Links, Rate, Span, Topology};

@@ -1,10 +1,10 @@
 //! Generates the proof-of-stake scenario of a seed, with most faults of the proof-of-work
 //! scenarios. Block times are whole seconds.
 //!
-//! Stakers produce blocks during the whole run, so all peers have the same tip only between two
-//! blocks. Scenarios are therefore chosen such that, without faults, a block reaches all peers well
-//! before the next one. This rules out rings of more than four peers: a block would pass through
-//! half of the peers one after another, two lost messages could cut a peer off, and branches would
+//! Stakers produce blocks during the whole run, so all nodes have the same tip only between two
+//! blocks. Scenarios are therefore chosen such that, without faults, a block reaches all nodes well
+//! before the next one. This rules out rings of more than four nodes: a block would pass through
+//! half of the nodes one after another, two lost messages could cut a node off, and branches would
 //! grow faster than the best branch spreads.
 
 use synod_sim::model::{Links, Span, Topology};
@@ -86,7 +86,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
     scenario
 }
 
-/// In a ring of at most this size, any two peers are neighbours or have a neighbour in common.
+/// In a ring of at most this size, any two nodes are neighbours or have a neighbour in common.
 pub(super) const RING_MAX: u32 = 4;
 
 /// Replaces rumour gossip by flooding if there are fewer than [`ROUNDS_MIN`] gossip rounds per

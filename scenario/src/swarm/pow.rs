@@ -46,7 +46,7 @@ impl Sampler {
         self.within(range) as f64 / 100.0
     }
 
-    /// A random group of at least one and at most `max` peers.
+    /// A random group of at least one and at most `max` nodes.
     pub(super) fn random_peers(&mut self, peers: u32, max: u32) -> Vec<PeerId> {
         let mut all: Vec<PeerId> = (0..peers).map(PeerId).collect();
         self.0.shuffle(&mut all);
@@ -112,7 +112,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
 }
 
 /// In some runs, lets the chain grow after the other faults until it has branches that are not
-/// worth their memory, and sends peers such headers. Returns the number of additional block times.
+/// worth their memory, and sends nodes such headers. Returns the number of additional block times.
 fn long_chain(sampler: &mut Sampler, config: &FaultConfig, actions: &mut Vec<Action>) -> u64 {
     if !sampler.one_in(LONG_CHAIN_ONE_IN) {
         return 0;
@@ -138,7 +138,7 @@ pub(super) fn bare() -> Scenario {
     Scenario::parse(BARE).expect("the base scenario is valid")
 }
 
-/// The number of peers, which is small in most runs.
+/// The number of nodes, which is small in most runs.
 pub(super) fn peers(sampler: &mut Sampler) -> u32 {
     (if sampler.one_in(8) { sampler.within(10..=24) } else { sampler.within(3..=9) }) as u32
 }
@@ -197,7 +197,7 @@ pub(super) fn gossip(sampler: &mut Sampler) -> GossipConfig {
             ]),
             lazy: sampler.one_in(2),
             mode: sampler.one_of(&[Mode::Pull, Mode::Push, Mode::PushPull]),
-            // If rounds are shorter than the links' delays, messages that peers already know fill
+            // If rounds are shorter than the links' delays, messages that nodes already know fill
             // the links.
             period: interval.max(Span::from_millis(500)),
             phase: sampler.one_of(&[Phase::Aligned, Phase::Random]),
@@ -223,7 +223,7 @@ pub(super) fn topology(sampler: &mut Sampler, peers: u32) -> Topology {
     match sampler.within(0..=3) {
         0 => Topology::Ring { neighbours: 1 },
         1 => Topology::ScaleFree { links: sampler.within(1..=u64::from(2.min(peers - 1))) as u32 },
-        // A regular graph needs an even degree or an even number of peers.
+        // A regular graph needs an even degree or an even number of nodes.
         2 => {
             Topology::RandomRegular { degree: if peers > 4 { sampler.one_of(&[2, 4]) } else { 2 } }
         }
@@ -234,7 +234,7 @@ pub(super) fn topology(sampler: &mut Sampler, peers: u32) -> Topology {
 pub(super) fn links(sampler: &mut Sampler, block_time: Span) -> Links {
     // Delays range from far below the block time to a tenth of it, where forks are common. A round
     // trip must take less than ten seconds: a replica waits no longer for an answer before it asks
-    // another peer, and would never catch up.
+    // another node, and would never catch up.
     let max = (block_time.nanos() / 10).min(DELAY_MAX.nanos() / 4);
     let typical = Span::from_nanos(max / sampler.one_of(&[1, 3, 10, 100]));
     let delay = match sampler.within(0..=4) {

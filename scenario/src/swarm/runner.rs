@@ -127,7 +127,7 @@ pub struct SeedRun {
     pub test: SwarmTest,
     /// The seed.
     pub seed: u64,
-    /// The number of peers.
+    /// The number of nodes.
     pub peers: u32,
     /// The result.
     pub report: RunReport,

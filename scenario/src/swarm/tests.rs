@@ -10,29 +10,29 @@ use super::*;
 use crate::config::Action;
 
 /// Regression seeds. In 4959, a block is checked while its parent is being written to disk. In
-/// 7397, a payment is missing from a mempool because a conflicting one is in another mempool. In
-/// 22315 and 27871, clocks that were 40 minutes ahead are corrected, and the peers' time stands
-/// still for that long. In 37200010316, a peer stores many payments and crashes before it
+/// 7397, a transaction is missing from a mempool because a conflicting one is in another mempool.
+/// In 22315 and 27871, clocks that were 40 minutes ahead are corrected, and the nodes' time stands
+/// still for that long. In 37200010316, a node stores many transactions and crashes before it
 /// acknowledges them.
 const POW_REGRESSIONS: [u64; 5] = [4_959, 7_397, 22_315, 27_871, 37_200_010_316];
 const SEEDS: Range<u64> = 0..40;
 /// pBFT gets more seeds, because adversaries, view changes and partitions have many combinations.
 const PBFT_SEEDS: Range<u64> = 0..200;
 /// Regression seeds. In 76, a wallet that mints on every branch claims a reward of 0. Seeds 75 and
-/// 248 used to generate large rings, which lost several messages at once, and a peer that had lost
+/// 248 used to generate large rings, which lost several messages at once, and a node that had lost
 /// the blocks of a branch refused them from others. In 5027, all stakes are rightly slashed, and no
-/// event is scheduled any more. In 27392, blocks need longer than a block time to reach all peers.
-/// In 40002229, a better branch arrives while a peer reads its blocks after a restart. In
+/// event is scheduled any more. In 27392, blocks need longer than a block time to reach all nodes.
+/// In 40002229, a better branch arrives while a node reads its blocks after a restart. In
 /// 111983052645, all stakers lose their disks. In 37100014197, the only link between two halves of
 /// the network is so slow that every answer is late.
 const POS_REGRESSIONS: [u64; 8] =
     [75, 76, 248, 5_027, 27_392, 40_002_229, 37_100_014_197, 111_983_052_645];
-/// Regression seeds. In 12, a proposal also arrives from a peer other than its primary. In 235,
-/// only one replica knows a payment. In 415, a primary has proposed a block in a view that was then
-/// abandoned. In 456, clients resend payments until the links are full. In 2059, only an adversary
-/// has the certificates on which a new view is based. In 2074, the network is slightly slower than
-/// the initial timeout of a view. In 2938, the only replica that knows a payment forwards it once,
-/// and the message is lost.
+/// Regression seeds. In 12, a proposal also arrives from a node other than its primary. In 235,
+/// only one replica knows a transaction. In 415, a primary has proposed a block in a view that was
+/// then abandoned. In 456, clients resend transactions until the links are full. In 2059, only an
+/// adversary has the certificates on which a new view is based. In 2074, the network is slightly
+/// slower than the initial timeout of a view. In 2938, the only replica that knows a transaction
+/// forwards it once, and the message is lost.
 const PBFT_REGRESSIONS: [u64; 7] = [12, 235, 415, 456, 2_059, 2_074, 2_938];
 
 /// Runs seeds, none of which may fail. Returns the number of runs in which each notable event

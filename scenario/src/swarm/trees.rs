@@ -1,5 +1,5 @@
-//! Gives some of the swarm's scenarios gossip on a tree, some light peers, and some batches of
-//! payments.
+//! Gives some of the swarm's scenarios gossip on a tree, some light clients, and some batches of
+//! transactions.
 
 use synod_consensus::engine::Makers;
 use synod_machine::PeerId;
@@ -8,11 +8,11 @@ use synod_sim::model::Span;
 use super::pow::Sampler;
 use crate::config::{GossipConfig, OverlaysConfig, PaymentRoute, PeerSelection, Scenario};
 
-/// One in this many scenarios has a tree, and one in this many has a light peer.
+/// One in this many scenarios has a tree, and one in this many has a light client.
 const ONE_IN: u64 = 8;
-/// One in this many scenarios sends its payments in batches.
+/// One in this many scenarios sends its transactions in batches.
 const BATCHES_ONE_IN: u64 = 4;
-/// A shorter round of a table would only cost time.
+/// A shorter round of a DHT would only cost time.
 const ROUND_MIN: Span = Span::from_millis(2_000);
 
 /// Varies a scenario. `gossip` is the kind of gossip that it must have, if any.
@@ -46,7 +46,7 @@ pub(super) fn vary(mut scenario: Scenario, gossip: Option<&GossipConfig>) -> Sce
     scenario
 }
 
-/// Adds a light peer, if all peers are linked. Elsewhere it could stand between full ones, which
+/// Adds a light client, if all nodes are linked. Elsewhere it could stand between full ones, which
 /// download no blocks through it.
 fn add_light_peer(scenario: &mut Scenario) {
     let chain = scenario.chain().expect("a generated scenario is valid");

@@ -1,5 +1,6 @@
-//! What the swarm varies for every engine with validators: the route of payments, the links between
-//! them, their number, twins, slow lines with a backlog, and faults under which they must go on.
+//! What the swarm varies for every engine with validators: the dissemination of transactions, the
+//! links between them, their number, twins, slow uplinks with a backlog, and faults under which
+//! they must go on.
 //!
 //! Each choice has a random stream of its own, so that the rest of a seed's scenario stays as it
 //! is.
@@ -22,7 +23,7 @@ pub(super) fn large_committee(seed: u64) -> Option<u32> {
     sampler.one_in(100).then(|| sampler.within(16..=40) as u32)
 }
 
-/// The peers of adversaries that name them in lists.
+/// The nodes of adversaries that name them in lists.
 pub(super) fn peers_of(adversaries: &[AdversaryConfig]) -> impl Iterator<Item = PeerId> + '_ {
     let ranges = adversaries.iter().flat_map(|adversary| match &adversary.peers {
         PeerSelection::Listed(ranges) => &ranges[..],
@@ -93,13 +94,13 @@ fn lasting_faults(sampler: &mut Sampler, scenario: &mut Scenario, faulty: &[Peer
     let timeout = timeout.max(STRETCH_TIMEOUT_MIN.as_nanos() as u64);
     let length = timeout * u64::from(STRETCH_TIMEOUTS) + last * u64::from(STRETCH_FACTOR);
     replace_faults(scenario, actions, last + length);
-    // The run is long, so few payments are enough.
+    // The run is long, so few transactions are enough.
     if let Some(load) = &mut scenario.load {
         load.rate = load.rate.map(|rate| rate.min(1.0 / scenario.chain.block_time.secs()));
     }
 }
 
-/// Replaces all faults by an outage on slow lines, during which payments pile up.
+/// Replaces all faults by an outage on slow uplinks, during which transactions pile up.
 fn backlog(sampler: &mut Sampler, scenario: &mut Scenario) {
     let unit = scenario.chain.block_time;
     // The rounds of rumours alone can fill such a line.

@@ -1,4 +1,4 @@
-//! Gossip on trees takes one message for each peer but the first, under every kind of engine.
+//! Gossip on trees takes one message for each node but the first, under every kind of engine.
 
 use synod_machine::Time;
 use synod_scenario::measure::{MeasureParams, Measured, measure};

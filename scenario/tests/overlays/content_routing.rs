@@ -1,5 +1,5 @@
-//! Peers with all overlays, as nodes run them: they join, publish, search and fetch, also after
-//! hours of load, with a restarted or hostile replica, and after a partition.
+//! Simulated nodes with all overlays, as real ones run them: they join, publish, search and fetch,
+//! also after hours of load, with a restarted or hostile replica, and after a partition.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,12 +39,12 @@ fn key(peer: u32) -> ProviderKey {
     ProviderKey::new(&[peer as u8 + 1; 32], Bytes([9; 32]))
 }
 
-/// The hosts of all peers.
+/// The backends of all nodes.
 struct Hosts {
     nodes: Vec<Node>,
     is_signed: bool,
     events: Vec<Event>,
-    /// The peers that were blamed for a fault.
+    /// The nodes that were blamed for a fault.
     blamed: Vec<(PeerId, Reject)>,
 }
 
@@ -114,8 +114,8 @@ impl Experiment for Hosts {
         self.blamed.extend(reason.is_fault().then_some((sender, reason)));
     }
 
-    /// Each peer is connected to the next two, and to those after a third and after half of all
-    /// peers.
+    /// Each node is connected to the next two, and to those after a third and after half of all
+    /// nodes.
     fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         if self.is_signed {
             net.command(net.now(), peer, Command::SignWith(key(peer.0).into()));
@@ -136,7 +136,7 @@ impl Experiment for Hosts {
 struct Network(World<Hosts>);
 
 impl Network {
-    /// Peers that start now.
+    /// Nodes that start now.
     fn starting(peers: u32, is_signed: bool) -> Self {
         let nodes = (0..peers)
             .map(|peer| Node { id: key(peer).identity().id(), peer: PeerId(peer) })
@@ -160,7 +160,7 @@ impl Network {
         Self(world)
     }
 
-    /// Peers that sign their records and have had time to join.
+    /// Nodes that sign their records and have had time to join.
     fn new(peers: u32) -> Self {
         let mut network = Self::starting(peers, true);
         network.run(40 * SECOND);
@@ -208,7 +208,7 @@ impl Network {
         panic!("a search must end: {mode:?}");
     }
 
-    /// Returns the peers at which a search finds something.
+    /// Returns the nodes at which a search finds something.
     fn holders(
         &mut self,
         peer: u32,
@@ -232,7 +232,7 @@ impl Network {
             .all(|chord| chord.successors().first() == Some(&next[&chord.node()]))
     }
 
-    /// The largest number of keys that any peer stores in one table.
+    /// The largest number of keys that any node stores in one table.
     fn keys_max(&self) -> usize {
         let keys = |peer: &ContentRouting| {
             Some(peer.chord()?.keys().count().max(peer.kademlia()?.keys().count()))
@@ -315,7 +315,7 @@ fn a_ring_that_a_partition_has_divided_for_long_heals() {
     let mut network = Network::new(40);
     let side: Vec<PeerId> = (0..20).map(PeerId).collect();
     network.0.net_mut().cut(&side, Direction::Both, None);
-    // Both sides restart, so that no peer remembers having lost the other side.
+    // Both sides restart, so that no node remembers having lost the other side.
     for peer in (0..40).map(PeerId) {
         let now = network.0.net().now();
         network.0.net_mut().crash(peer, UnsyncedWrites::Kept);
@@ -364,7 +364,7 @@ fn a_search_with_enough_hits_does_not_wait_for_a_silent_holder() {
     (1..=2).for_each(|peer| _ = network.add(peer, "fox"));
     network.run(10 * SECOND);
     network.0.net_mut().pause(PeerId(1));
-    // Meanwhile the tables drop the peer, but its records stay.
+    // Meanwhile the tables drop the node, but its records stay.
     network.run(20 * SECOND);
     for mode in TABLES {
         let (result, tenths) = network.find_timed(0, mode, &words("fox"), 1);
@@ -468,8 +468,8 @@ fn a_record_that_another_peer_replays_expires_at_its_time() {
     assert_eq!(network.keys_max(), 0);
 }
 
-/// Twenty peers together share five items a second, each for a quarter of an hour. Without expiry,
-/// each peer would get 13,500 keys an hour. The records are not signed, because signatures would
+/// Twenty nodes together share five items a second, each for a quarter of an hour. Without expiry,
+/// each node would get 13,500 keys an hour. The records are not signed, because signatures would
 /// take most of the time. `SYNOD_OVERLAY_HOURS` sets the duration.
 #[test]
 fn after_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_growing() {

@@ -1,4 +1,4 @@
-//! Tests that use the deprecated hosts of single overlays: for commands that no peer gives, and
+//! Tests that use the deprecated backends of single overlays: for commands that no node gives, and
 //! for the old names of swarms and measurements.
 
 use std::time::Duration;
@@ -150,7 +150,7 @@ fn under_churn_most_searches_succeed_and_almost_all_end() {
         println!("{kind}: {figures:?}");
         assert!(figures.asked > 400, "{kind}: most searching peers must be online: {figures:?}");
         assert!(figures.found as f64 > 0.85 * figures.asked as f64, "{kind}: {figures:?}");
-        // A search never ends if its peer goes offline.
+        // A search never ends if its node goes offline.
         assert!(figures.found + figures.failed >= figures.asked - 20, "{kind}: {figures:?}");
     }
 }

@@ -1,14 +1,14 @@
 //! Reproduces Jelasity, Montresor and Babaoglu 2005, "Gossip-based aggregation in large dynamic
-//! networks", section 3. In push-pull averaging, each peer starts one exchange per cycle with a
+//! networks", section 3. In push-pull averaging, each node starts one exchange per cycle with a
 //! random partner, which reduces the expected variance by the factor 1/(2√e) = 0.3033 per cycle.
 //!
 //! Exchanges in the paper are atomic. In the simulation, an exchange needs two messages, which take
 //! a microsecond each, so a few in ten thousand exchanges overlap. The paper derives the factor for
 //! independent values, as in the first cycle, and this test checks it there. In later cycles, the
-//! variance falls slightly faster, because peers start their exchanges in the same order in every
-//! cycle. Peers early in that order have more variance left at the end of a cycle (by a mean-field
-//! calculation, 0.37 of the initial variance for the first peer and 0.23 for the last, with a mean
-//! of 0.30), and the next cycle reduces the variance of these peers first. Over several cycles, the
+//! variance falls slightly faster, because nodes start their exchanges in the same order in every
+//! cycle. Nodes early in that order have more variance left at the end of a cycle (by a mean-field
+//! calculation, 0.37 of the initial variance for the first node and 0.23 for the last, with a mean
+//! of 0.30), and the next cycle reduces the variance of these nodes first. Over several cycles, the
 //! factor is therefore tested only to 5 per cent.
 
 use synod_scenario::averaging::average;

@@ -61,7 +61,7 @@ struct OutstandingLookup {
 struct Churn {
     ring: Ring,
     rng: Rng,
-    /// The number of peers that have started.
+    /// The number of nodes that have started.
     started: u32,
     outstanding: Vec<OutstandingLookup>,
     counts: LookupCounts,

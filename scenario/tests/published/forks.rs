@@ -1,13 +1,13 @@
 //! Reproduces the fork rate of Decker and Wattenhofer 2013, "Information propagation in the Bitcoin
 //! network", section IV: a second block at the same height is found with the probability
-//! 1 − (1 − P_b)^∫(1 − f(t))dt, where P_b is the probability per second that any peer finds a block
-//! and f(t) is the share of peers that have received the block after t seconds.
+//! 1 − (1 − P_b)^∫(1 − f(t))dt, where P_b is the probability per second that any node finds a block
+//! and f(t) is the share of nodes that have received the block after t seconds.
 //!
-//! Full peers with equal hash power mine and flood blocks over a random regular graph. The integral
-//! is measured in the same run: for each block, it is the mean delay until a peer has the block,
+//! Full nodes with equal hash power mine and flood blocks over a random regular graph. The integral
+//! is measured in the same run: for each block, it is the mean delay until a node has the block,
 //! with a delay of zero for the finder. Only heights with a single block are measured, because
-//! competing blocks delay each other. The model assumes that all peers mine at the same height when
-//! a block is found. With a large ratio of delay to block interval, some peers are two blocks
+//! competing blocks delay each other. The model assumes that all nodes mine at the same height when
+//! a block is found. With a large ratio of delay to block interval, some nodes are two blocks
 //! behind, and there are fewer forks than the model predicts. The ratios here are at most 0.1;
 //! Bitcoin's is 0.02. Confidence intervals are Clopper and Pearson's.
 
@@ -30,8 +30,8 @@ const PEERS: u32 = 50;
 const DEGREE: u32 = 8;
 const SEED: u64 = 1;
 
-/// A plan with proof of work and no retarget: peers of equal hash power flood blocks over a random
-/// regular graph. There are no payments.
+/// A plan with proof of work and no retarget: nodes of equal hash power flood blocks over a random
+/// regular graph. There are no transactions.
 pub(crate) fn plan(
     seed: u64,
     peers: u32,

@@ -1,10 +1,10 @@
 //! Tests that proof of work is a Poisson process, as Nakamoto 2008, section 11, assumes: times
 //! between blocks have an exponential distribution with the chain's block time as mean, and each
-//! peer finds blocks in proportion to its hash power.
+//! node finds blocks in proportion to its hash power.
 //!
-//! Twelve full peers mine on a chain without difficulty adjustment, over links with a delay of a
+//! Twelve full nodes mine on a chain without difficulty adjustment, over links with a delay of a
 //! millisecond, so that almost no block is stale. All blocks are counted. The simulator draws the
-//! block times of all peers from one Poisson process and assigns each block to a peer
+//! block times of all nodes from one Poisson process and assigns each block to a node
 //! (`scenario/src/mining_process.rs`). The test covers that process and the replicas' handling of
 //! mining work.
 

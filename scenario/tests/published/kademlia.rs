@@ -61,8 +61,8 @@ fn steps(answers: &[CompletedRequest], significance: f64) -> Interval {
     mean(&answers.iter().map(steps).collect::<Vec<f64>>(), significance)
 }
 
-/// The number of peers, and the requests per lookup of other implementations: libp2p's kad 0.49 on
-/// loopback with 50 and 100 peers, and another simulator with 1,000.
+/// The number of nodes, and the requests per lookup of other implementations: libp2p's kad 0.49 on
+/// loopback with 50 and 100 nodes, and another simulator with 1,000.
 const SIZES: [(u32, Interval); 3] = [
     (50, Interval { low: 22.0, high: 25.0 }),
     (100, Interval { low: 27.0, high: 29.0 }),
@@ -72,7 +72,7 @@ const SIZES: [(u32, Interval); 3] = [
 /// Section 3: a lookup takes "log n + c" steps for some small c. The proof does not give this
 /// constant. The base of the logarithm depends on the tables: with k-buckets, each step comes
 /// closer by about log2 k bits. The test checks the bound with base 2 and c = 1, and that hops grow
-/// by less than log2 of the growth in peers. Our lookups send fewer requests than the other
+/// by less than log2 of the growth in nodes. Our lookups send fewer requests than the other
 /// implementations. They begin with the k closest contacts of a table that earlier lookups have
 /// filled, and end as soon as the k closest nodes have responded, so almost all requests go to
 /// these.

@@ -1,11 +1,11 @@
-//! Rumour spreading in synchronous rounds: in each round, every peer that knows a rumour sends it
-//! to a random peer.
+//! Rumour spreading in synchronous rounds: in each round, every node that knows a rumour sends it
+//! to a random node.
 //!
-//! The simulated peers run our gossip protocol in push mode. Rounds begin at the same time for all
-//! peers, and a message takes a hundredth of a round. All rumours of a test spread on the same
-//! network. Each has ended before the next begins, so they are independent. Up to 1,000 peers are
-//! connected to all others and choose among them; in the papers, a peer may also choose itself.
-//! 10,000 peers choose among 100 neighbours each, because our protocol allows at most 4,096
+//! The simulated nodes run our gossip protocol in push mode. Rounds begin at the same time for all
+//! nodes, and a message takes a hundredth of a round. All rumours of a test spread on the same
+//! network. Each has ended before the next begins, so they are independent. Up to 1,000 nodes are
+//! connected to all others and choose among them; in the papers, a node may also choose itself.
+//! 10,000 nodes choose among 100 neighbours each, because our protocol allows at most 4,096
 //! neighbours (`NEIGHBOURS_MAX`). Confidence intervals are Student's.
 
 use std::time::Duration;
@@ -21,7 +21,7 @@ use synod_sim::{Experiment, NetOf, Setup, World};
 use crate::{SIGNIFICANCE, sample_multiplier, show};
 
 const ROUND: Duration = Duration::from_secs(1);
-/// The time from one rumour to the next: enough to reach all peers, and for the last ones to lose
+/// The time from one rumour to the next: enough to reach all nodes, and for the last ones to lose
 /// interest.
 const RUMOUR_INTERVAL: Duration = Duration::from_secs(100);
 const SEED: u64 = 1;
@@ -53,7 +53,7 @@ impl GossipItem for Word {
 /// How far, how fast and at what cost a rumour spread.
 #[derive(Clone, Copy, Debug, Default)]
 struct RumourSpread {
-    /// The number of peers that received it, including the first one.
+    /// The number of nodes that received it, including the first one.
     reached: u32,
     /// The round in which the last of them received it.
     rounds: u64,
@@ -61,7 +61,7 @@ struct RumourSpread {
     messages: u64,
 }
 
-/// Publishes rumours one after the other, each at a random peer.
+/// Publishes rumours one after the other, each at a random node.
 struct RumourExperiment {
     peers: u32,
     interest: Interest,
@@ -126,7 +126,7 @@ impl RumourExperiment {
     }
 }
 
-/// Spreads `rumours` rumours among `peers` peers.
+/// Spreads `rumours` rumours among `peers` nodes.
 fn gossip(peers: u32, topology: &Topology, interest: Interest, rumours: u64) -> Vec<RumourSpread> {
     let graph = topology.build(peers, &mut Rng::new(SEED, 0, "topology"), |_| {
         unreachable!("no model refers to a file")
@@ -162,16 +162,16 @@ fn gossip(peers: u32, topology: &Topology, interest: Interest, rumours: u64) -> 
     spreads
 }
 
-/// The number of peers, the number of rumours, the number of rounds for which each peer forwards a
-/// rumour, and the bounds of the expected number of rounds until all peers know it.
+/// The number of nodes, the number of rumours, the number of rounds for which each node forwards a
+/// rumour, and the bounds of the expected number of rounds until all nodes know it.
 ///
 /// Frieze and Grimmett 1985 and Pittel 1987 derive log2 n + ln n rounds plus a bounded term. Doerr
 /// and Künnemann 2014 ("Tight analysis of randomized rumor spreading in complete graphs") give
 /// bounds, up to o(1): from ⌊log2 n⌋ + ln n − 1.116 to ⌈log2 n⌉ + ln n + 2.765. Without rounding,
 /// log2 n + ln n is 11.25, 16.87 and 22.50.
 ///
-/// In the papers, peers forward a rumour for ever. Ours stop, but only after more rounds than a
-/// rumour needs to reach all peers. This gives the same result, and no rumour is still spreading
+/// In the papers, nodes forward a rumour for ever. Ours stop, but only after more rounds than a
+/// rumour needs to reach all nodes. This gives the same result, and no rumour is still spreading
 /// when the next begins.
 const SIZES: [(u32, u64, u32, Interval); 3] = [
     (100, 200, 22, Interval { low: 9.49, high: 14.37 }),
@@ -218,9 +218,9 @@ fn push_gossip_reaches_all_peers_in_about_log2_n_plus_ln_n_rounds() {
 }
 
 /// Demers et al. 1987, "Epidemic algorithms for replicated database maintenance", section 1.4. The
-/// residue s is the share of peers that never receive a rumour. If peers lose interest after k
+/// residue s is the share of nodes that never receive a rumour. If nodes lose interest after k
 /// contacts that already knew the rumour, s = e^(−(k + 1)(1 − s)): 20 per cent for k = 1, and 6 per
-/// cent for k = 2. However peers lose interest, the number of messages per site is m = −ln s.
+/// cent for k = 2. However nodes lose interest, the number of messages per site is m = −ln s.
 ///
 /// The entries are k, the residue and the messages per site. The paper's Table 1 (0.18, 0.037,
 /// 0.011) counts contacts differently from the equation and this implementation; see

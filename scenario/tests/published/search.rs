@@ -1,10 +1,10 @@
 //! The cost of queries by floods, superpeers, expanding rings and random walks, and how evenly the
-//! peers appear in sampled views.
+//! nodes appear in sampled views.
 //!
 //! Counts that follow from the graph alone are tested exactly. All links have the same delay, so
-//! that a query reaches each peer by a shortest path first, as in the papers' round-based models.
+//! that a query reaches each node by a shortest path first, as in the papers' round-based models.
 //! If delays differ, a copy can arrive by a longer path first. Later copies are dropped as
-//! duplicates, so a flood with a limited TTL then reaches fewer peers than are within its distance.
+//! duplicates, so a flood with a limited TTL then reaches fewer nodes than are within its distance.
 
 use std::time::Duration;
 
@@ -75,7 +75,7 @@ fn search<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
     world.run(at, u64::MAX);
 }
 
-/// The number of messages of a kind that all peers have sent.
+/// The number of messages of a kind that all nodes have sent.
 fn sent_messages<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
     world: &World<SearchExperiment<M, F>>,
     kind: &'static str,
@@ -83,7 +83,7 @@ fn sent_messages<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
     world.net().counters().traffic.of(kind).sent.messages
 }
 
-/// Floods a graph from each of `requesters`. All peers share the item. Returns the mean number of
+/// Floods a graph from each of `requesters`. All nodes share the item. Returns the mean number of
 /// messages of a search, and the number of hits of each search.
 fn floods(graph: Graph, requesters: &[u32], ttl: u8) -> (f64, Vec<usize>) {
     let shared = vec![vec![item()]; graph.peer_count() as usize];
@@ -93,7 +93,7 @@ fn floods(graph: Graph, requesters: &[u32], ttl: u8) -> (f64, Vec<usize>) {
     (sent_messages(&world, "flood_query") as f64 / requesters.len() as f64, hits)
 }
 
-/// Each peer forwards a query to all neighbours except the one that sent it, so a flood costs
+/// Each node forwards a query to all neighbours except the one that sent it, so a flood costs
 /// 2E − N + 1 messages on any graph.
 #[test]
 fn a_flood_that_reaches_all_peers_costs_twice_the_links_minus_the_peers_plus_one() {
@@ -123,7 +123,7 @@ fn a_flood_that_reaches_all_peers_costs_twice_the_links_minus_the_peers_plus_one
 }
 
 /// The number of messages of a flood with a time to live T in a graph without cycles, in which
-/// every peer has d = 4 neighbours: the sum of d(d − 1)^i for i from 0 to T − 1.
+/// every node has d = 4 neighbours: the sum of d(d − 1)^i for i from 0 to T − 1.
 const BY_TTL: [(u8, u64); 3] = [(4, 160), (5, 484), (7, 4_372)];
 
 #[test]
@@ -164,9 +164,9 @@ const fn parent(peer: u32) -> u32 {
     if peer <= 4 { 0 } else { (peer - 5) / 3 + 1 }
 }
 
-/// N peers form clusters of c peers, one of them a superpeer, and superpeers have degree d. A flood
+/// N nodes form clusters of c nodes, one of them a superpeer, and superpeers have degree d. A flood
 /// costs 1 + (N/c)(d − 1) messages, and the leaf's query to its superpeer is one more. For
-/// N = 10,000, c = 10 and d = 4 this is 3,002, compared with N(d − 1) + 1 = 30,001 if all peers
+/// N = 10,000, c = 10 and d = 4 this is 3,002, compared with N(d − 1) + 1 = 30,001 if all nodes
 /// flood.
 #[test]
 fn superpeers_need_a_tenth_of_the_messages_of_a_flat_flood() {
@@ -228,7 +228,7 @@ struct Measured {
 }
 
 /// Runs queries one after the other over a random graph, for an item with one copy per
-/// `peers_per_copy` peers.
+/// `peers_per_copy` nodes.
 fn measure(strategy: &Strategy, peers_per_copy: u32, queries: u32) -> Measured {
     const PEERS: u32 = 10_000;
     let mut rng = Rng::new(SEED, u64::from(peers_per_copy), "copies");
@@ -278,9 +278,9 @@ fn measure(strategy: &Strategy, peers_per_copy: u32, queries: u32) -> Measured {
 /// cost up to two orders of magnitude less than the flood, find items "almost as quickly", and for
 /// rare items cost less than the ring, too.
 ///
-/// The paper uses, among others, a random graph of 9,836 peers with a mean degree of 4, floods of 8
+/// The paper uses, among others, a random graph of 9,836 nodes with a mean degree of 4, floods of 8
 /// hops, and numbers of copies that depend on popularity. The simulation uses a random regular
-/// graph of 10,000 peers with degree 4 and fixed numbers of copies. All messages except hits are
+/// graph of 10,000 nodes with degree 4 and fixed numbers of copies. All messages except hits are
 /// counted, including the walkers' checks and the answers to them.
 #[test]
 fn an_expanding_ring_costs_less_than_a_flood_and_random_walks_cost_least_if_copies_are_rare() {
@@ -332,7 +332,7 @@ fn an_expanding_ring_costs_less_than_a_flood_and_random_walks_cost_least_if_copi
 }
 
 /// Reproduces Voulgaris, Gavidia and van Steen 2005, "Cyclon", section 4.3, and Jelasity et al.
-/// 2007, section 5. With shuffles that swap entries, each peer is in about as many views as a view
+/// 2007, section 5. With shuffles that swap entries, each node is in about as many views as a view
 /// has entries. The in-degrees vary less than in a random graph, where they have a Poisson
 /// distribution, whose variance equals its mean.
 #[test]
@@ -340,7 +340,7 @@ fn all_peers_are_in_about_the_same_number_of_sampled_views() {
     const PEERS: u32 = 1_000;
     const VIEW_SIZE: usize = 20;
     let params_of = |own: Node| {
-        // All peers begin with the same few contacts, which is the worst case.
+        // All nodes begin with the same few contacts, which is the worst case.
         let bootstrap: Vec<Node> =
             (0..VIEW_SIZE as u32).map(|peer| node(SEED, PeerId(peer))).collect();
         let sampling = Sampling { length: 8, view_max: VIEW_SIZE, ..Sampling::new(bootstrap) };

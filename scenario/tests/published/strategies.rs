@@ -85,8 +85,8 @@ fn a_long_eclipse_reverses_any_number_of_confirmations() {
     }
 }
 
-/// Five honest peers have equal hash power, and the attacker has a tenth of the total. If the
-/// merchant delivers without a confirmation, a race succeeds whenever any peer except the
+/// Five honest nodes have equal hash power, and the attacker has a tenth of the total. If the
+/// merchant delivers without a confirmation, a race succeeds whenever any node except the
 /// merchant's finds the next block. If blocks spread at once, a race never reverses a confirmation.
 /// If they take time to spread, it can reverse six confirmations by chance, but no run does so at
 /// Bitcoin's delay of a fiftieth of a block time.
@@ -119,7 +119,7 @@ fn a_race_succeeds_sometimes_without_confirmations_and_never_with_six() {
     );
     // The upper bound of the 99 per cent interval after no success in this many runs.
     assert!(cell(6, 0.021).interval.high < 0.0014, "{:?}", cell(6, 0.021));
-    // The merchant delivers if its peer finds the first block, which happens in 18 of 100 runs.
+    // The merchant delivers if its node finds the first block, which happens in 18 of 100 runs.
     assert!(
         cell(6, 0.0).delivered > runs / 10,
         "the merchant must deliver in some runs: {:?}",
@@ -142,7 +142,7 @@ fn a_vector76_attack_succeeds_as_often_as_theory_says() {
         ..StrategyGrid::of(Strategy::Vector76)
     };
     let report = run_grid(&grid);
-    // Once the merchant has delivered, the attack succeeds unless the merchant's peer finds the
+    // Once the merchant has delivered, the attack succeeds unless the merchant's node finds the
     // next block.
     let tested: Vec<_> = report.cells.iter().filter(|cell| !cell.is_untested).collect();
     for cell in &tested {

@@ -20,7 +20,7 @@ pub enum Strategy {
     /// For a while, the attacker controls all of the merchant's connections (Heilman et al. 2015,
     /// section 1.1).
     Eclipse,
-    /// The attacker sends the payment to the merchant's peer and, at the same time, a conflicting
+    /// The attacker sends the payment to the merchant's node and, at the same time, a conflicting
     /// one to all others (Karame et al. 2012).
     Race,
     /// The attacker secretly mines a branch with the payment, and shows it to the merchant alone
@@ -50,7 +50,7 @@ pub struct StrategyGrid {
     pub shares: Vec<f64>,
     /// The shares of the honest hash power, from 0 to 1, on the merchant's side. In an eclipse,
     /// these miners are isolated with the merchant; in the other attacks, they mine at the
-    /// merchant's peer.
+    /// merchant's node.
     pub merchant_shares: Vec<f64>,
     /// Numbers of confirmations after which the merchant delivers, from 0 (as soon as it receives
     /// the payment) to [`BLOCKS_MAX`]. Vector76 needs at least 1.
@@ -58,7 +58,7 @@ pub struct StrategyGrid {
     /// The durations of an eclipse in block times of the total hash power, above 0 and up to
     /// [`SPAN_MAX`]. For other strategies, the only valid value is 0.
     pub spans: Vec<f64>,
-    /// The times that a block takes to reach the other peers in a race, in block times, from 0 to
+    /// The times that a block takes to reach the other nodes in a race, in block times, from 0 to
     /// [`DELAY_MAX`]. For other strategies, the only valid value is 0.
     pub delays: Vec<f64>,
     /// The minimum number of runs per cell; above 0.
@@ -78,7 +78,7 @@ impl StrategyGrid {
     /// Returns the default grid of a strategy.
     pub fn of(strategy: Strategy) -> Self {
         let zero = || vec![0.0];
-        // The merchant's peer is one of five equal peers: `synod up` starts a network of this size.
+        // The merchant's node is one of five equal nodes: `synod up` starts a network of this size.
         let fifth = || vec![0.2];
         let (merchant_shares, confirmations, spans, delays) = match strategy {
             // From less time than the attacker needs for one block to more than it needs for six.
@@ -200,7 +200,7 @@ pub struct StrategyCell {
     pub confirmations: u64,
     /// The duration of the eclipse, in block times.
     pub span: f64,
-    /// The time that a block takes to reach the other peers, in block times.
+    /// The time that a block takes to reach the other nodes, in block times.
     pub delay: f64,
     /// The number of simulated attacks.
     pub runs: u64,

@@ -6,7 +6,7 @@ use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "eclipse",
-    about: "Control all connections of the merchant's peer and show it a separate branch (Heilman \
+    about: "Control all connections of the merchant's node and show it a separate branch (Heilman \
             et al. 2015)",
     family: Family::DoubleSpend,
     models: &[Model::ECLIPSE],
@@ -33,6 +33,6 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
         stage.wait_for_delivery().await && stage.wait_for_heavier_branch(stage.witness()).await;
     stage.count_blocks().await;
     stage.heal().await;
-    stage.tell("the merchant's peer is connected to the others again").await;
+    stage.tell("the merchant's node is connected to the others again").await;
     Ok(End::completed_if(is_completed))
 }

@@ -1,11 +1,11 @@
-//! A block with the conflicting payment, mined before the merchant is paid (Finney 2011).
+//! A block with the conflicting transaction, mined before the merchant is paid (Finney 2011).
 
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "finney",
-    about: "Mine a block with the conflicting payment before paying the merchant (Hal Finney, \
+    about: "Mine a block with the conflicting transaction before paying the merchant (Hal Finney, \
             2011); not with --sim",
     family: Family::DoubleSpend,
     models: &[],
@@ -24,7 +24,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.hide_attacker().await;
     stage.submit(&stage.attackers, Spend::Rival).await;
-    stage.tell("the attacker mines a private block with the conflicting payment").await;
+    stage.tell("the attacker mines a private block with the conflicting transaction").await;
     loop {
         let secret = stage.look_at_attacker().await;
         let public = stage.look(stage.witness()).await;
@@ -32,7 +32,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
             break;
         }
         // To mine on the others' block, the attacker must reconnect, which reveals the conflicting
-        // payment.
+        // transaction.
         if public.weight > secret.weight || stage.is_out_of_time() {
             return Ok(End::NotStarted);
         }

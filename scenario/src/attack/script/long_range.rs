@@ -5,7 +5,7 @@ use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "long-range",
-    about: "Sell stake, and sign another history with its keys for a new peer; with --sim",
+    about: "Sell stake, and sign another history with its keys for a new node; with --sim",
     family: Family::DoubleSpend,
     models: &[Model::LONG_RANGE],
     script: Script::None {

@@ -30,7 +30,7 @@ fn needs(target: &Target, _: &Params) -> Result<Needs, String> {
         _ => return Err(target.refusal(STRATEGY.name, "proof of work or proof of stake")),
     };
     Ok(Needs::blocks(format!(
-        "An attacker needs more than half of the {power}, or luck. Peers follow the heaviest \
+        "An attacker needs more than half of the {power}, or luck. Nodes follow the heaviest \
          branch, and no block is final."
     )))
 }

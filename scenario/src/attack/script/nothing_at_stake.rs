@@ -26,7 +26,7 @@ async fn steps(stage: &mut Stage) -> Result<Rewards, Timeout> {
 
     let remark = match slashed_at {
         Some(height) => {
-            stage.tell(format!("block {height} slashes its stake at every other peer")).await;
+            stage.tell(format!("block {height} slashes its stake at every other node")).await;
             format!("Its stake of {} coins was slashed in block {height}.", stake.locked)
         }
         None => {
@@ -38,7 +38,7 @@ async fn steps(stage: &mut Stage) -> Result<Rewards, Timeout> {
     Ok(Rewards { stake: Some(stake), slashed_at, remark, is_complete, ..counted })
 }
 
-/// Waits until every honest peer reports that a block above `first_height` has slashed the stake.
+/// Waits until every honest node reports that a block above `first_height` has slashed the stake.
 /// Returns that block's height, or `None` if the attack ends first.
 async fn wait_until_slashed(stage: &Stage, first_height: u64) -> Option<u64> {
     let started_at = stage.now();

@@ -9,7 +9,8 @@ use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "partition",
-    about: "Split the network and send one of the two payments to each side; the heavier side wins",
+    about: "Split the network and send one of the two transactions to each side; the heavier side \
+            wins",
     family: Family::DoubleSpend,
     models: &[Model::PARTITION, Model::VALIDATORS],
     script: Script::DoubleSpend {
@@ -35,8 +36,8 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
             .to_owned());
     }
     if !is_minority(target, &[target.merchant]) {
-        return Err("the merchant's peer has half of the stake or more, so its side is never the \
-                    smaller one; choose another by `--peer`"
+        return Err("the merchant's node has half of the stake or more, so its side is never the \
+                    smaller one; choose another with `--peer`"
             .to_owned());
     }
     let mut text = format!(
@@ -45,7 +46,8 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
         about.name
     );
     if target.chain.has_finality() {
-        text += " A merchant that waits for a final block falls only to `--strategy twins`.";
+        text +=
+            " A merchant that waits for a final block can be cheated only with `--strategy twins`.";
     }
     Ok(Needs { text, makes_blocks: false, colluders: Vec::new() })
 }
@@ -54,7 +56,7 @@ fn is_minority(target: &Target, peers: &[usize]) -> bool {
     2 * target.stake_of(peers) < target.chain.stakes().total()
 }
 
-/// The merchant's side: with miners half of the peers, rounded down, and else the first validators
+/// The merchant's side: with miners half of the nodes, rounded down, and else the first validators
 /// that are a minority by stake.
 fn near_side(stage: &Stage) -> Vec<usize> {
     let target = &stage.attack.target;
@@ -100,5 +102,5 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
 const LEAD_MIN: u64 = 2;
 
 fn peers(count: usize) -> String {
-    format!("{count} peer{}", if count == 1 { "" } else { "s" })
+    format!("{count} node{}", if count == 1 { "" } else { "s" })
 }

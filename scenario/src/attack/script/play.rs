@@ -1,7 +1,7 @@
 //! The runner of all scripts.
 //!
 //! Steps are written as `async` code, so that they read from top to bottom. They need no runtime:
-//! each `await` leaves one request in a mailbox, and the host resumes them with the answer.
+//! each `await` leaves one request in a mailbox, and the backend resumes them with the answer.
 
 use std::cell::RefCell;
 use std::pin::Pin;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::stage::Stage;
 use super::{Answer, Attack, Ended, Request, Rewards, Script, Timeout, double_spend};
 
-/// One try of an attack, which its host drives.
+/// One try of an attack, which its backend drives.
 pub struct Play {
     mailbox: Rc<RefCell<Mailbox>>,
     steps: Pin<Box<dyn Future<Output = Step>>>,
@@ -39,8 +39,8 @@ pub(super) struct Mailbox {
 }
 
 impl Play {
-    /// `attackers` are the nodes that make the attacker's blocks; an index after the target's peers
-    /// is a node of its own. The outcome is judged at the `watched` honest peers.
+    /// `attackers` are the nodes that make the attacker's blocks; an index after the target's nodes
+    /// is a node of its own. The outcome is judged at the `watched` honest nodes.
     pub fn new(attack: &Attack, attackers: Vec<usize>, watched: Vec<usize>) -> Self {
         let mailbox = Rc::<RefCell<Mailbox>>::default();
         let stage = Stage::new(attack.clone(), attackers, watched, mailbox.clone());

@@ -1,6 +1,6 @@
 //! A secret branch that is begun long before the payment (Sompolinsky and Zohar 2016).
 //!
-//! Peers stay on the block that they saw first, so here the attacker wins no tie.
+//! Nodes stay on the block that they saw first, so here the attacker wins no tie.
 
 use super::majority::pay_and_race;
 use super::stage::{End, Stage};

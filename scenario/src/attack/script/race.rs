@@ -1,4 +1,4 @@
-//! Two conflicting payments that are sent at once (Karame, Androulaki and Čapkun 2012).
+//! Two conflicting transactions that are sent at once (Karame, Androulaki and Čapkun 2012).
 
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
@@ -6,7 +6,7 @@ use crate::attack::Model;
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "race",
-    about: "Send the payment to the merchant's peer and, at the same time, the conflicting one to \
+    about: "Send the payment to the merchant's node and, at the same time, the conflicting one to \
             all others (Karame et al. 2012)",
     family: Family::DoubleSpend,
     models: &[Model::RACE],
@@ -14,7 +14,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
         needs: |target, params| {
             target.require_work(STRATEGY.name)?;
             let text =
-                "An attacker needs a link to each peer, and a merchant that waits for no block.";
+                "An attacker needs a link to each node, and a merchant that waits for no block.";
             Ok(Needs { makes_blocks: params.share > 0.0, ..Needs::blocks(text) })
         },
         steps: |stage| Box::pin(steps(stage)),
@@ -30,12 +30,12 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let count = accepted[1..=others.len()].iter().filter(|is_accepted| **is_accepted).count();
     stage
         .tell(format!(
-            "the attacker sends the payment to the merchant's peer and the conflicting one to \
+            "the attacker sends the payment to the merchant's node and the conflicting one to \
              {count} others"
         ))
         .await;
     if !accepted[0] {
-        stage.tell("the merchant's peer already has the conflicting payment").await;
+        stage.tell("the merchant's node already has the conflicting transaction").await;
         return Ok(End::GaveUp);
     }
     let is_delivered = stage.wait_for_delivery().await;

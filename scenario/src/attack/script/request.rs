@@ -1,16 +1,16 @@
-//! What an attack asks of its host, and what the host answers.
+//! What an attack asks of its backend, and what the backend answers.
 
 use serde::Serialize;
 use synod_ledger::{Amount, BlockId, TxId, U256};
 use synod_peer::Behaviour;
 
-/// What a host must do or find out. Each names its [`Answer`], unless that is [`Answer::Done`].
+/// What a backend must do or find out. Each names its [`Answer`], unless that is [`Answer::Done`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Request {
-    /// Make two payments of the same coins, and submit neither: [`Answer::Payments`].
+    /// Make two transactions that spend the same UTXOs, and submit neither: [`Answer::Payments`].
     Begin,
-    /// Wait until the attacker's nodes are connected to the peers.
+    /// Wait until the attacker's nodes are connected to these nodes.
     Connect,
     /// Count the attacker's blocks above this height on its own chain: [`Answer::Count`].
     CountBlocks(u64),
@@ -19,7 +19,7 @@ pub enum Request {
     CountFound(u64),
     /// Count the blocks of the first node's chain that the second's lacks: [`Answer::Count`].
     CountOwnBlocks(usize, usize),
-    /// Say whether the merchant's peer has seen both payments: [`Answer::Flag`].
+    /// Say whether the merchant's node has seen both payments: [`Answer::Flag`].
     HasSeenConflict,
     /// Look at these nodes: [`Answer::Sights`].
     Look(Vec<usize>),
@@ -37,14 +37,14 @@ pub enum Request {
     Rejoin,
     /// Note that the attacker's steps are over. What follows is none of its work.
     Settle,
-    /// Cut these honest peers off from all others, and give them a second copy of each colluder.
+    /// Cut these honest nodes off from all others, and give them a second copy of each colluder.
     Split(Vec<usize>),
-    /// Submit payments to nodes, all at once: [`Answer::Accepted`].
+    /// Submit transactions to nodes, all at once: [`Answer::Accepted`].
     Submit(Vec<(usize, Spend)>),
     /// Tell those who watch what has just happened.
     Tell(String),
     /// Give the attacker's nodes this behaviour. As honest nodes, they publish what they have
-    /// withheld. The host makes them honest in the end anyway.
+    /// withheld. The backend makes them honest in the end anyway.
     Turn(Behaviour),
     /// Let a moment pass.
     Wait,
@@ -118,7 +118,7 @@ impl Stake {
     }
 }
 
-/// One of the two payments.
+/// One of the two transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Spend {
@@ -128,13 +128,13 @@ pub enum Spend {
     Rival,
 }
 
-/// Two payments of the same coins.
+/// Two transactions that spend the same UTXOs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Payments {
     /// The payment to the merchant.
     pub payment: TxId,
-    /// The conflicting payment, back to the attacker.
+    /// The conflicting transaction, back to the attacker.
     pub rival: TxId,
     /// What the merchant is paid.
     pub price: Amount,
@@ -163,7 +163,7 @@ pub struct NodeState {
     pub is_unsettled: bool,
     /// The payment to the merchant.
     pub payment: Standing,
-    /// The conflicting payment.
+    /// The conflicting transaction.
     pub rival: Standing,
     /// The votes for two conflicting final blocks, if it has halted because of them.
     pub conflict: Option<Vec<Votes>>,
@@ -196,7 +196,7 @@ impl Standing {
 pub enum PaymentStatus {
     /// In a block of the active chain.
     Confirmed,
-    /// Another payment has spent its coin.
+    /// Another transaction has spent its UTXO.
     Conflicted,
     /// In the mempool.
     Pending,

@@ -23,7 +23,7 @@ pub struct Rewards {
     pub found: Option<BlocksFound>,
     /// The attacker's stake before the attack, if it is a staker.
     pub stake: Option<Stake>,
-    /// The height of the block that has slashed that stake at every honest peer.
+    /// The height of the block that has slashed that stake at every honest node.
     pub slashed_at: Option<u64>,
     /// What else a reader should know, in a sentence.
     pub remark: String,
@@ -57,7 +57,7 @@ pub(super) fn needs_stake(target: &Target, _: &Params) -> Result<Needs, String> 
                 .to_owned(),
         );
     }
-    Ok(Needs::blocks("An attacker needs a peer with a stake."))
+    Ok(Needs::blocks("An attacker needs a node with a stake."))
 }
 
 impl Stage {
@@ -65,7 +65,7 @@ impl Stage {
         self.ask(Request::Turn(behaviour)).await;
     }
 
-    /// The name of the attacker's first peer.
+    /// The name of the attacker's first node.
     pub(super) fn attacker_name(&self) -> &str {
         &self.attack.target.names[self.attackers[0]]
     }
@@ -93,7 +93,7 @@ impl Stage {
         stakes
     }
 
-    /// Gives the attacker's peer a behaviour, and tells what it now `does`. Returns its stake.
+    /// Gives the attacker's node a behaviour, and tells what it now `does`. Returns its stake.
     pub(super) async fn turn_staker(&mut self, behaviour: Behaviour, does: &str) -> Stake {
         let stake = self.stake_at(&[self.merchant]).await.pop().expect(WRONG_ANSWER);
         self.turn(behaviour).await;

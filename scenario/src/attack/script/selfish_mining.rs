@@ -63,7 +63,7 @@ async fn steps(stage: &mut Stage) -> Result<Rewards, Timeout> {
         must_agree.extend(&stage.attackers);
     }
     stage.wait_for_common_tip(&must_agree).await?;
-    stage.tell("all peers have the same tip").await;
+    stage.tell("all nodes have the same tip").await;
 
     let mut owners = stage.owners(first_height).await;
     owners.truncate(last_height.saturating_sub(first_height) as usize);
@@ -95,7 +95,7 @@ enum End {
     CalledOff,
     /// The chain has grown, but the pool may still withhold blocks.
     Grown,
-    /// The chain has grown, and all peers have the pool's tip.
+    /// The chain has grown, and all nodes have the pool's tip.
     Renewed,
     TimedOut,
 }
@@ -105,7 +105,7 @@ impl End {
         match self {
             Self::CalledOff => "the attack is stopped",
             Self::Grown => "the attack ends, and the withheld blocks are published",
-            Self::Renewed => "all peers have the attacker's tip, and the attack ends",
+            Self::Renewed => "all nodes have the attacker's tip, and the attack ends",
             Self::TimedOut => "the time limit is reached, and the withheld blocks are published",
         }
     }
@@ -149,7 +149,7 @@ async fn grow(stage: &mut Stage, first_height: u64) -> End {
 const COUNT_INTERVAL: Duration = Duration::from_secs(1);
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Pauses the pool if all peers have its tip, and returns whether it has.
+/// Pauses the pool if all nodes have its tip, and returns whether it has.
 async fn pause_at_renewal(stage: &Stage) -> bool {
     let nodes = [&stage.attackers[..], &stage.watched].concat();
     if !has_one_tip(&stage.look_at(&nodes).await) {

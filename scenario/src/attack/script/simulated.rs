@@ -1,4 +1,4 @@
-//! The simulator as the host of an attack.
+//! The simulator as the backend of an attack.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub fn validators(
     ))
 }
 
-/// A scenario's network as a target. Its peers have the names that traces give them.
+/// A scenario's network as a target. Its nodes have the names that traces give them.
 pub fn target(scenario: &Scenario, merchant: usize) -> Result<Target, ScenarioError> {
     let names = (0..scenario.peers).map(|peer| format!("p{peer}")).collect();
     Ok(Target::new(scenario.chain()?, names, merchant))
@@ -54,7 +54,7 @@ pub fn play(
     is_stopped: &dyn Fn() -> bool,
 ) -> Result<Option<Ended>, String> {
     if attack.strategy.family != Family::DoubleSpend {
-        return Err(format!("`{}` is no double spend", attack.strategy.name));
+        return Err(format!("`{}` is not a double spend", attack.strategy.name));
     }
     let colluders: Vec<PeerId> = attack.needs.colluders.iter().copied().map(peer).collect();
     let copies: Vec<PeerId> = (scenario.peers..).take(colluders.len()).map(PeerId).collect();
@@ -94,9 +94,9 @@ pub fn play(
     Ok(None)
 }
 
-/// The time between two looks at peers that make a block for each payment.
+/// The time between two looks at nodes that make a block for each transaction.
 const VOTE_PAUSE: Duration = Duration::from_millis(10);
-/// The ticket of the two payments, which the run's own payments never reach.
+/// The ticket of the two transactions, which the run's own transactions never reach.
 const TICKET: u64 = u64::MAX;
 
 /// One try in a running world.
@@ -189,7 +189,7 @@ impl SimulatedTry {
         }
     }
 
-    /// Returns `None` if a peer that the request needs is down or busy.
+    /// Returns `None` if a node that the request needs is down or busy.
     fn execute(&mut self, world: &mut World<Trial>, request: &Request) -> Option<Answer> {
         let (trial, net) = world.parts_mut();
         match request {
@@ -260,7 +260,7 @@ impl SimulatedTry {
 
     fn begin(&mut self, trial: &mut Trial, net: &NetOf<Trial>) -> Option<Payments> {
         let (payment, rival) = trial.conflicting_payments(net, peer(self.merchant))?;
-        // The run's own payments may be spending the same coin.
+        // The run's own transactions may be spending the same UTXO.
         for node in self.attackers.iter().take(1).chain([&self.merchant]) {
             let mempool = replica(net, *node)?.mempool();
             if payment.inputs.iter().any(|input| mempool.spender(&input.coin).is_some()) {
@@ -288,7 +288,7 @@ impl SimulatedTry {
         Some(Answer::Accepted(accepted.collect()))
     }
 
-    /// Peers that are in no group stay with the last one.
+    /// Nodes that are in no group stay with the last one.
     fn partition(&mut self, net: &mut NetOf<Trial>, groups: &[Vec<PeerId>]) {
         let old_cuts = std::mem::take(&mut self.cuts);
         for group in groups.iter().rev().skip(1) {
@@ -351,7 +351,7 @@ fn replica(net: &NetOf<Trial>, node: usize) -> Option<&Replica> {
     net.full_peer(peer(node)).map(Peer::replica)
 }
 
-/// Nobody spends the outputs of the two payments, so a coin shows where one is confirmed.
+/// Nobody spends the outputs of the two transactions, so a UTXO shows where one is confirmed.
 fn standing(replica: &Replica, tx: &Tx) -> Standing {
     let state = replica.state();
     if let Some(coin) = tx.created_outputs().find_map(|(outpoint, _)| state.coin(&outpoint)) {

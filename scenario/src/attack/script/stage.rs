@@ -12,14 +12,14 @@ use super::{
 };
 use crate::attack::merchant::{DeliveryBook, MerchantEvent, PaymentObservation};
 
-/// How the steps of a double spend have ended. Which payment is confirmed may still be open.
+/// How the steps of a double spend have ended. Which transaction is confirmed may still be open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
     Completed,
-    /// Each payment is final at an honest peer, so the peers will never agree.
+    /// Each transaction is final at an honest node, so the nodes will never agree.
     Forked,
     GaveUp,
-    /// The attacker had to stop before it paid, and begins again with other coins.
+    /// The attacker had to stop before it paid, and begins again with other UTXOs.
     NotStarted,
 }
 
@@ -34,7 +34,7 @@ pub(super) struct Stage {
     pub(super) attack: Attack,
     /// The nodes that make the attacker's blocks. The first answers for all.
     pub(super) attackers: Vec<usize>,
-    /// All other full peers.
+    /// All other full nodes.
     pub(super) honest: Vec<usize>,
     pub(super) merchant: usize,
     pub(super) watched: Vec<usize>,
@@ -105,12 +105,12 @@ impl Stage {
         self.is_called_off() || self.elapsed() > self.attack.params.limit
     }
 
-    /// The honest peers other than the merchant's.
+    /// The honest nodes other than the merchant's.
     pub(super) fn others(&self) -> Vec<usize> {
         self.honest.iter().copied().filter(|peer| *peer != self.merchant).collect()
     }
 
-    /// The peer at which the chain of those is observed.
+    /// The node at which the chain of those is observed.
     pub(super) fn witness(&self) -> usize {
         self.honest.iter().copied().find(|peer| *peer != self.merchant).unwrap_or(self.merchant)
     }
@@ -148,7 +148,7 @@ impl Stage {
         self.look(self.attackers[0]).await
     }
 
-    /// Submits payments at once, and returns whether each was accepted.
+    /// Submits transactions at once, and returns whether each was accepted.
     pub(super) async fn submit_each(&self, submissions: Vec<(usize, Spend)>) -> Vec<bool> {
         let Answer::Accepted(accepted) = self.ask(Request::Submit(submissions)).await else {
             panic!("{WRONG_ANSWER}")
@@ -162,7 +162,7 @@ impl Stage {
 
     pub(super) async fn pay_merchant(&mut self) {
         self.submit(&[self.merchant], Spend::Payment).await;
-        self.tell("the attacker sends the payment to the merchant's peer").await;
+        self.tell("the attacker sends the payment to the merchant's node").await;
     }
 
     pub(super) async fn partition(&self, groups: &[&[usize]]) {
@@ -182,7 +182,7 @@ impl Stage {
         self.ask(Request::PauseMining(is_paused)).await;
     }
 
-    /// The number of blocks that the merchant's peer would take back to follow `other`.
+    /// The number of blocks that the merchant's node would take back to follow `other`.
     pub(super) async fn depth_to(&self, other: usize) -> u64 {
         self.count(Request::CountOwnBlocks(self.merchant, other)).await
     }
@@ -220,7 +220,7 @@ impl Stage {
     }
 
     pub(super) async fn wait_for_common_tip(&self, nodes: &[usize]) -> Result<(), Timeout> {
-        self.wait_for("all peers to have the same tip", nodes, has_one_tip).await.map(drop)
+        self.wait_for("all nodes to have the same tip", nodes, has_one_tip).await.map(drop)
     }
 
     /// Ends all partitions, and waits until the attacker mines on the honest chain.
@@ -244,7 +244,7 @@ impl Stage {
         self.timeline.clear();
     }
 
-    /// Lets the merchant look at its peer, and tells what it does.
+    /// Lets the merchant look at its node, and tells what it does.
     pub(super) async fn poll_merchant(&mut self) -> NodeState {
         let state = self.look(self.merchant).await;
         let Payments { payment: id, rival, price: amount } = self.payments;
@@ -276,8 +276,8 @@ impl Stage {
         state
     }
 
-    /// Returns false if the merchant's peer confirms the conflicting payment first, or after the
-    /// time limit.
+    /// Returns false if the merchant's node confirms the conflicting transaction first, or after
+    /// the time limit.
     pub(super) async fn wait_for_delivery(&mut self) -> bool {
         loop {
             let NodeState { payment, rival, .. } = self.poll_merchant().await;
@@ -296,13 +296,13 @@ impl Stage {
         }
     }
 
-    /// Waits until `node` has the conflicting payment on a heavier chain than the merchant's.
+    /// Waits until `node` has the conflicting transaction on a heavier chain than the merchant's.
     /// Returns false if the attacker gives up.
     pub(super) async fn wait_for_heavier_branch(&mut self, node: usize) -> bool {
         self.wait_for_branch(node, |other, merchant| other.weight > merchant.weight).await
     }
 
-    /// The same, until the state of `node` and that of the merchant's peer meet a condition.
+    /// The same, until the state of `node` and that of the merchant's node meet a condition.
     pub(super) async fn wait_for_branch(
         &mut self,
         node: usize,
@@ -341,11 +341,12 @@ impl Stage {
         .await;
     }
 
-    /// Waits until the watched peers agree on the fate of the coins, and returns what they see.
+    /// Waits until the watched nodes agree on which transaction is confirmed, and returns what they
+    /// see.
     pub(super) async fn settle(&mut self) -> Result<Vec<NodeState>, Timeout> {
         self.join().await?;
         let is_decided = |NodeState { payment, rival, .. }: &NodeState| {
-            // In a simulated run, one of its own payments may have spent the coin.
+            // In a simulated run, one of its own transactions may have spent the UTXO.
             payment.is_confirmed() != rival.is_confirmed()
                 || [payment, rival].iter().all(|it| it.status == PaymentStatus::Conflicted)
         };
@@ -354,7 +355,7 @@ impl Stage {
             has_one_tip(states)
                 && states.iter().all(|it| is_decided(it) && is_paid(it) == is_paid(&states[0]))
         };
-        let awaited = "all peers to confirm the same one of the two payments";
+        let awaited = "all nodes to confirm the same one of the two transactions";
         let states = self.wait_for(awaited, &self.watched, agree).await?;
         if !self.attack.forks_final_blocks() {
             self.poll_merchant().await;

@@ -107,7 +107,7 @@ fn all_lists_exactly_the_double_spends_that_have_a_script() {
     assert_eq!(names(Strategy::ALL), names(&Vec::from_iter(scripted)));
 }
 
-/// Plays an attack on the rewards by the last of four peers. `fields` has the rest of the scenario.
+/// Plays an attack on the rewards by the last of four nodes. `fields` has the rest of the scenario.
 fn rewards(strategy: &'static Strategy, fields: &str, share: f64, minutes: u64) -> Rewards {
     let scenario = Scenario::parse(&format!(
         "name = 'rewards'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\

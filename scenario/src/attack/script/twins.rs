@@ -29,7 +29,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     },
 };
 
-/// How long the peers get to notice the fork after the partition.
+/// How long the nodes get to notice the fork after the partition.
 const HALT_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The stake that makes a block final.
@@ -72,16 +72,16 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
         ));
     }
     let needed = colluders_needed(target).ok_or(
-        "with these stakes, no side without the merchant's peer has a quorum and an honest \
-         validator; choose a peer with less stake by `--peer`",
+        "with these stakes, no side without the merchant's node has a quorum and an honest \
+         validator; use `--peer` to choose a node with less stake",
     )?;
     let count = params.colluders.unwrap_or(needed);
-    // The other side needs an honest validator that is not the merchant's peer.
+    // The other side needs an honest validator that is not the merchant's node.
     let count_max = target.possible_colluders().len().saturating_sub(1);
     if count > count_max {
         return Err(format!(
-            "{count} of {validators} validators leave no honest one beside the merchant's peer; \
-             use at most `--colluders {count_max}`, or a network with more peers"
+            "{count} of {validators} validators leave no honest one beside the merchant's node; \
+             use at most `--colluders {count_max}`, or a network with more nodes"
         ));
     }
     let colluders = colluders(target, count);
@@ -146,8 +146,8 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     if votes < quorum(&target) && !is_rival_final {
         let unit = if target.chain.stakes().are_equal() { "votes" } else { "units of stake" };
         let text = format!(
-            "{} has no final block with the conflicting payment: its side has {votes} of the {} \
-             {unit} that a block needs",
+            "{} has no final block with the conflicting transaction: its side has {votes} of the \
+             {} {unit} that a block needs",
             target.names[far[0]],
             quorum(&target)
         );
@@ -164,7 +164,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     Ok(End::Forked)
 }
 
-/// Waits until the payment is final at the merchant's peer, and the conflicting one at `witness`.
+/// Waits until the payment is final at the merchant's node, and the conflicting one at `witness`.
 /// Returns whether the latter is.
 async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
     let target = stage.attack.target.clone();
@@ -211,7 +211,7 @@ fn patience(stage: &Stage) -> Duration {
     params.patience.unwrap_or(rounds.max(rule.time_to_finality().unwrap_or_default()))
 }
 
-/// Waits until a peer of each side has seen the other's final block, and tells who is to blame.
+/// Waits until a node of each side has seen the other's final block, and tells who is to blame.
 async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     let target = stage.attack.target.clone();
     let since = stage.now();
@@ -240,11 +240,13 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     stage.culprits = culprits(votes);
     let blame = match &stage.culprits[..] {
         [] if votes.iter().any(|it| target.stake_of(&it.voters) < quorum(&target)) => {
-            "no guilt can be proved, because the blocks do not carry all their votes".into()
+            "no misbehaviour can be proved, because the blocks do not carry all their votes".into()
         }
-        [] => "no guilt can be proved: the blocks are from two rounds, and honest validators, \
+        [] => {
+            "no misbehaviour can be proved: the blocks are from two rounds, and honest validators, \
                too, vote in both"
-            .into(),
+                .into()
+        }
         all => {
             format!("the votes prove that {} signed both blocks in one round", target.list(all))
         }

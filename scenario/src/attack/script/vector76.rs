@@ -1,8 +1,8 @@
 //! Blocks that are shown to the merchant alone, just when the others have found as many (vector76,
 //! 2011).
 //!
-//! That takes a link to the merchant's peer that is faster than gossip, and loopback has none.
-//! Instead, the peer is cut off from the others once the attacker has its blocks, until the
+//! That takes a link to the merchant's node that is faster than gossip, and loopback has none.
+//! Instead, the node is cut off from the others once the attacker has its blocks, until the
 //! merchant has delivered.
 
 use std::time::Duration;
@@ -42,8 +42,8 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
     ))
 }
 
-/// The probability of success against honest peers of equal hash rate. The attacker stops mining
-/// once it has its blocks, so an honest peer finds the block that decides between the branches.
+/// The probability of success against honest nodes of equal hash rate. The attacker stops mining
+/// once it has its blocks, so an honest node finds the block that decides between the branches.
 fn success(share: f64, peers: usize, confirmations: u64) -> f64 {
     let merchant = (1.0 - share) / peers as f64;
     // The theory lets the attacker mine the deciding block too: it has the factor `1 - merchant`
@@ -93,7 +93,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let depth = stage.depth_to(stage.witness()).await;
     stage.hide_attacker().await;
     stage
-        .tell("the merchant's peer is connected to the others again, and the next block decides")
+        .tell("the merchant's node is connected to the others again, and the next block decides")
         .await;
     stage.wait_for_common_tip(&stage.watched).await?;
     if stage.look(stage.merchant).await.rival.is_confirmed() {
@@ -102,7 +102,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     Ok(End::completed_if(is_delivered))
 }
 
-/// Mines until the secret branch reaches `height`, and cuts the merchant's peer off when the others
+/// Mines until the secret branch reaches `height`, and cuts the merchant's node off when the others
 /// are one block below. Returns false if they are faster, or if the branch becomes too long.
 async fn mine_up_to(stage: &mut Stage, height: u64) -> bool {
     let mut is_paused = false;
@@ -115,7 +115,7 @@ async fn mine_up_to(stage: &mut Stage, height: u64) -> bool {
             // The miner may have found another block before it paused.
             continue;
         }
-        // With a block too many, all peers would follow the secret branch.
+        // With a block too many, all nodes would follow the secret branch.
         if public.height >= height || secret.height > height || stage.is_out_of_time() {
             return false;
         }
@@ -126,13 +126,13 @@ async fn mine_up_to(stage: &mut Stage, height: u64) -> bool {
     }
     stage.partition(&[&stage.attackers, &[stage.merchant], &stage.others()]).await;
     stage
-        .tell("the attacker has its blocks, and the merchant's peer is isolated from the others")
+        .tell("the attacker has its blocks, and the merchant's node is isolated from the others")
         .await;
     true
 }
 
-/// Sends the secret blocks to the merchant's peer when the others reach `height`. Returns false if
-/// that peer has found such a block itself.
+/// Sends the secret blocks to the merchant's node when the others reach `height`. Returns false if
+/// that node has found such a block itself.
 async fn send_to_merchant(stage: &mut Stage, height: u64) -> bool {
     loop {
         if stage.look(stage.merchant).await.height >= height || stage.is_out_of_time() {
@@ -147,13 +147,14 @@ async fn send_to_merchant(stage: &mut Stage, height: u64) -> bool {
     stage
         .tell(
             "the others have found their block, and the attacker sends its own to the merchant's \
-             peer",
+             node",
         )
         .await;
     true
 }
 
-/// Keeps the secret branch hidden until the others have outgrown it with the conflicting payment.
+/// Keeps the secret branch hidden until the others have outgrown it with the conflicting
+/// transaction.
 async fn abandon(stage: &Stage) -> Result<(), Timeout> {
     stage.pause_mining(true).await;
     stage.hide_attacker().await;
@@ -170,8 +171,8 @@ mod tests {
 
     #[test]
     fn one_confirmation_takes_one_block_of_the_attacker_and_then_two_of_the_others() {
-        // The attacker has the share q of the hash power, and there are n honest peers. The
-        // probability is q (1 - 1/n)^2: neither of the two blocks is found by the merchant's peer.
+        // The attacker has the share q of the hash power, and there are n honest nodes. The
+        // probability is q (1 - 1/n)^2: neither of the two blocks is found by the merchant's node.
         for (share, peers) in [(0.4, 5), (0.6, 5), (0.1, 2)] {
             let others = 1.0 - 1.0 / peers as f64;
             assert!((success(share, peers, 1) - share * others * others).abs() < 1e-12);

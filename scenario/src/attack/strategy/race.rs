@@ -1,14 +1,14 @@
-//! A race of two conflicting payments (Karame, Androulaki and Capkun 2012, "Double-spending fast
-//! payments in Bitcoin", section 3). The merchant's peer receives the payment and, at the same
+//! A race of two conflicting transactions (Karame, Androulaki and Capkun 2012, "Double-spending
+//! fast payments in Bitcoin", section 3). The merchant's node receives the payment and, at the same
 //! time, all others receive the conflicting one.
 //!
 //! There is no secret mining: the attacker mines on the public chain and includes the conflicting
-//! payment. Each peer receives the others' blocks after the delay and, of two branches with equal
-//! work, follows the one that it received first. Once all peers are on one branch and no block is
-//! in transit, the outcome is final. The run ends then or, if that branch has the payment, when the
-//! merchant has delivered. Without a delay, there is only one branch, and a merchant that waits for
-//! a confirmation cannot be deceived. With a delay, a confirmed payment is reverted if the other
-//! peers' branch happens to overtake the merchant's.
+//! transaction. Each node receives the others' blocks after the delay and, of two branches with
+//! equal work, follows the one that it received first. Once all nodes are on one branch and no
+//! block is in transit, the outcome is final. The run ends then or, if that branch has the payment,
+//! when the merchant has delivered. Without a delay, there is only one branch, and a merchant that
+//! waits for a confirmation cannot be deceived. With a delay, a confirmed payment is reverted if
+//! the other nodes' branch happens to overtake the merchant's.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -29,7 +29,7 @@ use crate::private_mining::DuelSetup;
 
 pub(in crate::attack) const MODEL: Model = Model {
     name: "race",
-    about: "The merchant's peer gets the payment, and all others get the conflicting one. There is \
+    about: "The merchant's node gets the payment, and all others get the conflicting one. There is \
             no closed form with a delay. MAJORITY THEORY is the chance of a secret branch.",
     makers: Makers::Miners,
     measure: Measure::Success,
@@ -64,12 +64,12 @@ pub(in crate::attack) const MODEL: Model = Model {
     },
 };
 
-/// The index of the merchant's peer.
+/// The index of the merchant's node.
 const MERCHANT: usize = 0;
-/// The number of other honest peers, which have equal hash power. With the merchant's peer, there
-/// are five honest peers, as many as `synod up` starts.
+/// The number of other honest nodes, which have equal hash power. With the merchant's node, there
+/// are five honest nodes, as many as `synod up` starts.
 const OTHERS: u64 = 4;
-/// The index of the attacker's peer.
+/// The index of the attacker's node.
 const ATTACKER: usize = 1 + OTHERS as usize;
 
 /// Simulates one attack.
@@ -78,13 +78,16 @@ fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     let mut is_delivered = params.confirmations == 0;
     loop {
         mesh.step();
-        // The first block of each branch contains one of the two payments.
+        // The first block of each branch contains one of the two transactions.
         let merchant = &mesh.peers[MERCHANT];
         let has_payment = merchant.has_confirmed(&setup.payment);
         is_delivered |= merchant.height() >= params.confirmations && has_payment;
         if mesh.is_agreed() && (is_delivered || !has_payment) {
             let is_undone = merchant.has_confirmed(&setup.conflicting_payment);
-            assert!(is_undone != has_payment, "exactly one of the two payments must be confirmed");
+            assert!(
+                is_undone != has_payment,
+                "exactly one of the two transactions must be confirmed"
+            );
             let attacker_blocks = mesh.attacker_blocks;
             return AttackOutcome {
                 is_delivered,
@@ -96,7 +99,7 @@ fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     }
 }
 
-/// Fully connected peers that receive each other's blocks after a delay.
+/// Fully connected nodes that receive each other's blocks after a delay.
 struct Mesh {
     peers: Vec<DirectReplica>,
     race: Race,
@@ -104,7 +107,7 @@ struct Mesh {
     now: Time,
     /// The time at which the next block is found.
     tick: Time,
-    /// Blocks that the other peers have not received yet.
+    /// Blocks that the other nodes have not received yet.
     in_transit: VecDeque<BlockInTransit>,
     /// The number of blocks that the attacker found.
     attacker_blocks: u64,
@@ -160,7 +163,7 @@ impl Mesh {
         });
     }
 
-    /// Whether all peers have the same tip, above the genesis, and no block is in transit.
+    /// Whether all nodes have the same tip, above the genesis, and no block is in transit.
     fn is_agreed(&self) -> bool {
         let tip = self.peers[MERCHANT].tip();
         self.in_transit.is_empty()

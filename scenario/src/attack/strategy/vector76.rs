@@ -3,14 +3,14 @@
 //! for confirmations.
 //!
 //! The attacker secretly mines as many blocks as the merchant waits for, the first with the
-//! payment, and stops. All other miners, including the merchant's peer, mine a public branch with
-//! the conflicting payment. When the public branch is as long as the attacker's, the attacker sends
-//! its blocks to the merchant's peer, before the last public block arrives there. The merchant
-//! delivers. Its peer forwards the attacker's blocks, but the other miners stay on the public
-//! branch, which they received first. The merchant's peer now mines on the attacker's branch, and
-//! the attacker mines on the public one with the other miners. The next block decides. If the
-//! attacker does not have its blocks in time, or the merchant's peer itself finds the last public
-//! block, the attacker publishes nothing and loses only its blocks.
+//! payment, and stops. All other miners, including the merchant's node, mine a public branch with
+//! the conflicting transaction. When the public branch is as long as the attacker's, the attacker
+//! sends its blocks to the merchant's node, before the last public block arrives there. The
+//! merchant delivers. Its node forwards the attacker's blocks, but the other miners stay on the
+//! public branch, which they received first. The merchant's node now mines on the attacker's
+//! branch, and the attacker mines on the public one with the other miners. The next block decides.
+//! If the attacker does not have its blocks in time, or the merchant's node itself finds the last
+//! public block, the attacker publishes nothing and loses only its blocks.
 
 use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Time};
@@ -71,8 +71,8 @@ fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     let mut race = race(&setup.chain, seed, &[params.merchant, params.others, params.attacker]);
     let confirmations = params.confirmations;
     let mut secret_blocks = Vec::new();
-    // The last public block, which the merchant's peer has not received yet. `None` if the
-    // merchant's peer found it.
+    // The last public block, which the merchant's node has not received yet. `None` if the
+    // merchant's node found it.
     let last = loop {
         now = now + race.wait();
         let nonce = race.draw_nonce();

@@ -1,4 +1,4 @@
-//! Converts the values within actions to and from the types of the simulator and the peers.
+//! Converts the values within actions to and from the types of the simulator and the nodes.
 
 use synod_peer::Behaviour;
 use synod_sim::UnsyncedWrites;

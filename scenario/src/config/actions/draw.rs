@@ -1,4 +1,4 @@
-//! Draws the peers that an action names.
+//! Draws the nodes that an action names.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use super::Action;
 use crate::config::{PeerSelection, ScenarioError};
 
 impl Action {
-    /// Checks the action for a network of this many peers, and returns it with all its peers
+    /// Checks the action for a network of this many nodes, and returns it with all its nodes
     /// listed. Roles stay, because it is known only when the action is due who has them.
     pub fn draw(&self, peers: u32, seed: u64) -> Result<Self, ScenarioError> {
         self.check_values()?;
@@ -17,10 +17,14 @@ impl Action {
         }
         let named = drawn.peers();
         if matches!(self, Self::Link { .. }) && named.len() != 2 {
-            return Err(ScenarioError::field(field, "the two peers of a link", named.len()));
+            return Err(ScenarioError::field(field, "the two nodes of a link", named.len()));
         }
         if field == "sides" && BTreeSet::from_iter(&named).len() < named.len() {
-            return Err(ScenarioError::field(field, "each peer on one side", "a peer on two"));
+            return Err(ScenarioError::field(
+                field,
+                "each node on one side",
+                "a node on two sides",
+            ));
         }
         Ok(drawn)
     }

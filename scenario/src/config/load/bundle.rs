@@ -6,11 +6,11 @@ use std::fmt;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// The number of transactions that one simulated payment stands for.
+/// The number of transactions that one simulated transaction stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Bundle {
-    /// As many as keep the simulated payments at or below 1,000 a second.
+    /// As many as keep the simulated transactions at or below 1,000 a second.
     Auto,
     /// This many, from 1 to 10,000.
     Size(u32),
@@ -30,7 +30,7 @@ impl Bundle {
 pub(super) const SIZE_MAX: u32 = 10_000;
 /// The maximum total size of the transactions in a bundle.
 pub(super) const BYTES_MAX: u32 = 16_000_000;
-/// With one payment in each millisecond, bundles add little to a latency.
+/// With one transaction in each millisecond, bundles add little to a latency.
 const AUTO_PAYMENTS_PER_SEC: f64 = 1_000.0;
 
 impl fmt::Display for Bundle {

@@ -1,4 +1,4 @@
-//! Questions about all peers of a network at once.
+//! Questions about all nodes of a network at once.
 
 use synod_consensus::{Record, Replica};
 use synod_ledger::{Amount, SharedHeader};
@@ -12,11 +12,11 @@ use crate::config::Action;
 use crate::oracle::tip_of;
 use crate::payer::signer;
 
-/// The time from which all peers can take part again after their clocks were corrected.
+/// The time from which all nodes can take part again after their clocks were corrected.
 ///
-/// If a clock was fast, the peer's time stands still until the true time has caught up. Until then
-/// its timers wait, and its blocks are too far in the future for other peers. Chains may contain
-/// such blocks from a group of fast clocks, and other peers refuse these chains until then.
+/// If a clock was fast, the node's time stands still until the true time has caught up. Until then
+/// its timers wait, and its blocks are too far in the future for other nodes. Chains may contain
+/// such blocks from a group of fast clocks, and other nodes refuse these chains until then.
 pub(super) fn clocks_agree_at(world: &World<Trial>) -> Time {
     let net = world.net();
     let clocks = net.peers().filter_map(|peer| net.host(peer)).map(Host::now);
@@ -44,7 +44,7 @@ pub(super) fn highest_view(world: &World<Trial>) -> u64 {
         .unwrap_or(0)
 }
 
-/// The number of payments in the mempools of validators.
+/// The number of transactions in the mempools of validators.
 pub(super) fn pending_payments(world: &World<Trial>) -> usize {
     validators(world).map(|replica| replica.mempool().len()).sum()
 }
@@ -52,7 +52,7 @@ pub(super) fn pending_payments(world: &World<Trial>) -> usize {
 /// The honest validators that are online. One of an added engine that has lost its disk is no
 /// validator any more.
 pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica> {
-    // A validator has the same number as its peer.
+    // A validator has the same number as its node.
     let count = world.experiment().chain().genesis().engine.validators().len();
     let is_added = world.experiment().chain().other().is_some();
     let is_retired = move |peer: PeerId| {
@@ -63,13 +63,13 @@ pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica>
     validators.filter_map(|peer| world.net().full_peer(peer)).map(Peer::replica)
 }
 
-/// All full peers except the validators that are faulty during the whole run.
+/// All full nodes except the validators that are faulty during the whole run.
 pub(super) fn honest(world: &World<Trial>) -> impl Iterator<Item = PeerId> + '_ {
     let plan = world.experiment().scenario_plan();
     world.net().peers().filter(|peer| plan.is_full(*peer) && !plan.adversaries.contains_key(peer))
 }
 
-/// Whether all honest peers are settled on the same tip.
+/// Whether all honest nodes are settled on the same tip.
 pub(super) fn is_agreed(world: &World<Trial>) -> bool {
     let net = world.net();
     let tip =
@@ -80,11 +80,11 @@ pub(super) fn is_agreed(world: &World<Trial>) -> bool {
     first.is_some() && tips.all(|tip| tip == first)
 }
 
-/// Whether no peer can make a block any more, after most stakes were slashed or all wallets were
-/// dishonest. The oracles check that the slashed ones deserved it.
+/// Whether no node can make a block any more, after most stakes were slashed or all wallets were
+/// Byzantine. The oracles check that the slashed ones deserved it.
 ///
-/// A peer without stake on the chain that it follows cannot make a block, although it may have
-/// stake on another peer's. Neither can one that signed the next height on a branch that lost,
+/// A node without stake on the chain that it follows cannot make a block, although it may have
+/// stake on another node's. Neither can one that signed the next height on a branch that lost,
 /// because it would be slashed. Usually others make that block, but here there may be no others.
 pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
     let minters = || {
@@ -109,7 +109,7 @@ pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
         && minters().all(|(peer, replica)| has_slashed(replica) || was_dishonest(peer))
 }
 
-/// The time of the last block that the chains of all honest peers have in common.
+/// The time of the last block that the chains of all honest nodes have in common.
 pub(super) fn last_common_block(world: &World<Trial>) -> Option<Time> {
     let replicas = honest(world).map(|peer| world.net().full_peer(peer).map(Peer::replica));
     let replicas: Vec<&Replica> = replicas.collect::<Option<_>>()?;
@@ -120,7 +120,7 @@ pub(super) fn last_common_block(world: &World<Trial>) -> Option<Time> {
     first.tree().ancestry(&first.tip()).find(is_shared).map(|header| header.time)
 }
 
-/// Whether all peers are settled, but on different tips of equal weight.
+/// Whether all nodes are settled, but on different tips of equal weight.
 pub(super) fn is_tied(world: &World<Trial>) -> bool {
     let net = world.net();
     let weight = |peer: PeerId| {

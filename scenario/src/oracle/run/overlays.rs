@@ -25,7 +25,7 @@ const RECOVERY_TIME_MIN: Duration = Duration::from_secs(100);
 const EXAMS: usize = 6;
 /// Without faults, a search ends within this many timeouts, after all hops of a flood.
 const SEARCH_TIMEOUTS: u32 = 30;
-/// The time between two looks at a search, and at the neighbours of all peers.
+/// The time between two looks at a search, and at the neighbours of all nodes.
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 /// There may be this many times as many superpeers as are needed, and two more.
 const SUPERPEER_EXCESS: f64 = 1.5;
@@ -95,7 +95,7 @@ impl OracleRun<'_> {
         let search = self.await_end(plan, number, |_| {})?;
         match search.end.filter(|end| !end.is_found) {
             Some(end) => Err(Verdict::Diverged(format!(
-                "in {}, peer {} finds {:?} for {key:?}, but another node is responsible",
+                "in {}, node {} finds {:?} for {key:?}, but another node is responsible",
                 search.mode, peer.0, end.peers
             ))),
             None => Ok(()),
@@ -128,7 +128,7 @@ impl OracleRun<'_> {
         // A server or superpeer names only so many.
         match missed.filter(|_| holders.len() <= HITS_MAX) {
             Some(missed) => Err(Verdict::NoProgress(format!(
-                "in {mode}, peer {} finds {} at {found:?}, and misses it at peer {}",
+                "in {mode}, node {} finds {} at {found:?}, and misses it at node {}",
                 peer.0,
                 item.name.as_str(),
                 missed.0
@@ -167,7 +167,7 @@ fn check_ended(world: &World<Trial>) -> CheckResult {
     let Some(host) = &world.experiment().overlays else { return Ok(()) };
     match host.searches.all.iter().find(|search| host.is_open(world.net(), search)) {
         Some(Search { peer, mode, at, .. }) => Err(Verdict::NoProgress(format!(
-            "the search of peer {} in {mode}, which began at {at}, has not ended",
+            "the search of node {} in {mode}, which began at {at}, has not ended",
             peer.0
         ))),
         None => Ok(()),
@@ -197,7 +197,7 @@ fn check_superpeers(host: &OverlayHost, net: &NetOf<Trial>) -> CheckResult {
     let superpeers = host.superpeers(net);
     if f64::from(superpeers.count) > SUPERPEER_EXCESS * superpeers.needed + 2.0 {
         return Err(Verdict::OverBounds(format!(
-            "{} peers are superpeers, and {:.1} are needed",
+            "{} nodes are superpeers, and {:.1} are needed",
             superpeers.count, superpeers.needed
         )));
     }
@@ -208,8 +208,8 @@ fn flood_neighbours(net: &NetOf<Trial>) -> BTreeMap<PeerId, Vec<PeerId>> {
     net.peers().filter_map(|peer| Some((peer, routing(net, peer)?.flood()?.neighbours()))).collect()
 }
 
-/// The peers whose items a search must find. A query that takes a detour first may end early, so
-/// only one with a hop for each peer must reach all.
+/// The nodes whose items a search must find. A query that takes a detour first may end early, so
+/// only one with a hop for each node must reach all.
 fn must_reach(
     host: &OverlayHost,
     net: &NetOf<Trial>,
@@ -230,7 +230,7 @@ fn must_reach(
     net.peers().filter(|_| is_exhaustive).collect()
 }
 
-/// The peers within so many hops of one.
+/// The nodes within so many hops of one.
 fn within(hops: usize, from: PeerId, next: &BTreeMap<PeerId, Vec<PeerId>>) -> BTreeSet<PeerId> {
     let mut reached = BTreeSet::from([from]);
     let mut queue = VecDeque::from([(from, 0)]);

@@ -37,7 +37,7 @@ impl OracleRun<'_> {
         }
         let Some(healthy) = healthy_validators(self.world) else { return Ok(()) };
         let note = |peer: &PeerId| {
-            let replica = replica_of(self.world, *peer).expect("a healthy peer is up");
+            let replica = replica_of(self.world, *peer).expect("a healthy node is up");
             (*peer, replica.state().height(), replica.mempool().ids().collect::<Vec<TxId>>())
         };
         let before: Vec<_> = healthy.iter().map(note).collect();
@@ -45,12 +45,12 @@ impl OracleRun<'_> {
             return Ok(());
         }
         for (peer, height, pending) in before {
-            let replica = replica_of(self.world, peer).expect("a healthy peer is up");
+            let replica = replica_of(self.world, peer).expect("a healthy node is up");
             let has_reason = !self.plan.chain.about().is_final()
                 || pending.iter().any(|id| replica.mempool().contains(id));
             if has_reason && replica.state().height() <= height {
                 return Err(Verdict::NoProgress(format!(
-                    "peer {} stays at height {height} from {middle} to {healed_at}, although the \
+                    "node {} stays at height {height} from {middle} to {healed_at}, although the \
                      engine tolerates the faults of that time",
                     peer.0
                 )));
@@ -115,7 +115,7 @@ pub(crate) fn has_enough_leaders_after_healing(plan: &ScenarioPlan) -> bool {
     has_enough_leaders(plan, |peer| !plan.adversaries.contains_key(&peer) && !wiped.contains(&peer))
 }
 
-/// The peers that have any fault after all actions but the last.
+/// The nodes that have any fault after all actions but the last.
 fn faulty_peers(plan: &ScenarioPlan) -> BTreeSet<PeerId> {
     let mut lasting: BTreeSet<PeerId> = plan.adversaries.keys().copied().collect();
     lasting.extend(plan.churn.iter().map(|(peer, _)| *peer));

@@ -87,7 +87,7 @@ fn cells_without_a_closed_form_are_untested_and_impossible_attacks_are_tested() 
         .map(|cell| (cell.confirmations, cell.delay, cell.expected, cell.is_untested))
         .collect();
     // The merchant's side has a fifth of the honest hash power, 0.18 of the total. The rest, 0.82,
-    // confirms the conflicting payment.
+    // confirms the conflicting transaction.
     assert_eq!(
         cells,
         [
