@@ -1,7 +1,7 @@
-//! Measures the success and the cost of searches in every mode on real peers, over time: under a
-//! load of payments, and with silent or hostile peers. `scripts/searches` runs it.
+//! Measures the success and the cost of searches in every mode on real nodes, over time: under a
+//! load of transactions, and with silent or hostile nodes. `scripts/searches` runs it.
 //!
-//! In each round an honest peer shares a new file, and other honest peers search for random files
+//! In each round an honest node shares a new file, and other honest nodes search for random files
 //! of all rounds so far.
 
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ use synod_node::api::types::{FindMode, FindQuestion, FindRequest, NewItem};
 use synod_node::config::{DhtKind, SABOTEUR, SearchKind};
 use synod_sim::model::Span;
 
-/// Measure the success and the cost of searches in every mode on real peers.
+/// Measure the success and the cost of searches in every mode on real nodes.
 #[derive(Debug, Parser)]
 #[command(name = "scripts/searches")]
 #[command(after_help = "\
@@ -30,17 +30,17 @@ Example:
   scripts/searches --nodes 20 --rate 50 --rounds 6 --round 10m     # an hour under load
   scripts/searches --nodes 100 --hostile 10")]
 struct Options {
-    /// The number of peers
+    /// The number of nodes
     #[arg(long, value_name = "N", default_value_t = 20)]
     nodes: usize,
-    /// The number of peers that sabotage the overlays
+    /// The number of nodes that sabotage the overlays
     #[arg(long, value_name = "N", default_value_t = 0)]
     hostile: usize,
-    /// The number of peers that are suspended after the files of the first round have been
+    /// The number of nodes that are suspended after the files of the first round have been
     /// published
     #[arg(long, value_name = "N", default_value_t = 0)]
     silent: usize,
-    /// The number of payments per second
+    /// The number of transactions per second
     #[arg(long, default_value_t = 0)]
     rate: u32,
     /// The number of rounds
@@ -52,7 +52,7 @@ struct Options {
     /// The number of searches of each mode in a round
     #[arg(long, value_name = "N", default_value_t = 30)]
     searches: usize,
-    /// The seed of the choice of peers and files
+    /// The seed of the choice of nodes and files
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     /// The program to test
@@ -60,22 +60,22 @@ struct Options {
     program: PathBuf,
 }
 
-/// The number of files that are shared in each round, each by one peer.
+/// The number of files that are shared in each round, each by one node.
 const FILES: usize = 10;
-/// The time limit for all peers to start and connect.
+/// The time limit for all nodes to start and connect.
 const START_MAX: Duration = Duration::from_secs(120);
-/// The time that peers have to publish new files. Under load, they are never done with publishing.
+/// The time that nodes have to publish new files. Under load, they are never done with publishing.
 const PUBLISHING_TIME: Duration = Duration::from_secs(5);
 
 #[tokio::main]
 async fn main() -> ExitCode {
     let options = Options::parse();
     if options.hostile + options.silent + 2 > options.nodes {
-        eprintln!("error: at least two of the {} peers must be honest", options.nodes);
+        eprintln!("error: at least two of the {} nodes must be honest", options.nodes);
         return ExitCode::from(2);
     }
     let folder = tempfile::tempdir().expect("a temporary folder");
-    // The first peer is the index, so the last ones are faulty.
+    // The first node is the index, so the last ones are faulty.
     let hostile =
         (options.nodes - options.hostile..options.nodes).map(|index| format!("peer{}", index + 1));
     let settings = Settings {
@@ -83,7 +83,7 @@ async fn main() -> ExitCode {
         dht: DhtKind::ALL.to_vec(),
         search: SearchKind::ALL.to_vec(),
         adversaries: hostile.map(|name| (name, SABOTEUR.to_owned())).collect(),
-        // The same work in total, for any number of peers.
+        // The same work in total, for any number of nodes.
         hash_rate: 200_000 / options.nodes as u64,
         ..Settings::default()
     };
@@ -99,7 +99,7 @@ async fn main() -> ExitCode {
                 ExitCode::FAILURE
             }
         },
-        // The peers end with this process.
+        // The nodes end with this process.
         _ = tokio::signal::ctrl_c() => ExitCode::from(130),
     }
 }
@@ -108,7 +108,7 @@ async fn measure(network: &mut Network, options: &Options) -> Result<(), Localne
     let started_at = Instant::now();
     network.start_all(true, START_MAX, |_| {}).await?;
     println!(
-        "{} peers are connected after {:.1} s",
+        "{} nodes are connected after {:.1} s",
         options.nodes,
         started_at.elapsed().as_secs_f64()
     );
@@ -178,7 +178,7 @@ async fn measure(network: &mut Network, options: &Options) -> Result<(), Localne
         .try_for_each(|index| network.signal(&[index], Signal::SIGCONT))
 }
 
-/// Prints the largest tables and the most memory of any peer.
+/// Prints the largest tables and the most memory of any node.
 async fn print_state(network: &Network, peers: &[ReachablePeer], elapsed: Duration) {
     let overlays: Vec<_> = join_all(peers.iter().map(|peer| peer.client.overlays()))
         .await
@@ -201,7 +201,7 @@ async fn print_state(network: &Network, peers: &[ReachablePeer], elapsed: Durati
     let height = peers[0].client.status().await.map_or(0, |status| status.height.0);
     println!(
         "\nafter {} s, at height {height}: at most {chord} keys in Chord, {kademlia} in our \
-         Kademlia and {memory} MB a peer; {cpu:.0} s of processor time",
+         Kademlia and {memory} MB a node; {cpu:.0} s of processor time",
         elapsed.as_secs()
     );
     println!("{:<14}{:>7}{:>10}{:>9}{:>9}", "MODE", "FOUND", "MESSAGES", "P50 MS", "MAX MS");

@@ -1,4 +1,4 @@
-//! The balances of addresses, as peers see them.
+//! The balances of addresses, as nodes see them.
 
 use futures::future::join_all;
 use serde::Serialize;
@@ -8,42 +8,42 @@ use synod_node::api::types::AddressQuery;
 use crate::error::LocalnetError;
 use crate::reach::{ReachablePeer, UnreachablePeer};
 
-/// An address's balance as one peer sees it.
+/// An address's balance as one node sees it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Balance {
-    /// The peer's name.
+    /// The node's name.
     pub peer: String,
-    /// The height of the peer's chain.
+    /// The height of the node's chain.
     pub height: Height,
-    /// The tip of the peer's chain.
+    /// The tip of the node's chain.
     pub tip: BlockId,
-    /// The sum of the confirmed coins, including immature ones.
+    /// The sum of the confirmed UTXOs, including immature ones.
     pub balance: Amount,
-    /// The part of `balance` that a new payment can spend.
+    /// The part of `balance` that a new transaction can spend.
     pub spendable: Amount,
     /// The part of `balance` that cannot be spent yet, such as recent mining rewards and locked
     /// stake.
     pub immature: Amount,
-    /// The sum that unconfirmed payments pay to the address, including change.
+    /// The sum that unconfirmed transactions pay to the address, including change.
     pub pending_in: Amount,
-    /// The part of `balance` that unconfirmed payments spend.
+    /// The part of `balance` that unconfirmed transactions spend.
     pub pending_out: Amount,
-    /// The number of coins, confirmed and unconfirmed.
+    /// The number of UTXOs, confirmed and unconfirmed.
     pub coins_total: u64,
 }
 
-/// A peer's answer to [`balances`].
+/// A node's answer to [`balances`].
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 pub enum BalanceAnswer {
-    /// The balance that the peer sees.
+    /// The balance that the node sees.
     Known(Balance),
-    /// The peer did not answer.
+    /// The node did not answer.
     Missing(UnreachablePeer),
 }
 
 impl ReachablePeer {
-    /// An address's balance at this peer.
+    /// An address's balance at this node.
     pub async fn balance(&self, address: Address) -> Result<Balance, LocalnetError> {
         let info = self.client.address(address, AddressQuery { coins: Some(1) }).await;
         let info = info.map_err(|error| self.error(error))?;
@@ -61,7 +61,7 @@ impl ReachablePeer {
     }
 }
 
-/// An address's balance at each of several peers, which are asked concurrently.
+/// An address's balance at each of several nodes, which are asked concurrently.
 pub async fn balances(
     peers: &[Result<ReachablePeer, UnreachablePeer>],
     address: Address,

@@ -10,19 +10,19 @@ use synod_node::api::types::{TreeNode, TreeQuery};
 use crate::error::LocalnetError;
 use crate::reach::ReachablePeer;
 
-/// A block, and the peers that have it on their active chain.
+/// A block, and the nodes that have it on their active chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TreeBlock {
-    /// The block, as reported by the first peer that knows it.
+    /// The block, as reported by the first node that knows it.
     #[serde(flatten)]
     pub node: TreeNode,
-    /// The peers whose active chain contains the block.
+    /// The nodes whose active chain contains the block.
     pub active_at: Vec<String>,
-    /// The peers that have the block as their tip.
+    /// The nodes that have the block as their tip.
     pub tip_of: Vec<String>,
 }
 
-/// The union of several peers' block trees.
+/// The union of several nodes' block trees.
 #[derive(Clone, Debug, Default)]
 pub struct BlockTree {
     blocks: BTreeMap<BlockId, TreeBlock>,
@@ -31,7 +31,7 @@ pub struct BlockTree {
 }
 
 impl BlockTree {
-    /// Requests the last `depth` heights of each peer's tree, and unites them. If the branches join
+    /// Requests the last `depth` heights of each node's tree, and unites them. If the branches join
     /// further below, requests the blocks down to there, too.
     pub async fn of(peers: &[ReachablePeer], depth: u32) -> Result<Self, LocalnetError> {
         let mut tree = Self::request(peers, depth).await?;

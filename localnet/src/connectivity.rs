@@ -1,4 +1,4 @@
-//! Waits until peers are connected to each other and have the same tip.
+//! Waits until nodes are connected to each other and have the same tip.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -11,19 +11,19 @@ use crate::error::LocalnetError;
 use crate::faults;
 use crate::network::Network;
 
-/// How well peers are connected.
+/// How well nodes are connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Connectivity {
-    /// The number of peers that have enough connections and a settled tip.
+    /// The number of nodes that have enough connections and a settled tip.
     pub connected: usize,
-    /// Whether all peers have the same tip, or tips of equal weight in a network to play with.
+    /// Whether all nodes have the same tip, or tips of equal weight in a devnet.
     pub agree: bool,
 }
 
 impl Network {
-    /// Waits until the peers at `indices` form one connected network, agree on a tip, and each have
-    /// at least three connections (or as many as there are other peers, or all of a scenario). In a
-    /// network to play with, which can start in a partition, this holds for each side. Peers that
+    /// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have
+    /// at least three connections (or as many as there are other nodes, or all of a scenario). In a
+    /// devnet, which can start in a partition, this holds for each side. Nodes that
     /// have started from a snapshot then get its delays, under which they might not have connected.
     pub async fn wait_connected(
         &self,
@@ -37,7 +37,7 @@ impl Network {
         let needed = self.manifest().layout.as_ref().map_or(CONNECTIONS_MIN, |_| usize::MAX);
         let connections_min =
             |index| faults::linked(self.peers(), &cuts, index).take(needed).count();
-        // Only the next block breaks a tie, and in a network to play with nobody makes one unasked.
+        // Only the next block breaks a tie, and in a devnet nobody makes one unasked.
         let settings = &self.manifest().settings;
         let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
         let is_final = settings.consensus.about().is_final();
@@ -47,8 +47,8 @@ impl Network {
             let heights = peers.iter().map(|peer| Some(peer.tip.as_ref()?.height));
             let heights: Option<Vec<Height>> = heights.collect();
             first_height = first_height.or(heights.and_then(|all| all.into_iter().max()));
-            // A light peer hears of blocks some seconds late, so a fast chain is always ahead.
-            // Under load, final blocks come faster than all peers can answer.
+            // A light client hears of blocks some seconds late, so a fast chain is always ahead.
+            // Under load, final blocks come faster than all nodes can answer.
             let has_caught_up = |tip: &Tip| first_height.is_some_and(|first| tip.height >= first);
             let is_same = |(one, other): (&Tip, &Tip)| {
                 one.id == other.id
@@ -87,7 +87,7 @@ impl Network {
                              connections (it has {count})"
                         )
                     }
-                    None => "connecting all peers to one network with the same tip".to_owned(),
+                    None => "connecting all nodes to one network with the same tip".to_owned(),
                 };
                 return Err(LocalnetError::TimedOut { what, limit, log: self.log_tail(index) });
             }
@@ -95,7 +95,7 @@ impl Network {
         }
     }
 
-    /// Waits until a peer of a scenario is connected to its neighbours among `others`.
+    /// Waits until a node of a scenario is connected to its neighbours among `others`.
     pub(crate) async fn wait_linked(
         &self,
         index: usize,
@@ -115,12 +115,12 @@ impl Network {
         Ok(())
     }
 
-    /// Whether two peers may have a link. Only a scenario says otherwise.
+    /// Whether two nodes may have a link. Only a scenario says otherwise.
     fn are_neighbours(&self, one: usize, other: usize) -> bool {
         self.manifest().layout.as_ref().is_none_or(|it| it.neighbours[one].contains(&other))
     }
 
-    /// The faults of the peers at `indices`, if they can have started with cut links. Links that a
+    /// The faults of the nodes at `indices`, if they can have started with cut links. Links that a
     /// scenario lacks count as cut.
     async fn cuts(&self, indices: &[usize]) -> BTreeMap<usize, Faults> {
         let is_play = self.manifest().settings.play.is_some();
@@ -152,12 +152,12 @@ impl Network {
     }
 }
 
-/// A peer's tip and its connections to other peers.
+/// A node's tip and its connections to other nodes.
 struct Connections {
     index: usize,
     peer_id: String,
     others: Vec<ConnectedPeer>,
-    /// `None` while the peer does not answer or is changing its tip.
+    /// `None` while the node does not answer or is changing its tip.
     tip: Option<Tip>,
 }
 
@@ -171,12 +171,12 @@ struct Tip {
 /// The minimum number of connections of each peer. A random graph in which each node has three
 /// neighbours is almost always connected.
 pub(crate) const CONNECTIONS_MIN: usize = 3;
-/// The interval between requests to the peers.
+/// The interval between requests to the nodes.
 const POLL: Duration = Duration::from_millis(200);
-/// In a large network the interval is longer, so that the requests do not slow the peers down.
+/// In a large network the interval is longer, so that the requests do not slow the nodes down.
 pub(crate) const POLL_PER_PEER: Duration = Duration::from_millis(10);
 
-/// Whether every peer can be reached from the first peer. A connection counts if at least one of
+/// Whether every node can be reached from the first node. A connection counts if at least one of
 /// its ends reports it.
 fn is_one_network(peers: &[&Connections]) -> bool {
     let mut links: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();

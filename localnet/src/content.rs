@@ -27,16 +27,16 @@ pub struct SearchResult {
     pub failure: Option<String>,
     /// The length of the path to the answer; unknown for libp2p's Kademlia.
     pub hops: Option<u32>,
-    /// The number of messages that all peers sent for the search. For libp2p's Kademlia, the number
-    /// of requests. If [`search`] was not given all peers, only the messages that the searching
-    /// peer knows of.
+    /// The number of messages that all nodes sent for the search. For libp2p's Kademlia, the number
+    /// of requests. If [`search`] was not given all nodes, only the messages that the searching
+    /// node knows of.
     pub messages: u64,
     /// The size of these messages; `None` for libp2p's Kademlia, and if [`search`] was not given
-    /// all peers.
+    /// all nodes.
     pub bytes: Option<u64>,
     /// The time until the answer, in microseconds.
     pub latency_us: u64,
-    /// The number of peers that were asked.
+    /// The number of nodes that were asked.
     pub asked: u32,
     /// The number of requests that were not answered in time.
     pub timeouts: u32,
@@ -76,7 +76,7 @@ pub async fn unshare(
     }
 }
 
-/// The overlays and search methods that a peer takes part in.
+/// The overlays and search methods that a node takes part in.
 pub fn search_modes(overlays: &OverlaysInfo) -> Vec<FindMode> {
     let has = |mode: &FindMode| match mode {
         FindMode::Chord => overlays.chord.is_some(),
@@ -90,8 +90,8 @@ pub fn search_modes(overlays: &OverlaysInfo) -> Vec<FindMode> {
     FindMode::all().into_iter().filter(has).collect()
 }
 
-/// Searches from `peer`, and measures what `all` peers of the network send for this search. If
-/// `all` is empty, the result has only the messages that the searching peer knows of.
+/// Searches from `peer`, and measures what `all` nodes of the network send for this search. If
+/// `all` is empty, the result has only the messages that the searching node knows of.
 pub async fn search(
     peer: &ReachablePeer,
     all: &[ReachablePeer],
@@ -166,7 +166,7 @@ pub async fn fetch(
     peer.client.fetch(&FetchRequest { item, holders }).await.map_err(|error| peer.error(error))
 }
 
-/// The messages that all peers together have sent so far for searches of this mode.
+/// The messages that all nodes together have sent so far for searches of this mode.
 async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
     let overlays = join_all(all.iter().map(|peer| peer.client.overlays())).await;
     let mut sum = TrafficInfo::default();

@@ -1,4 +1,4 @@
-//! Creates a network's directory: the genesis, the wallets, and each peer's key and configuration.
+//! Creates a network's directory: the genesis, the wallets, and each node's key and configuration.
 //!
 //! ```text
 //! net.toml           the manifest: settings, peers, ports
@@ -39,13 +39,13 @@ use crate::wallets::{Wallets, new_key};
 
 /// The name of the genesis file.
 pub const GENESIS: &str = "genesis.toml";
-/// The name of a peer's configuration file.
+/// The name of a node's configuration file.
 pub const CONFIG: &str = "node.toml";
-/// The name of a peer's log file.
+/// The name of a node's log file.
 pub const LOG: &str = "node.log";
-/// The name of a peer's data folder.
+/// The name of a node's data folder.
 pub const DATA: &str = "data";
-/// Where peers listen, unless their network spans machines.
+/// Where nodes listen, unless their network spans machines.
 pub const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// Creates a network in `dir`, which must be new or empty, and returns its lock. The directory
@@ -121,7 +121,7 @@ fn remove_files(draft: &Path) -> Result<(), LocalnetError> {
     remove().map_err(|error| LocalnetError::io(draft, error))
 }
 
-/// The addresses that a peer listens on, without the peer's id.
+/// The addresses that a node listens on, without the peer's id.
 pub fn listen_addresses(transport: Transport, ip: IpAddr, port: u16) -> Vec<Multiaddr> {
     let host = Multiaddr::from(ip);
     let tcp = format!("{host}/tcp/{port}");
@@ -134,14 +134,14 @@ pub fn listen_addresses(transport: Transport, ip: IpAddr, port: u16) -> Vec<Mult
     addresses.into_iter().map(|address| address.parse().expect("the address is valid")).collect()
 }
 
-/// The IP address with which a peer's address begins, unless it has a host's name.
+/// The IP address with which a node's address begins, unless it has a host's name.
 pub(crate) fn ip_of(address: &Multiaddr) -> Option<IpAddr> {
     let text = address.to_string();
     let rest = text.strip_prefix("/ip4/").or(text.strip_prefix("/ip6/"))?;
     rest.split('/').next()?.parse().ok()
 }
 
-/// The configuration of the peer at `index` in the manifest.
+/// The configuration of the node at `index` in the manifest.
 pub fn node_config(manifest: &Manifest, index: usize) -> Config {
     let entry = &manifest.peers[index];
     let transport = manifest.settings.transport;
@@ -149,13 +149,13 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
     let validators = manifest.settings.validator_count();
     let known = match validators {
         0 => bootstrap_peers(index, manifest.peers.len()),
-        // Validators connect to all other validators. Other peers connect to some of them.
+        // Validators connect to all other validators. Other nodes connect to some of them.
         count => (0..count).filter(|other| *other != index).collect(),
     };
     let bootstrap = known.into_iter().flat_map(|other| manifest.peers[other].addresses(transport));
     let play = manifest.settings.play.as_ref();
-    // One peer at a time makes the blocks for payments, so that there are no forks. With pBFT, all
-    // let their payments go.
+    // One node at a time makes the blocks for transactions, so that there are no forks. With pBFT,
+    // all let their transactions go.
     let takes_turns = validators == 0 && play.is_some_and(|play| play.mine == MineWhen::Payments);
     let earlier = manifest.peers[..index].iter().filter(|_| takes_turns);
     let config = Config {
@@ -185,7 +185,7 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
     }
 }
 
-/// The overlays of the network, which all peers join. The first peer is the server of the central
+/// The overlays of the network, which all nodes join. The first node is the server of the central
 /// index.
 pub fn overlays_config(manifest: &Manifest) -> OverlaysConfig {
     let Settings { transport, dht, search, .. } = &manifest.settings;
@@ -208,13 +208,13 @@ pub(crate) fn overlay_round_ms(settings: &Settings) -> u64 {
     OverlaysConfig::default().round_ms.max(ROUND_MS_PER_PEER * members as u64)
 }
 
-/// The peers share one machine, so the upkeep of more than twenty is slowed down to cost no more
-/// than theirs.
+/// The nodes share one machine, so the maintenance traffic of more than twenty is slowed down to
+/// cost no more than theirs.
 const ROUND_MS_PER_PEER: u64 = 50;
 
-/// The network parameters. Each peer may have additional connections, because validators connect to
-/// all other validators. With overlays it has room for all peers, up to a limit: their lookups go
-/// to any peer, and to open a connection costs far more than a message.
+/// The network parameters. Each node may have additional connections, because validators connect to
+/// all other validators. With overlays it has room for all nodes, up to a limit: their lookups go
+/// to any node, and to open a connection costs far more than a message.
 fn network_config(manifest: &Manifest, validators: usize) -> NetworkConfig {
     let defaults = NetworkConfig::default();
     // A node begins to close connections at five eighths of its limit.
@@ -233,7 +233,7 @@ fn network_config(manifest: &Manifest, validators: usize) -> NetworkConfig {
     }
 }
 
-/// The maximum number of connections of a peer, besides those to validators.
+/// The maximum number of connections of a node, besides those to validators.
 const CONNECTIONS_MAX: usize = 256;
 
 /// Reads a configuration without resolving its paths, so that it can be written again.
@@ -241,15 +241,15 @@ pub(crate) fn read_config(path: &Path) -> Result<Config, LocalnetError> {
     toml::from_str(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
 }
 
-/// Writes a peer's configuration to `path`. The peer's data folder must be in the same directory.
+/// Writes a node's configuration to `path`. The node's data folder must be in the same directory.
 pub fn save_config(path: &Path, config: &Config) -> Result<(), LocalnetError> {
     let text = toml::to_string(config).expect("a configuration can be written as TOML");
     files::write(path, text.as_bytes())
 }
 
-/// The bootstrap peers of a peer, if all peers form a ring: the next two, and those after a third
-/// and after half of the ring. The network stays connected when some peers are offline, and no peer
-/// is a bootstrap peer of all others. Each peer discovers the remaining peers itself.
+/// The bootstrap nodes of a node, if all nodes form a ring: the next two, and those after a third
+/// and after half of the ring. The network stays connected when some nodes are offline, and no node
+/// is a bootstrap node of all others. Each node discovers the remaining nodes itself.
 fn bootstrap_peers(index: usize, count: usize) -> Vec<usize> {
     let mut known = Vec::new();
     for step in [1, 2, count / 3, count / 2] {
@@ -282,7 +282,7 @@ struct Founded<'a> {
 }
 
 impl<'a> Founded<'a> {
-    /// Writes the wallets, the peers' keys and the genesis to `dir`.
+    /// Writes the wallets, the nodes' keys and the genesis to `dir`.
     fn new(
         dir: &'a Path,
         scenario: &Scenario,
@@ -305,7 +305,7 @@ impl<'a> Founded<'a> {
         Ok(Self { dir, chain_id: genesis.chain_id(), peers })
     }
 
-    /// Writes the manifest, and the peers' configurations. These follow from the manifest alone,
+    /// Writes the manifest, and the nodes' configurations. These follow from the manifest alone,
     /// because a later `synod up` changes them with it.
     fn save(self, settings: &Settings, layout: Option<Layout>) -> Result<(), LocalnetError> {
         let Self { dir, chain_id, peers } = self;
@@ -339,7 +339,7 @@ fn make_wallets(deployment: &Deployment, wallets: &Wallets) -> Result<Vec<Balanc
     Ok(balances)
 }
 
-/// Checks that payments can take a route on the chain of this genesis.
+/// Checks that transactions can take a route on the chain of this genesis.
 pub(crate) fn check_route(
     genesis: &VersionedGenesis,
     route: Option<PaymentRoute>,
@@ -350,8 +350,8 @@ pub(crate) fn check_route(
     routed.map(drop).map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
 }
 
-/// Creates each peer's files except the configuration. Returns each peer with its public key, which
-/// also owns the peer's block rewards.
+/// Creates each node's files except the configuration. Returns each node with its public key, which
+/// also owns the node's block rewards.
 fn make_peers(
     dir: &Path,
     count: usize,
@@ -406,13 +406,13 @@ fn identity_error(data: &Path, error: IdentityError) -> LocalnetError {
     }
 }
 
-/// The secret key that follows from a seed, for a wallet or peer of this name. Anybody can compute
+/// The secret key that follows from a seed, for a wallet or node of this name. Anybody can compute
 /// it.
 fn seeded_key(purpose: &'static str, seed: u64, name: &str) -> [u8; 32] {
     synod_ledger::digest(purpose, &(seed, name)).0
 }
 
-/// The name of the wallet that receives a peer's block rewards.
+/// The name of the wallet that receives a node's block rewards.
 pub fn miner_wallet(peer: &str) -> String {
     format!("{MINER_PREFIX}{peer}")
 }
@@ -441,10 +441,10 @@ fn founders(
     founders
 }
 
-/// How the names of the wallets begin that have the peers' stakes and block rewards.
+/// How the names of the wallets begin that have the nodes' stakes and block rewards.
 const MINER_PREFIX: &str = "miner-";
 
-/// The time at which all chains to play with begin: 1 January 2026, since 1970. Their time moves by
+/// The time at which all devnets begin: 1 January 2026, since 1970. Their time moves by
 /// their blocks.
 const PLAY_START_UNIX_MS: u64 = 1_767_225_600_000;
 
@@ -486,7 +486,7 @@ mod tests {
                 entry.peer_id
             );
         }
-        // The five default wallets, and a wallet for the block rewards of each peer.
+        // The five default wallets, and a wallet for the block rewards of each node.
         assert_eq!(Wallets::of(&dir).names().expect("a readable folder").len(), 5 + 4);
         let entries = fs::read_dir(base.path()).expect("a readable directory");
         assert_eq!(entries.count(), 1, "the temporary directory must be gone");

@@ -12,7 +12,7 @@ pub(crate) struct Deployment {
     pub(crate) gossip: Gossip,
     /// The hashes per second of all miners together.
     pub(crate) hash_rate: u64,
-    /// The wallets with coins in the genesis.
+    /// The wallets with UTXOs in the genesis.
     pub(crate) wallets: Vec<WalletSettings>,
     /// The seed of the keys and the ports of the APIs, if the network is a devnet.
     pub(crate) devnet: Option<PlaySettings>,
@@ -24,7 +24,7 @@ impl Deployment {
         self.devnet.as_ref()?.seed
     }
 
-    /// The ports of the APIs of this many peers. Empty if the system chooses them.
+    /// The ports of the APIs of this many nodes. Empty if the system chooses them.
     pub(crate) fn api_ports(&self, peers: usize) -> Vec<u16> {
         match self.devnet.as_ref().and_then(|devnet| devnet.api_port) {
             Some(first) => (first..=u16::MAX).take(peers).collect(),

@@ -1,7 +1,7 @@
 //! The episode of a network: what has happened to it since it was started, and the scenario that
 //! repeats it in either host.
 //!
-//! Actions are in `episode.jsonl`. Faults that were set through a peer's API are in that peer's own
+//! Actions are in `episode.jsonl`. Faults that were set through a node's API are in that node's own
 //! file, and signals that were sent by hand show in the state of its process.
 
 mod changes;
@@ -37,13 +37,13 @@ const AFTERMATH: Span = Span::from_millis(30_000);
 enum Entry {
     /// An action was executed. Its own time means nothing.
     Action { time_unix_ms: u64, action: Action },
-    /// All peers but these were connected. In a scenario, that is so after [`START_SPREAD`].
+    /// All nodes but these were connected. In a scenario, that is so after [`START_SPREAD`].
     Connected { time_unix_ms: u64, absent: Vec<usize> },
     /// The network has begun to run, or was stopped as a whole.
     Running { is_running: bool },
 }
 
-/// What a peer's files and process tell about faults that were no actions.
+/// What a node's files and process tell about faults that were no actions.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Traces {
     index: usize,
@@ -140,14 +140,14 @@ impl Network {
     /// Forgets the last episode.
     pub(crate) fn begin_episode(&self) -> Result<(), LocalnetError> {
         for index in self.indices() {
-            // Most peers have no such file.
+            // Most nodes have no such file.
             let _ = fs::remove_file(self.data_path(index).join(CHANGES_FILE));
         }
         let path = self.episode_path();
         fs::write(&path, "").map_err(|error| LocalnetError::io(&path, error))
     }
 
-    /// Notes that the peers at `indices` are connected.
+    /// Notes that the nodes at `indices` are connected.
     pub(crate) fn note_connected(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut absent = self.indices();
         absent.retain(|index| !indices.contains(index));
@@ -158,7 +158,7 @@ impl Network {
     /// Notes that the network is being stopped as a whole.
     pub(crate) fn end_episode(&self) {
         if self.is_episode_open() {
-            // A folder that cannot be written must not keep the peers from stopping.
+            // A folder that cannot be written must not keep the nodes from stopping.
             let _ = self.append(&Entry::Running { is_running: false });
         }
     }
@@ -173,7 +173,7 @@ impl Network {
         last == Some(true)
     }
 
-    /// When the peers were connected, in milliseconds since the Unix epoch.
+    /// When the nodes were connected, in milliseconds since the Unix epoch.
     pub(crate) fn connected_unix_ms(&self) -> Result<Option<u64>, LocalnetError> {
         Ok(read_lines(&self.episode_path())?.into_iter().find_map(|entry| match entry {
             Entry::Action { .. } | Entry::Running { .. } => None,
@@ -198,7 +198,7 @@ impl Network {
         self.dir().join(EPISODE)
     }
 
-    /// The traces of these peers, but for those that a failed machine holds.
+    /// The traces of these nodes, but for those that a failed machine holds.
     pub(crate) fn traces(&self, indices: &[usize]) -> Result<Vec<Traces>, LocalnetError> {
         indices.iter().try_for_each(|index| self.unpack_returned(*index))?;
         let (away, here): (Vec<usize>, Vec<usize>) =
@@ -228,7 +228,7 @@ impl Network {
     }
 }
 
-/// The peers that are dead or paused after these actions, if the `absent` ones were before.
+/// The nodes that are dead or paused after these actions, if the `absent` ones were before.
 fn halted_by(timed: &[(u64, Action)], absent: Vec<usize>) -> BTreeSet<usize> {
     let mut halted = BTreeSet::from_iter(absent);
     for (_, action) in timed {

@@ -22,12 +22,12 @@ pub enum LocalnetError {
         /// The given value.
         got: String,
     },
-    /// Peers of this network are already running.
-    #[error("this network is already running: {running} of {total} peers")]
+    /// Nodes of this network are already running.
+    #[error("this network is already running: {running} of {total} nodes")]
     AlreadyRunning {
-        /// The number of running peers.
+        /// The number of running nodes.
         running: usize,
-        /// The number of peers.
+        /// The number of nodes.
         total: usize,
     },
     /// Another command creates, starts or changes the network at this moment.
@@ -36,24 +36,25 @@ pub enum LocalnetError {
         /// The network's directory.
         dir: PathBuf,
     },
-    /// A request to a peer's API failed.
+    /// A request to a node's API failed.
     #[error("{peer}: {source}")]
     Api {
-        /// The peer.
+        /// The node.
         peer: String,
         /// The error of the client.
         source: ClientError,
     },
-    /// A check failed, for example because a peer's answer is inconsistent or a process was not
+    /// A check failed, for example because a node's answer is inconsistent or a process was not
     /// ready in time.
     #[error("{what}")]
     Check {
         /// The description.
         what: String,
     },
-    /// The wallet has enough coins, but other payments are spending them.
+    /// The wallet has enough UTXOs, but other transactions are spending them.
     #[error(
-        "other payments are spending the coins of {wallet}, and their change cannot be spent yet"
+        "other transactions are spending the UTXOs of {wallet}, and their change cannot be spent \
+         yet"
     )]
     CoinsInUse {
         /// The wallet.
@@ -62,10 +63,10 @@ pub enum LocalnetError {
     /// A node's configuration or the genesis is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A payment cannot be confirmed, because another payment spent one of its coins.
-    #[error("payment {id} is conflicted: another payment spent one of its coins")]
+    /// A transaction cannot be confirmed, because another transaction spent one of its UTXOs.
+    #[error("transaction {id} is conflicted: another transaction spent one of its UTXOs")]
     Conflicted {
-        /// The payment.
+        /// The transaction.
         id: TxId,
     },
     /// An option contradicts a fixed setting of the network.
@@ -78,8 +79,8 @@ pub enum LocalnetError {
         /// The given value.
         got: String,
     },
-    /// No peer shares the content.
-    #[error("no reachable peer shares {hash}")]
+    /// No node shares the content.
+    #[error("no reachable node shares {hash}")]
     NotShared {
         /// The content's hash.
         hash: String,
@@ -92,8 +93,8 @@ pub enum LocalnetError {
         /// Why not.
         reason: String,
     },
-    /// The network is not for play.
-    #[error("only a network to play with can do that")]
+    /// The network is not a devnet with blocks on demand.
+    #[error("only a devnet with blocks on demand can do that")]
     NoPlay,
     /// There is no snapshot with this name.
     #[error("there is no snapshot called {name}; there are: {known}")]
@@ -115,12 +116,12 @@ pub enum LocalnetError {
         /// The name.
         name: String,
     },
-    /// Fewer peers answer than are needed.
-    #[error("{wanted} peers are needed, but only {running} answer")]
+    /// Fewer nodes answer than are needed.
+    #[error("{wanted} nodes are needed, but only {running} answer")]
     TooFewPeers {
-        /// The number of peers needed.
+        /// The number of nodes needed.
         wanted: usize,
-        /// The number of peers that answer.
+        /// The number of nodes that answer.
         running: usize,
     },
     /// The directory contains other files.
@@ -129,16 +130,16 @@ pub enum LocalnetError {
         /// The directory.
         dir: PathBuf,
     },
-    /// An invalid list of peers, or an invalid partition.
+    /// An invalid list of nodes, or an invalid partition.
     #[error(transparent)]
     PeerList(#[from] PeerListError),
-    /// Link faults were requested, but the peers are connected over QUIC.
+    /// Link faults were requested, but the nodes are connected over QUIC.
     #[error(
         "delays, losses and bandwidth limits need TCP; create a network with `synod up \
          --transport tcp`"
     )]
     FaultsNeedTcp,
-    /// The wallet has too few spendable coins.
+    /// The wallet has too few spendable UTXOs.
     #[error("{wallet} can spend {got} coins, but {expected} are needed")]
     Funds {
         /// The wallet.
@@ -151,7 +152,7 @@ pub enum LocalnetError {
     /// The chain has no stakes.
     #[error("the chain of {peer} uses {engine}, and stake exists only with proof of stake")]
     NoStakes {
-        /// The peer's name.
+        /// The node's name.
         peer: String,
         /// The chain's consensus.
         engine: String,
@@ -175,10 +176,10 @@ pub enum LocalnetError {
     /// Interrupted by a signal.
     #[error("interrupted")]
     Interrupted,
-    /// Interrupted by a signal while waiting for an accepted payment.
-    #[error("interrupted while waiting for payment {id}, which was sent and accepted")]
+    /// Interrupted by a signal while waiting for an accepted transaction.
+    #[error("interrupted while waiting for transaction {id}, which was sent and accepted")]
     InterruptedAfterSend {
-        /// The payment.
+        /// The transaction.
         id: TxId,
     },
     /// Access to a file or directory failed.
@@ -233,8 +234,8 @@ pub enum LocalnetError {
         /// The directory.
         dir: PathBuf,
     },
-    /// No peer answers.
-    #[error("no peer of this network answers; the last error was: {last}")]
+    /// No node answers.
+    #[error("no node of this network answers; the last error was: {last}")]
     NoPeerAnswers {
         /// The last error.
         last: String,
@@ -249,9 +250,9 @@ pub enum LocalnetError {
         /// Why the last port could not be used; may be empty.
         reason: String,
     },
-    /// The system does not list processes, by which peers are recognised.
+    /// The system does not list processes, by which nodes are recognised.
     #[error(
-        "peers cannot be supervised here, because this system does not list processes with their \
+        "nodes cannot be supervised here, because this system does not list processes with their \
          command lines; `synod up` runs on macOS, and on Linux with /proc mounted"
     )]
     NoProcessList,
@@ -268,44 +269,44 @@ pub enum LocalnetError {
         /// The number allowed.
         got: u64,
     },
-    /// The peer is paused and cannot answer.
+    /// The node is paused and cannot answer.
     #[error("{peer} is paused")]
     Paused {
-        /// The peer.
+        /// The node.
         peer: String,
     },
-    /// The payment cannot be built.
-    #[error("cannot build the payment: {0}")]
+    /// The transaction cannot be built.
+    #[error("cannot build the transaction: {0}")]
     Payment(#[from] PaymentError),
-    /// A peer's process ended unexpectedly.
+    /// A node's process ended unexpectedly.
     #[error("{peer} stopped{}", tail(log))]
     PeerStopped {
-        /// The peer.
+        /// The node.
         peer: String,
         /// The last lines of its log.
         log: Vec<String>,
     },
-    /// A peer has an address outside the network's machines, so no attack is allowed.
+    /// A node has an address outside the network's machines, so no attack is allowed.
     #[error(
         "{peer} has the address {address}, but attacks are limited to loopback and to the \
          machines that `synod up` has started"
     )]
     NotLoopback {
-        /// The peer.
+        /// The node.
         peer: String,
         /// The address.
         address: String,
     },
-    /// The peer is not running.
+    /// The node is not running.
     #[error("{peer} is not running")]
     NotRunning {
-        /// The peer.
+        /// The node.
         peer: String,
     },
-    /// The peer is already running.
+    /// The node is already running.
     #[error("{peer} is already running")]
     Running {
-        /// The peer.
+        /// The node.
         peer: String,
     },
     /// The manifest has a schema version that this program does not support.
@@ -335,12 +336,12 @@ pub enum LocalnetError {
         /// The reason.
         reason: String,
     },
-    /// Peers have stopped because their stores are damaged.
+    /// Nodes have stopped because their stores are damaged.
     #[error("{}", describe_damage(peers, *running, timeout.as_deref()))]
     StoresDamaged {
-        /// Those peers.
+        /// Those nodes.
         peers: Vec<DamagedPeer>,
-        /// The number of peers that run.
+        /// The number of nodes that run.
         running: usize,
         /// What the others have not reached in time, if anything.
         timeout: Option<Box<LocalnetError>>,
@@ -352,7 +353,7 @@ pub enum LocalnetError {
         what: String,
         /// The time limit.
         limit: Duration,
-        /// The last lines of the log of the peer that did not finish.
+        /// The last lines of the log of the node that did not finish.
         log: Vec<String>,
     },
     /// An invalid TOML file.
@@ -363,20 +364,20 @@ pub enum LocalnetError {
         /// The position and the reason.
         reason: String,
     },
-    /// It is unknown whether a sent payment will be confirmed.
-    #[error("it is unknown whether payment {id} will be confirmed: {reason}")]
+    /// It is unknown whether a sent transaction will be confirmed.
+    #[error("it is unknown whether transaction {id} will be confirmed: {reason}")]
     UnknownResult {
-        /// The payment.
+        /// The transaction.
         id: TxId,
         /// The reason.
         reason: String,
     },
-    /// No peer has this name.
-    #[error("no peer is called {peer}; the peers are {known}")]
+    /// No node has this name.
+    #[error("no node is called {peer}; the nodes are {known}")]
     UnknownPeer {
         /// The name.
         peer: String,
-        /// The names of all peers.
+        /// The names of all nodes.
         known: String,
     },
     /// The given text is neither the name of a wallet nor an address.
@@ -385,7 +386,7 @@ pub enum LocalnetError {
         /// The given text.
         name: String,
     },
-    /// The scenario needs a feature that only simulated peers have.
+    /// The scenario needs a feature that only simulated nodes have.
     #[error("real nodes cannot run {}", list_fields(fields))]
     Unreal {
         /// All such fields, each with the reason.
@@ -411,7 +412,7 @@ pub enum LocalnetError {
     },
 }
 
-/// A peer that has found its store damaged.
+/// A node that has found its store damaged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DamagedPeer {
@@ -430,8 +431,8 @@ fn describe_damage(
         peers.iter().map(|peer| format!("{} has stopped: {}", peer.name, peer.report)).collect();
     match running {
         0 => {}
-        1 => lines.push("1 peer is running".to_owned()),
-        _ => lines.push(format!("{running} peers are running")),
+        1 => lines.push("1 node is running".to_owned()),
+        _ => lines.push(format!("{running} nodes are running")),
     }
     lines.extend(timeout.map(LocalnetError::to_string));
     lines.join("\n")
@@ -530,7 +531,7 @@ impl LocalnetError {
         Self::Toml { path: path.to_owned(), reason: error.to_string().trim_end().to_owned() }
     }
 
-    /// Adds a peer's name to an API error.
+    /// Adds a node's name to an API error.
     pub fn api(peer: &str, source: ClientError) -> Self {
         Self::Api { peer: peer.to_owned(), source }
     }
@@ -541,7 +542,7 @@ fn after_colon(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }
 
-/// The end of an error message: the last lines of a peer's log, if there are any.
+/// The end of an error message: the last lines of a node's log, if there are any.
 fn tail(log: &[String]) -> String {
     if log.is_empty() {
         String::new()

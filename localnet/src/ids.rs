@@ -35,7 +35,7 @@ impl ReachablePeer {
         self.client.ids(beginning).await.map_err(|error| self.error(error))
     }
 
-    /// Returns the only id of a list, or the error that the peer gives for an unknown whole id.
+    /// Returns the only id of a list, or the error that the node gives for an unknown whole id.
     fn only<T: Copy + Display>(
         &self,
         kind: &str,
@@ -47,7 +47,7 @@ impl ReachablePeer {
             [] => (
                 404,
                 format!("unknown_{kind}"),
-                format!("this peer has no {kind} whose id begins with {beginning}"),
+                format!("this node has no {kind} whose id begins with {beginning}"),
             ),
             several => (409, "ambiguous_id".to_owned(), ambiguous(kind, beginning, several)),
         };
@@ -95,7 +95,7 @@ pub async fn question_about(
     }
 }
 
-/// The ids that begin so at any of the peers, each once.
+/// The ids that begin so at any of the nodes, each once.
 async fn known_ids(
     peers: &[ReachablePeer],
     beginning: &IdBeginning,

@@ -24,7 +24,7 @@ use crate::settings::Gossip;
 pub struct Invitation {
     /// The chain's id, by which a changed genesis is noticed.
     pub chain_id: String,
-    /// The addresses of some peers.
+    /// The addresses of some nodes.
     pub bootstrap: Vec<Multiaddr>,
     gossip: Gossip,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,12 +114,12 @@ fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
 
 fn check_addresses(bootstrap: &[Multiaddr], overlays: &OverlaysConfig) -> Result<(), String> {
     if bootstrap.is_empty() {
-        return Err("`bootstrap` must list IP addresses of peers".to_owned());
+        return Err("`bootstrap` must list IP addresses of nodes".to_owned());
     }
     for (field, addresses) in [("bootstrap", bootstrap), ("overlays.index", &overlays.index)] {
         if let Some(address) = addresses.iter().find(|address| endpoint(address).is_none()) {
             return Err(format!(
-                "`{field}` must list IP addresses of peers, but has {address}; write \
+                "`{field}` must list IP addresses of nodes, but has {address}; write \
                  /ip4/ADDRESS/tcp/PORT/p2p/PEER or /ip4/ADDRESS/udp/PORT/quic-v1/p2p/PEER"
             ));
         }

@@ -1,4 +1,4 @@
-//! Creates the files of a new peer that joins an existing network.
+//! Creates the files of a new node that joins an existing network.
 
 mod contact;
 
@@ -26,30 +26,30 @@ use crate::{files, ports};
 pub(crate) use self::contact::endpoint;
 pub use self::contact::{CONTACT_TIME, wait_for_contact};
 
-/// A network that a peer can join.
+/// A network that a node can join.
 #[derive(Clone, Debug)]
 pub struct JoinTarget {
     /// The chain's genesis.
     pub genesis: VersionedGenesis,
-    /// The addresses of the bootstrap peers.
+    /// The addresses of the bootstrap nodes.
     pub bootstrap: Vec<Multiaddr>,
     /// The gossip protocol of the network.
     pub gossip: Gossip,
-    /// How the network's payments travel. `None` for the engine's own route.
+    /// How the network's transactions travel. `None` for the engine's own route.
     pub payments: Option<synod_consensus::PaymentRoute>,
     /// The overlays of the network.
     pub overlays: OverlaysConfig,
-    /// The ports of the network's peers on this machine, which must stay free even if they do not
+    /// The ports of the network's nodes on this machine, which must stay free even if they do not
     /// run.
     pub reserved_ports: BTreeSet<u16>,
 }
 
-/// The options of a new peer.
+/// The options of a new node.
 #[derive(Clone, Debug)]
 pub struct NewPeer {
-    /// The peer's name; `None` for the name of its directory.
+    /// The node's name; `None` for the name of its directory.
     pub name: Option<String>,
-    /// Whether it is a light peer, which stores only headers.
+    /// Whether it is a light client, which stores only headers.
     pub light: bool,
     /// Its mining parameters; `None` if it does not mine.
     pub mining: Option<MiningConfig>,
@@ -59,7 +59,7 @@ pub struct NewPeer {
     pub ip: IpAddr,
 }
 
-/// The result of [`create_peer`]. The peer is not running yet.
+/// The result of [`create_peer`]. The node is not running yet.
 #[derive(Clone, Debug)]
 pub struct JoinedPeer {
     /// The path of its configuration file.
@@ -91,26 +91,26 @@ impl JoinTarget {
         })
     }
 
-    /// The address of this machine that the network's peers can reach.
+    /// The address of this machine that the network's nodes can reach.
     pub fn own_address(&self) -> Result<IpAddr, LocalnetError> {
         let Some(other) = self.bootstrap.iter().find_map(ip_of) else { return Ok(LOOPBACK) };
         own_address_towards(other)
             .map_err(|error| LocalnetError::NoPeerAnswers { last: format!("{other}: {error}") })
     }
 
-    /// A transport at which the bootstrap peers listen.
+    /// A transport at which the bootstrap nodes listen.
     pub fn transport(&self) -> Transport {
         let has_tcp = self.bootstrap.iter().any(|it| it.protocol_stack().any(|name| name == "tcp"));
         if has_tcp { Transport::Tcp } else { Transport::Quic }
     }
 
-    /// Checks that the network accepts other peers.
+    /// Checks that the network accepts other nodes.
     pub(crate) fn check(&self) -> Result<(), LocalnetError> {
         if self.genesis.is_play() {
             return Err(LocalnetError::Setting {
                 name: "genesis",
-                expected: "it belongs to a network to play with, which accepts no other peers; use \
-                       the genesis of an ordinary network",
+                expected: "it belongs to a devnet with blocks on demand, which accepts no other \
+                           nodes; use the genesis of an ordinary network",
             });
         }
         if self.payments.is_some() {
@@ -120,7 +120,7 @@ impl JoinTarget {
     }
 }
 
-/// Like [`create_peer`], but a peer of the same chain that is in `dir` gets the present addresses
+/// Like [`create_peer`], but a node of the same chain that is in `dir` gets the present addresses
 /// and the given options. Returns the path of its configuration.
 pub fn create_or_update_peer(
     dir: &Path,
@@ -151,8 +151,8 @@ pub fn create_or_update_peer(
     save_config(&path, &config).map(|()| path)
 }
 
-/// Writes the configuration, the key and the genesis of a new peer to `dir`, which must not contain
-/// a peer yet.
+/// Writes the configuration, the key and the genesis of a new node to `dir`, which must not contain
+/// a node yet.
 pub fn create_peer(
     dir: &Path,
     target: JoinTarget,
@@ -231,8 +231,8 @@ pub(crate) fn mistake_in(config: &str) -> Option<String> {
     }
 }
 
-/// The number of bootstrap peers, for which those that run come first. One of them must answer, so
-/// the new peer can join while the other two are offline.
+/// The number of bootstrap nodes, for which those that run come first. One of them must answer, so
+/// the new node can join while the other two are offline.
 const BOOTSTRAP_PEERS: usize = 3;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! Networks of real `synod` peers: create them, supervise their processes, submit payments,
+//! Networks of real `synod` nodes: create them, supervise their processes, submit transactions,
 //! attack them, inject faults and measure them.
 //!
 //! The files of a network are in one directory ([`create`]). [`Network`](network::Network) opens
-//! this directory, starts and stops the peers, and provides clients for their HTTP APIs. The other
+//! this directory, starts and stops the nodes, and provides clients for their HTTP APIs. The other
 //! modules build on it. This crate neither prints nor asks questions: it reports progress to
 //! callbacks, and returns results and errors as values.
 

@@ -21,11 +21,11 @@ use crate::settings::{NODES_MAX, Settings, peer_name};
 /// The progress of starting a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartProgress {
-    /// Peers are connecting to each other.
+    /// Nodes are connecting to each other.
     Connecting(Connectivity),
     /// Processes are starting.
     Starting {
-        /// The number of peers whose API answers.
+        /// The number of nodes whose API answers.
         ready: usize,
     },
 }
@@ -39,14 +39,14 @@ pub struct PreparedNetwork {
     pub lock: NetworkLock,
     /// Whether it was created.
     pub created: bool,
-    /// The names of the peers that have new ports, because other programs use their old ones.
+    /// The names of the nodes that have new ports, because other programs use their old ones.
     pub new_ports: Vec<String>,
 }
 
-/// The peers that [`Network::stop_all`] stopped, by their names.
+/// The nodes that [`Network::stop_all`] stopped, by their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoppedPeers {
-    /// All peers that were running.
+    /// All nodes that were running.
     pub stopped: Vec<String>,
     /// Those that did not exit in time and were killed.
     pub killed: Vec<String>,
@@ -59,7 +59,7 @@ pub struct StoppedPeers {
 }
 
 impl StoppedPeers {
-    /// Adds the stopped and killed peers of another machine, in the order of their numbers.
+    /// Adds the stopped and killed nodes of another machine, in the order of their numbers.
     pub(crate) fn add(&mut self, other: Self) {
         for (names, more) in [(&mut self.stopped, other.stopped), (&mut self.killed, other.killed)]
         {
@@ -75,7 +75,7 @@ impl Network {
     /// `choose` receives the settings of the existing network, if there is one, and returns those
     /// to use from now on. An existing network must not be running, and settings that determine its
     /// chain cannot change. They must fit `placement`, to which [`place`](Self::place) then brings
-    /// the peers.
+    /// the nodes.
     pub async fn prepare(
         dir: &Path,
         program: &Path,
@@ -124,7 +124,7 @@ impl Network {
         if running > 0 {
             return Err(LocalnetError::AlreadyRunning { running, total: network.peers().len() });
         }
-        // No peer runs, but a scenario may still be played, and faults may be left.
+        // No node runs, but a scenario may still be played, and faults may be left.
         network.stop_all().await?;
         network.complete_change()?;
         network.complete_return()?;
@@ -174,10 +174,10 @@ impl Network {
         create::create(&with_parents(dir)?, settings)
     }
 
-    /// Starts all peers and waits until they are connected and agree on a tip. `limit` applies to
-    /// starting and to connecting separately. The peers end with this process if `attached`.
+    /// Starts all nodes and waits until they are connected and agree on a tip. `limit` applies to
+    /// starting and to connecting separately. The nodes end with this process if `attached`.
     ///
-    /// After [`LocalnetError::StoresDamaged`], the other peers have started as usual.
+    /// After [`LocalnetError::StoresDamaged`], the other nodes have started as usual.
     pub async fn start_all(
         &mut self,
         attached: bool,
@@ -187,7 +187,7 @@ impl Network {
         self.start_peers(&self.indices(), attached, limit, on_progress).await
     }
 
-    /// Like [`start_all`](Self::start_all), for some peers in this order.
+    /// Like [`start_all`](Self::start_all), for some nodes in this order.
     pub async fn start_peers(
         &mut self,
         indices: &[usize],
@@ -222,7 +222,7 @@ impl Network {
         Err(LocalnetError::StoresDamaged { peers: damaged, running: self.running_count(), timeout })
     }
 
-    /// The mesh of a scenario's gossip grows peer by peer, as it does in the simulator.
+    /// The mesh of a scenario's gossip grows node by node, as it does in the simulator.
     async fn start_in_turn(
         &mut self,
         indices: &[usize],
@@ -235,7 +235,7 @@ impl Network {
             self.start_each(&[index], attached).await?;
             on_progress(StartProgress::Starting { ready: ready.len() });
             match self.wait_ready(&[index], limit, |_| {}).await {
-                // The wait for all peers finds it again.
+                // The wait for all nodes finds it again.
                 Err(LocalnetError::StoresDamaged { .. }) => continue,
                 result => result?,
             }
@@ -261,7 +261,7 @@ impl Network {
         self.note_connected(indices)
     }
 
-    /// Waits until one of these peers has no process, and returns its index.
+    /// Waits until one of these nodes has no process, and returns its index.
     async fn wait_any_stopped(&self, indices: &[usize]) -> usize {
         loop {
             tokio::time::sleep(STOPPED_CHECK_INTERVAL).await;
@@ -271,7 +271,7 @@ impl Network {
         }
     }
 
-    /// Stops all peers that run, and ends their faults. Those that were killed no longer await
+    /// Stops all nodes that run, and ends their faults. Those that were killed no longer await
     /// their restart. Other machines return their peers' files, and end.
     pub async fn stop_all(&mut self) -> Result<StoppedPeers, LocalnetError> {
         self.stop_keeping(Keep::All).await
@@ -287,7 +287,7 @@ impl Network {
         let killed = self.stop(&running, STOP_GRACE).await?;
         for index in own {
             if self.state(index) == PeerState::Stopped {
-                // The peers have stopped, even if their folders are damaged.
+                // The nodes have stopped, even if their folders are damaged.
                 let _ = RunFile::remove(&self.data_path(index));
             }
         }
@@ -303,7 +303,7 @@ impl Network {
         Ok(stopped)
     }
 
-    /// Stops all peers of the network in `dir`, even if its files are damaged or gone: then their
+    /// Stops all nodes of the network in `dir`, even if its files are damaged or gone: then their
     /// processes are found by their command lines.
     pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, LocalnetError> {
         let mut opened = Self::open(dir, program);
@@ -326,8 +326,8 @@ impl Network {
         }
     }
 
-    /// Runs `work` and stops all peers afterwards, even if `work` failed. Returns the first error.
-    /// If the future is dropped, the peers are killed. Other machines return only the logs.
+    /// Runs `work` and stops all nodes afterwards, even if `work` failed. Returns the first error.
+    /// If the future is dropped, the nodes are killed. Other machines return only the logs.
     pub async fn stop_after<T>(
         self,
         work: impl AsyncFnOnce(&mut Self) -> Result<T, LocalnetError>,
@@ -346,7 +346,7 @@ impl Network {
     }
 }
 
-/// A network whose peers are killed when this value is dropped.
+/// A network whose nodes are killed when this value is dropped.
 struct TemporaryNetwork(Network);
 
 impl Drop for TemporaryNetwork {
@@ -357,7 +357,7 @@ impl Drop for TemporaryNetwork {
         }
         let mut killed = self.0.own(&self.0.indices());
         killed.retain(|index| self.0.state(*index).pid().is_some());
-        // A peer that cannot be killed ends soon after this process, to which it is attached.
+        // A node that cannot be killed ends soon after this process, to which it is attached.
         let _ = self.0.signal(&killed, Signal::SIGKILL);
         let deadline = Instant::now() + STOP_GRACE;
         while !killed.is_empty() && Instant::now() < deadline {
@@ -367,9 +367,9 @@ impl Drop for TemporaryNetwork {
     }
 }
 
-/// The time that a command which has stopped all peers gets to release the lock.
+/// The time that a command which has stopped all nodes gets to release the lock.
 const LOCK_GRACE: Duration = Duration::from_secs(3);
-/// The interval at which the peers' processes are checked while the peers connect to each other.
+/// The interval at which the nodes' processes are checked while the nodes connect to each other.
 const STOPPED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Collects the machines of a network on another thread, so that a signal is heard meanwhile.
@@ -379,7 +379,7 @@ async fn collect(dir: &Path, program: &Path, keep: Keep) -> Result<StoppedPeers,
     collecting.await.expect("collecting does not panic")
 }
 
-/// Checks that a command may open enough files: two connections to each of `nodes` peers, and a few
+/// Checks that a command may open enough files: two connections to each of `nodes` nodes, and a few
 /// others.
 fn check_open_files(nodes: usize, allowed: u64) -> Result<(), LocalnetError> {
     let expected = 2 * nodes + 64;

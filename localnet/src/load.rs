@@ -1,10 +1,10 @@
-//! Submits payments to a running network at a steady rate and counts their results.
+//! Submits transactions to a running network at a steady rate and counts their results.
 //!
 //! The load is an open loop: the schedule is fixed in advance, and latencies are measured from the
-//! time at which a payment was due. If a payment was sent but not answered, its result is unknown.
-//! A peer that does not answer gets no more payments for a short time.
+//! time at which a transaction was due. If a transaction was sent but not answered, its result is
+//! unknown. A node that does not answer gets no more transactions for a short time.
 //!
-//! Without a rate, the loop is closed: a client pays whenever it has a coin and its backlog
+//! Without a rate, the loop is closed: a client pays whenever it has a UTXO and its backlog
 //! is short.
 
 mod batches;
@@ -54,27 +54,27 @@ pub use schedule::Schedule;
 /// The parameters of a load.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LoadPlan {
-    /// Payments per second, of all clients together. `None` is as many as the network takes.
+    /// Transactions per second, of all clients together. `None` is as many as the network takes.
     pub rate: Option<f64>,
-    /// The maximum number of payments in one request, from 1 to [`BATCH_MAX`].
+    /// The maximum number of transactions in one request, from 1 to [`BATCH_MAX`].
     pub batch_max: usize,
-    /// The number of coins that the payers should have at the start; see [`coins_for`].
+    /// The number of UTXOs that the payers should have at the start; see [`coins_for`].
     pub coins: usize,
-    /// The time during which payments become due.
+    /// The time during which transactions become due.
     pub duration: Duration,
-    /// The number of clients, which submit payments in parallel. They are fewer if the payers have
-    /// too few coins.
+    /// The number of clients, which submit transactions in parallel. They are fewer if the payers
+    /// have too few UTXOs.
     pub clients: usize,
-    /// The amount of each payment.
+    /// The amount of each transaction.
     pub amount: Amount,
-    /// The fee of each payment.
+    /// The fee of each transaction.
     pub fee: Amount,
-    /// The size to which each payment is padded, within [`transaction_sizes`].
+    /// The size to which each transaction is padded, within [`transaction_sizes`].
     pub transaction_bytes: Option<u32>,
-    /// The maximum time after `duration` for clients to send late payments, and then the maximum
-    /// time to wait until accepted payments are confirmed.
+    /// The maximum time after `duration` for clients to send late transactions, and then the
+    /// maximum time to wait until accepted transactions are confirmed.
     pub settle: Duration,
-    /// Whether a payment counts as confirmed only when it is final, if the engine makes blocks
+    /// Whether a transaction counts as confirmed only when it is final, if the engine makes blocks
     /// final.
     pub waits_for_finality: bool,
     /// Whether the report has a timeline.
@@ -87,43 +87,43 @@ impl LoadPlan {
         self.rate.map(|rate| Schedule::new(rate, self.duration))
     }
 
-    /// The amount that the coins of one payment must have.
+    /// The amount that the UTXOs of one transaction must have.
     fn cost_max(&self) -> Amount {
         let padding = self.transaction_bytes.map_or(Amount::ZERO, padding::cost_max);
         Amount::checked_sum([self.amount, self.fee, padding]).unwrap_or(Amount::MAX)
     }
 
-    /// The number of payments that these clients send, if there is a rate.
+    /// The number of transactions that these clients send, if there is a rate.
     fn scheduled_for(&self, clients: Range<usize>) -> Option<u64> {
         let count = self.schedule()?.count();
         Some(clients.map(|it| count.saturating_sub(it as u64).div_ceil(self.clients as u64)).sum())
     }
 }
 
-/// The sizes in bytes to which a load can pad its payments.
+/// The sizes in bytes to which a load can pad its transactions.
 pub fn transaction_sizes() -> RangeInclusive<u32> {
     padding::sizes(1, 2)
 }
 
-/// The number of coins with which a load keeps its rate if blocks take up to ten seconds. Each
+/// The number of UTXOs with which a load keeps its rate if blocks take up to ten seconds. Each
 /// pays [`DEPTH_MAX`] times before it needs one.
 pub fn coins_for(rate: Option<f64>) -> usize {
     let coins = rate.map_or(COINS_MAX, |rate| (10.0 * rate) as usize / DEPTH_MAX as usize);
     coins.min(COINS_MAX)
 }
 
-/// The payments of more coins could fill a mempool.
+/// The transactions of more UTXOs could fill a mempool.
 const COINS_MAX: usize = 3_500;
 
-/// The number of payments that a load without a rate leaves unconfirmed. Nodes accept payments
-/// faster than they confirm them, and a longer backlog only slows them down.
+/// The number of transactions that a load without a rate leaves unconfirmed. Nodes accept
+/// transactions faster than they confirm them, and a longer backlog only slows them down.
 fn backlog_max(status: &Status) -> usize {
-    // These engines make a block as soon as payments wait. The others take seconds.
+    // These engines make a block as soon as transactions wait. The others take seconds.
     let is_final = engine::all().any(|it| it.name == status.chain.engine && it.is_final());
     if is_final { 4_000 } else { 30_000 }
 }
 
-/// A peer that payments are sent to.
+/// A node that transactions are sent to.
 #[derive(Clone, Debug)]
 pub struct Target {
     /// Its name.
@@ -136,7 +136,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// The peer whose API listens at `address`.
+    /// The node whose API listens at `address`.
     pub fn at(name: &str, address: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -146,7 +146,7 @@ impl Target {
         }
     }
 
-    /// The peer at `index`.
+    /// The node at `index`.
     pub fn of(network: &Network, index: usize) -> Self {
         let site = network.machine_of(index).map(|machine| Site {
             machines: Arc::new(Machines::of(network.dir())),
@@ -158,20 +158,20 @@ impl Target {
         Self { name, client, weight, site }
     }
 
-    /// All full peers of a network, but for those on failed machines. Light peers have no UTXO set
-    /// and only relay payments.
+    /// All full nodes of a network, but for those on failed machines. Light clients have no UTXO
+    /// set and only relay transactions.
     pub fn all(network: &Network) -> Vec<Self> {
         let full = Vec::from_iter(0..network.manifest().settings.full_count());
         network.within_reach(&full).into_iter().map(|index| Self::of(network, index)).collect()
     }
 }
 
-/// A payment that a peer acknowledged: a line of the file that `--out` names.
+/// A transaction that a node acknowledged: a line of the file that `--out` names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Acknowledged {
-    /// The payment.
+    /// The transaction.
     pub id: TxId,
-    /// The peer's name.
+    /// The node's name.
     pub peer: String,
     /// The time of the acknowledgement, in milliseconds since the Unix epoch.
     pub time_unix_ms: u64,
@@ -180,11 +180,11 @@ pub struct Acknowledged {
 /// The progress of a load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadProgress {
-    /// Payments with a final result: accepted, refused, unknown or not sent.
+    /// Transactions with a final result: accepted, refused, unknown or not sent.
     pub done: u64,
-    /// Accepted payments.
+    /// Accepted transactions.
     pub accepted: u64,
-    /// Accepted payments that are confirmed.
+    /// Accepted transactions that are confirmed.
     pub confirmed: u64,
 }
 
@@ -198,17 +198,19 @@ struct LoadContext {
     /// The clients that run in this process.
     clients: Range<usize>,
     targets: Vec<Target>,
-    /// The first this many targets get the payments, as long as one of them answers.
+    /// The first this many targets get the transactions, as long as one of them answers.
     preferred: usize,
-    /// For each target, the payments that wait for its next request.
+    /// For each target, the transactions that wait for its next request.
     queues: Vec<mpsc::UnboundedSender<batches::Queued>>,
     payers: Arc<Payers>,
-    /// For each target, the time until which it gets no payments, in milliseconds after the start.
+    /// For each target, the time until which it gets no transactions, in milliseconds after the
+    /// start.
     down_until_ms: Vec<AtomicU64>,
 }
 
 /// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out`
-/// immediately, as a line of JSON. Other payments do not choose the coins of the load meanwhile.
+/// immediately, as a line of JSON. Other transactions do not choose the UTXOs of the load
+/// meanwhile.
 pub async fn run(
     mut plan: LoadPlan,
     targets: Vec<Target>,
@@ -219,7 +221,7 @@ pub async fn run(
     on_progress: impl FnMut(LoadProgress),
 ) -> Result<LoadReport, LocalnetError> {
     if plan.amount == Amount::ZERO {
-        let message = "`--amount 0`: a payment must be more than 0".to_owned();
+        let message = "`--amount 0`: the amount must be more than 0".to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
     let peer = unless_stopped(witness_of(&targets), stop.clone()).await??;
@@ -249,7 +251,7 @@ pub async fn run(
 }
 
 impl LoadContext {
-    /// The target of the payment with this number. The payments of this process take turns.
+    /// The target of the transaction with this number. The transactions of this process take turns.
     fn target_of(&self, number: u64) -> usize {
         let clients = self.plan.clients as u64;
         let turn = number / clients * self.clients.len() as u64 + number % clients;
@@ -268,7 +270,7 @@ impl LoadContext {
     }
 }
 
-/// Awaits requests, but gives up [`STOP_GRACE`] after `stop` has become true. A paused peer would
+/// Awaits requests, but gives up [`STOP_GRACE`] after `stop` has become true. A paused node would
 /// otherwise delay the end by the timeout of each request.
 async fn unless_stopped<T>(
     requests: impl Future<Output = T>,
@@ -295,20 +297,20 @@ async fn witness_of(targets: &[Target]) -> Result<ReachablePeer, LocalnetError> 
     witness::choose(candidates).await
 }
 
-/// Whether a new payment can spend the coin at every peer.
+/// Whether a new transaction can spend the UTXO at every node.
 pub const fn is_usable(coin: &CoinInfo) -> bool {
     coin.mature && !coin.pending && !coin.spent_by_pending
 }
 
-/// The time limit of a request. A peer that exceeds it counts as unreachable.
+/// The time limit of a request. A node that exceeds it counts as unreachable.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a stopped load still waits for answers.
 const STOP_GRACE: Duration = Duration::from_secs(1);
-/// The delay before the first payment.
+/// The delay before the first transaction.
 const START_DELAY: Duration = Duration::from_millis(100);
 /// The interval of progress reports.
 const TICK: Duration = Duration::from_millis(200);
-/// The time before an unreachable peer is tried again.
+/// The time before an unreachable node is tried again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //!
 //! `synod up` leaves a note in the file until it releases the lock, so that the next command
 //! notices if it was killed. In the foreground, it holds the lock until the network stops, and the
-//! note is its process id. Peers that other commands restart meanwhile can therefore end with that
+//! note is its process id. Nodes that other commands restart meanwhile can therefore end with that
 //! process, too.
 
 use std::fs::{self, File, TryLockError};
@@ -13,7 +13,7 @@ use std::path::Path;
 /// The file that is locked, in the network's directory.
 pub(crate) const LOCK: &str = "lock";
 
-/// The note in the file after a `synod up` was killed, until another one has stopped the peers that
+/// The note in the file after a `synod up` was killed, until another one has stopped the nodes that
 /// it left.
 const ABANDONED: &str = "abandoned";
 
@@ -63,12 +63,12 @@ impl NetworkLock {
         self.is_abandoned
     }
 
-    /// Notes that the peers of an abandoned network have been stopped.
+    /// Notes that the nodes of an abandoned network have been stopped.
     pub(crate) const fn set_stopped(&mut self) {
         self.is_abandoned = false;
     }
 
-    /// Notes that this process starts the network. If it also supervises the network, peers that
+    /// Notes that this process starts the network. If it also supervises the network, nodes that
     /// other commands start end with it.
     pub fn note_start(&mut self, supervises: bool) -> io::Result<()> {
         self.is_abandoned = false;
@@ -89,7 +89,7 @@ impl NetworkLock {
 impl Drop for NetworkLock {
     fn drop(&mut self) {
         if !self.is_abandoned {
-            // If this fails, the next `synod up` stops peers that still run.
+            // If this fails, the next `synod up` stops nodes that still run.
             let _ = self.file.set_len(0);
         }
         // Closing the file is not enough: a process that another thread starts at this moment has a

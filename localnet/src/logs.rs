@@ -1,4 +1,4 @@
-//! Reading the logs of peers.
+//! Reading the logs of nodes.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};

@@ -1,9 +1,9 @@
 //! One network on several machines.
 //!
 //! SSH or Slurm starts a [supervisor] on each machine. It has a folder like the network's own, with
-//! its share of the peers, and runs them with the same [`Network`] as on one machine. A `Network`
-//! whose peers are elsewhere forwards operations on processes and files to the supervisors. It
-//! reaches the peers' APIs directly.
+//! its share of the nodes, and runs them with the same [`Network`] as on one machine. A `Network`
+//! whose nodes are elsewhere forwards operations on processes and files to the supervisors. It
+//! reaches the nodes' APIs directly.
 //!
 //! `docs/decisions/0033-machines.md` has the reasons.
 
@@ -89,18 +89,18 @@ impl Machines {
 }
 
 impl Network {
-    /// Whether supervisors on other machines run the peers.
+    /// Whether supervisors on other machines run the nodes.
     pub fn spans_machines(&self) -> bool {
         self.machine_of(0).is_some()
     }
 
-    /// The machine of a peer, unless this process runs it itself.
+    /// The machine of a node, unless this process runs it itself.
     pub fn machine_of(&self, index: usize) -> Option<&str> {
         let place = self.peers().get(index)?.place.as_ref();
         place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
     }
 
-    /// These peers by their machines. It is empty unless the network spans machines.
+    /// These nodes by their machines. It is empty unless the network spans machines.
     pub(crate) fn by_machine(&self, indices: &[usize]) -> BTreeMap<&str, Vec<usize>> {
         let mut shares: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for &index in indices {
@@ -111,7 +111,7 @@ impl Network {
         shares
     }
 
-    /// Sends a request about its share of these peers to each machine, to all at once.
+    /// Sends a request about its share of these nodes to each machine, to all at once.
     pub(crate) fn ask_each<T: DeserializeOwned + Send>(
         &self,
         indices: &[usize],

@@ -30,14 +30,14 @@ pub struct Manifest {
     pub chain_id: String,
     /// The current settings, some of which may have changed since the network was created.
     pub settings: Settings,
-    /// What a scenario says about the peers, if the network was made from one.
+    /// What a scenario says about the nodes, if the network was made from one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layout: Option<Layout>,
     /// Its peers.
     pub peers: Vec<PeerEntry>,
 }
 
-/// A peer of a network.
+/// A node of a network.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PeerEntry {
@@ -47,7 +47,7 @@ pub struct PeerEntry {
     pub peer_id: String,
     /// The address that receives its block rewards.
     pub miner: Address,
-    /// The port that it listens on for peers: TCP, UDP for QUIC, or both.
+    /// The port that it listens on for its peers: TCP, UDP for QUIC, or both.
     pub port: u16,
     /// The port of its HTTP API.
     pub api_port: u16,
@@ -56,14 +56,14 @@ pub struct PeerEntry {
     pub place: Option<Place>,
 }
 
-/// The machine of a peer.
+/// The machine of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Place {
     /// The machine's name.
     pub machine: String,
-    /// The address at which the peer listens.
+    /// The address at which the node listens.
     pub ip: IpAddr,
     /// The region whose latencies the machine's links get.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -76,7 +76,7 @@ impl PeerEntry {
         self.place.as_ref().map_or(LOOPBACK, |place| place.ip)
     }
 
-    /// The addresses that other peers connect to, with the peer's id.
+    /// The addresses that other nodes connect to, with the peer id.
     pub fn addresses(&self, transport: Transport) -> Vec<Multiaddr> {
         let with_id = |address| {
             format!("{address}/p2p/{}", self.peer_id).parse().expect("the manifest has valid ids")
@@ -84,7 +84,7 @@ impl PeerEntry {
         listen_addresses(transport, self.ip(), self.port).into_iter().map(with_id).collect()
     }
 
-    /// The address of the peer's HTTP API.
+    /// The address of the node's HTTP API.
     pub fn api_address(&self) -> String {
         SocketAddr::new(self.ip(), self.api_port).to_string()
     }
@@ -120,19 +120,19 @@ impl Manifest {
         let manifest: Self =
             toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
         if manifest.layout.as_ref().is_some_and(|layout| !layout.fits(manifest.peers.len())) {
-            let reason = "`layout` does not fit the peers".to_owned();
+            let reason = "`layout` does not fit the nodes".to_owned();
             return Err(LocalnetError::Toml { path: path.to_owned(), reason });
         }
         Ok(Some(manifest))
     }
 
-    /// The links between the regions of the peers' machines, or between those of the settings.
+    /// The links between the regions of the nodes' machines, or between those of the settings.
     pub(crate) fn links(&self) -> Option<Links> {
         let of_machines = self.peers.iter().map(|entry| entry.place.as_ref()?.region.clone());
         links_between(of_machines.collect::<Option<_>>().unwrap_or(self.settings.regions.clone()))
     }
 
-    /// All ports of the peers, whether they run or not.
+    /// All ports of the nodes, whether they run or not.
     pub(crate) fn ports(&self) -> impl Iterator<Item = u16> {
         self.peers.iter().flat_map(|entry| [entry.port, entry.api_port])
     }
@@ -141,7 +141,7 @@ impl Manifest {
     pub(crate) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
         let text = toml::to_string(self).expect("a manifest can be written as TOML");
         let header =
-            "# Written by `synod up`, which takes the ports from here when it starts the peers.\n";
+            "# Written by `synod up`, which takes the ports from here when it starts the nodes.\n";
         crate::files::write(path, format!("{header}{text}").as_bytes())
     }
 }

@@ -1,7 +1,7 @@
 //! Runs a scenario with real processes and measures it like the simulator.
 //!
 //! Messages are counted by the same [`Host`](synod_machine::Host) counters as in the simulator, and
-//! payments are committed by the same rule. The start of the network is not measured.
+//! transactions are committed by the same rule. The start of the network is not measured.
 
 mod costs;
 mod experiment;
@@ -30,14 +30,14 @@ use crate::machines::{Deadline, Placement};
 use crate::network::Network;
 use crate::scenario::{RealScenario, first_peers};
 
-/// Where real peers run.
+/// Where real nodes run.
 #[derive(Clone, Debug)]
 pub struct Options<'a> {
-    /// The `synod` program that runs the peers.
+    /// The `synod` program that runs the nodes.
     pub program: PathBuf,
     /// A new directory for keys, stores and logs. It is not deleted after the run.
     pub dir: PathBuf,
-    /// The machines of the peers.
+    /// The machines of the nodes.
     pub placement: Placement,
     /// Ends the wait for other machines.
     pub stop: &'a AtomicBool,
@@ -67,12 +67,12 @@ impl Options<'_> {
     }
 }
 
-/// The file with the peers and the clock of each machine, which is kept with the logs.
+/// The file with the nodes and the clock of each machine, which is kept with the logs.
 const MACHINES: &str = "machines.json";
 /// The maximum time to log in to the machines and to copy the program.
 const MACHINES_LIMIT: Duration = Duration::from_secs(300);
 
-/// The maximum time for peers to start and connect. One takes a second on an idle machine.
+/// The maximum time for nodes to start and connect. One takes a second on an idle machine.
 const START_LIMIT: Duration = Duration::from_secs(60);
 
 /// Creates and starts the network of a scenario, runs `work` on it, and stops it.

@@ -2,7 +2,7 @@
 //! payment.
 //!
 //! [`DeliveryBook`] has the merchant's state and decisions, without I/O. [`Merchant`] polls one
-//! peer and updates the book.
+//! node and updates the book.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -15,23 +15,23 @@ pub use synod_scenario::attack::merchant::{DeliveryBook, MerchantEvent, Merchant
 
 use crate::error::LocalnetError;
 
-/// The maximum number of coins and of conflicts to request.
+/// The maximum number of UTXOs and of conflicts to request.
 const LIST_MAX: u32 = 10_000;
 
-/// How long a peer that was away may lack a payment before it counts as lost. After a restart, a
-/// peer hears of the unconfirmed payments of others from its neighbours.
+/// How long a node that was away may lack a payment before it counts as lost. After a restart, a
+/// node hears of the unconfirmed payments of others from its neighbours.
 const RETURN_GRACE: Duration = Duration::from_secs(30);
 
-/// A merchant that uses one peer.
+/// A merchant that uses one node.
 #[derive(Debug)]
 pub struct Merchant {
     client: Client,
-    /// The peer's name.
+    /// The node's name.
     peer: String,
     address: Address,
     /// Payments from before the merchant opened, which are ignored.
     ignored: BTreeSet<TxId>,
-    /// When the peer last failed to answer.
+    /// When the node last failed to answer.
     away_at: Option<Instant>,
     /// Its payments and deliveries.
     pub book: DeliveryBook,
@@ -57,7 +57,7 @@ impl Merchant {
         Ok(merchant)
     }
 
-    /// Uses another peer from now on. It gets the time to hear of unconfirmed payments.
+    /// Uses another node from now on. It gets the time to hear of unconfirmed payments.
     pub fn change_peer(&mut self, client: Client, peer: &str) {
         self.client = client;
         peer.clone_into(&mut self.peer);
@@ -76,8 +76,8 @@ impl Merchant {
         Ok(paid)
     }
 
-    /// Polls the peer once and returns the new events. After an error the merchant can go on
-    /// polling: it misses no payment while the peer is away ([`is_peer_away`]).
+    /// Polls the node once and returns the new events. After an error the merchant can go on
+    /// polling: it misses no payment while the node is away ([`is_peer_away`]).
     pub async fn poll(&mut self) -> Result<Vec<MerchantEvent>, LocalnetError> {
         let mut events = Vec::new();
         let result = self.observe_payments(&mut events).await;
@@ -111,7 +111,7 @@ impl Merchant {
                     continue;
                 }
                 Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => None,
-                // The peer is loading its chain or reorganising; try again with the next poll.
+                // The node is loading its chain or reorganising; try again with the next poll.
                 Err(ClientError::Api(error)) if error.is(ErrorCode::Unsettled) => continue,
                 Err(error) => return Err(LocalnetError::api(&self.peer, error)),
             };
@@ -133,7 +133,7 @@ impl Merchant {
         Ok(())
     }
 
-    /// The height of the peer's chain.
+    /// The height of the node's chain.
     pub async fn height(&self) -> Result<Height, LocalnetError> {
         let status =
             self.client.status().await.map_err(|error| LocalnetError::api(&self.peer, error))?;
@@ -141,12 +141,12 @@ impl Merchant {
     }
 }
 
-/// Whether an error means that the peer is away, for example because it restarts. It may answer
+/// Whether an error means that the node is away, for example because it restarts. It may answer
 /// again later.
 pub fn is_peer_away(error: &LocalnetError) -> bool {
     let LocalnetError::Api { source, .. } = error else { return false };
     match source {
-        // The peer is stopping, or still reads its chain.
+        // The node is stopping, or still reads its chain.
         ClientError::Api(error) => error.status == 503,
         ClientError::Protocol { .. } => false,
         ClientError::Unanswered { .. } | ClientError::Unreachable { .. } => true,

@@ -1,8 +1,8 @@
-//! Manages the processes of a network's peers: starts, finds, stops and kills them.
+//! Manages the processes of a network's nodes: starts, finds, stops and kills them.
 //!
-//! Separate `synod` commands share only the network's directory. They find a peer's process by the
-//! run file, which the peer writes when it is ready, or by the file with its process id, which
-//! [`Network::start`] writes. For a peer on [another machine](crate::machines), its supervisor does
+//! Separate `synod` commands share only the network's directory. They find a node's process by the
+//! run file, which the node writes when it is ready, or by the file with its process id, which
+//! [`Network::start`] writes. For a node on [another machine](crate::machines), its supervisor does
 //! the same there.
 
 mod inspect;
@@ -37,7 +37,7 @@ use crate::settings::Settings;
 
 pub use self::inspect::FollowedLog;
 
-/// The state of a peer's process.
+/// The state of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerState {
     /// Stopped by SIGSTOP.
@@ -88,18 +88,18 @@ pub struct Network {
     dir: PathBuf,
     manifest: Manifest,
     program: PathBuf,
-    /// The child processes by peer index. They must be waited for when they end.
+    /// The child processes by node index. They must be waited for when they end.
     children: BTreeMap<usize, Child>,
-    /// The sizes of the peers' logs when this process started the peers, by peer index.
+    /// The sizes of the nodes' logs when this process started the nodes, by node index.
     log_starts: BTreeMap<usize, u64>,
-    /// Whether this process has started peers that end with it. Those that actions start do so,
+    /// Whether this process has started nodes that end with it. Those that actions start do so,
     /// too.
     pub(crate) is_attached: bool,
     /// The supervisors of its peers, if it spans machines.
     pub(crate) machines: Machines,
-    /// In a supervisor: the machine whose peers it runs.
+    /// In a supervisor: the machine whose nodes it runs.
     pub(crate) share_of: Option<String>,
-    /// The token of the peers' APIs, if they listen beyond loopback.
+    /// The token of the nodes' APIs, if they listen beyond loopback.
     token: Option<String>,
 }
 
@@ -124,7 +124,7 @@ impl Network {
         Ok(Self {
             machines: Machines::of(&canonical),
             share_of: None,
-            // Without it, the peers say that it is missing.
+            // Without it, the nodes say that it is missing.
             token: crate::files::read(&canonical.join(TOKEN_FILE)).ok(),
             dir: canonical,
             manifest,
@@ -173,15 +173,15 @@ impl Network {
         &self.manifest.peers
     }
 
-    /// The indices of all peers in [`Network::peers`].
+    /// The indices of all nodes in [`Network::peers`].
     pub fn indices(&self) -> Vec<usize> {
         (0..self.peers().len()).collect()
     }
 
-    /// Those of these peers whose processes and files this process manages itself.
+    /// Those of these nodes whose processes and files this process manages itself.
     pub(crate) fn own(&self, indices: &[usize]) -> Vec<usize> {
         let is_own = |&index: &usize| match self.peers().get(index).map(|entry| &entry.place) {
-            // A peer whose key the machine has lost would make a new one.
+            // A node whose key the machine has lost would make a new one.
             Some(Some(place)) => {
                 Some(&place.machine) == self.share_of.as_ref()
                     && self.data_path(index).join(IDENTITY_FILE).exists()
@@ -197,7 +197,7 @@ impl Network {
         self.peers().iter().map(|entry| entry.name.as_str()).collect()
     }
 
-    /// The index of the peer called `name`.
+    /// The index of the node called `name`.
     pub fn find(&self, name: &str) -> Result<usize, LocalnetError> {
         let index = self.peers().iter().position(|entry| entry.name == name);
         index.ok_or_else(|| LocalnetError::UnknownPeer {
@@ -206,7 +206,7 @@ impl Network {
         })
     }
 
-    /// A client of a peer's API, whether the peer runs or not.
+    /// A client of a node's API, whether the node runs or not.
     pub fn client(&self, index: usize) -> Client {
         self.authorize(Client::new(&self.peers()[index].api_address()))
     }
@@ -216,17 +216,17 @@ impl Network {
         self.authorize(Client::with_timeout(&self.peers()[index].api_address(), timeout))
     }
 
-    /// A peer's configuration file.
+    /// A node's configuration file.
     pub fn config_path(&self, index: usize) -> PathBuf {
         self.peer_dir(index).join(CONFIG)
     }
 
-    /// A peer's log.
+    /// A node's log.
     pub fn log_path(&self, index: usize) -> PathBuf {
         self.peer_dir(index).join(LOG)
     }
 
-    /// A peer's data folder.
+    /// A node's data folder.
     pub fn data_path(&self, index: usize) -> PathBuf {
         self.peer_dir(index).join(DATA)
     }
@@ -242,7 +242,7 @@ impl Network {
             .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })
     }
 
-    /// The state of a peer's process.
+    /// The state of a node's process.
     pub fn state(&self, index: usize) -> PeerState {
         if let Some(machine) = self.machine_of(index) {
             return self.state_on(machine, index);
@@ -269,13 +269,13 @@ impl Network {
         PeerState::Stopped
     }
 
-    /// The number of peers with a process.
+    /// The number of nodes with a process.
     pub fn running_count(&self) -> usize {
         (0..self.peers().len()).filter(|index| self.state(*index) != PeerState::Stopped).count()
     }
 
-    /// Whether the network is not over, even if no peer runs. A scenario's actions may start peers
-    /// again. In a network to play with, `fault restart` and `snapshot revert` bring back those
+    /// Whether the network is not over, even if no node runs. A scenario's actions may start nodes
+    /// again. In a devnet, `fault restart` and `snapshot revert` bring back those
     /// that were killed.
     pub fn awaits_restart(&self) -> bool {
         let was_killed = |index| {
@@ -297,7 +297,7 @@ impl Network {
         })
     }
 
-    /// Checks the genesis and the peers' configurations, so that errors are reported before any
+    /// Checks the genesis and the nodes' configurations, so that errors are reported before any
     /// process starts.
     pub fn check_files(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let chain_id = load_genesis(&self.genesis_path())?.chain_id().to_string();
@@ -312,13 +312,13 @@ impl Network {
         for &index in indices {
             let path = self.config_path(index);
             let data = Config::load(&path)?.data;
-            // With another folder, the peer would get a new key, and no command would find it.
+            // With another folder, the node would get a new key, and no command would find it.
             let usual = self.data_path(index);
             let is_alias =
                 || data.canonicalize().is_ok_and(|it| usual.canonicalize().ok() == Some(it));
             if data != usual && !is_alias() {
                 let reason = format!(
-                    "`data` must be \"{DATA}\" in a peer of a network; to keep its files \
+                    "`data` must be \"{DATA}\" in a node of a network; to keep its files \
                      elsewhere, move that folder and leave a symbolic link"
                 );
                 return Err(LocalnetError::Toml { path, reason });
@@ -327,14 +327,14 @@ impl Network {
         Ok(())
     }
 
-    /// Starts a peer's process. It ends with this process if `attached`, and otherwise with the
+    /// Starts a node's process. It ends with this process if `attached`, and otherwise with the
     /// `synod up` in the foreground that supervises the network, if there is one.
     pub fn start(&mut self, index: usize, attached: bool) -> Result<(), LocalnetError> {
         if let Some(machine) = self.machine_of(index) {
             return self.machines.ask(machine, &Request::Start(vec![index]));
         }
         let folder = self.peer_dir(index);
-        // Two commands that start the same peer at once would not see each other's process.
+        // Two commands that start the same node at once would not see each other's process.
         let locked_folder = File::open(&folder).and_then(|file| file.lock().map(|()| file));
         let _locked_folder = locked_folder.map_err(|error| LocalnetError::io(&folder, error))?;
         self.complete_return()?;
@@ -342,7 +342,7 @@ impl Network {
             return Err(LocalnetError::Running { peer: self.peers()[index].name.clone() });
         }
         let data = self.data_path(index);
-        // Remove the run file of a killed process, because a run file means that the peer is ready.
+        // Remove the run file of a killed process, because a run file means that the node is ready.
         RunFile::remove(&data).map_err(|error| LocalnetError::io(&data, error))?;
         let config = self.config_path(index);
         let log = self.log_path(index);
@@ -357,7 +357,7 @@ impl Network {
         crate::files::write(&self.pid_path(index), format!("{pid}\n").as_bytes())
     }
 
-    /// Like [`start`](Self::start) for several peers. Machines start theirs at the same time.
+    /// Like [`start`](Self::start) for several nodes. Machines start theirs at the same time.
     pub(crate) async fn start_each(
         &mut self,
         indices: &[usize],
@@ -372,19 +372,19 @@ impl Network {
         Ok(())
     }
 
-    /// Collects the exit status of peers that have ended, so that no zombie processes remain.
+    /// Collects the exit status of nodes that have ended, so that no zombie processes remain.
     pub fn reap(&mut self) {
         self.children.retain(|_, child| !matches!(child.try_wait(), Ok(Some(_))));
     }
 
-    /// Reaps ended child processes. Returns whether the peer with index `index` has ended.
+    /// Reaps ended child processes. Returns whether the node with index `index` has ended.
     pub fn has_ended(&mut self, index: usize) -> bool {
         self.reap();
         !self.children.contains_key(&index) && self.state(index) == PeerState::Stopped
     }
 
-    /// Waits until the peers are ready. `on_ready` is called at each check with the number of ready
-    /// peers.
+    /// Waits until the nodes are ready. `on_ready` is called at each check with the number of ready
+    /// nodes.
     pub async fn wait_ready(
         &mut self,
         indices: &[usize],
@@ -410,7 +410,7 @@ impl Network {
         }
     }
 
-    /// Sends a signal to those of these peers that have a process, even if it fails for one.
+    /// Sends a signal to those of these nodes that have a process, even if it fails for one.
     pub fn signal(&self, indices: &[usize], signal: Signal) -> Result<(), LocalnetError> {
         let request = |peers| Request::Signal(peers, signal as i32);
         let mut result = self.ask_each::<()>(&self.within_reach(indices), request).map(drop);
@@ -423,7 +423,7 @@ impl Network {
         result
     }
 
-    /// Stops peers with SIGTERM. Those that still run after `grace` are killed with SIGKILL;
+    /// Stops nodes with SIGTERM. Those that still run after `grace` are killed with SIGKILL;
     /// returns their indices.
     pub async fn stop(
         &mut self,
@@ -437,7 +437,7 @@ impl Network {
         self.kill_all(&killed).await.map(|()| killed)
     }
 
-    /// Kills a peer with SIGKILL and waits until it is gone.
+    /// Kills a node with SIGKILL and waits until it is gone.
     pub async fn kill(&mut self, index: usize) -> Result<(), LocalnetError> {
         if self.state(index) == PeerState::Stopped {
             return Err(LocalnetError::NotRunning { peer: self.peers()[index].name.clone() });
@@ -445,7 +445,7 @@ impl Network {
         self.kill_all(&[index]).await
     }
 
-    /// Kills those of these peers that run, all at once, and waits until they are gone.
+    /// Kills those of these nodes that run, all at once, and waits until they are gone.
     pub(crate) async fn kill_all(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
         self.signal(indices, Signal::SIGKILL)?;
         match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
@@ -457,7 +457,7 @@ impl Network {
         }
     }
 
-    /// Restarts peers and waits until they are ready. Peers that are not running are started too.
+    /// Restarts nodes and waits until they are ready. Nodes that are not running are started too.
     pub async fn restart(
         &mut self,
         indices: &[usize],
@@ -485,7 +485,7 @@ impl Network {
     }
 
     /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices
-    /// of the peers that still run.
+    /// of the nodes that still run.
     async fn wait_ended(&mut self, indices: &[usize], limit: Duration) -> Vec<usize> {
         let deadline = Instant::now() + limit;
         let mut remaining = indices.to_vec();
@@ -514,7 +514,7 @@ impl Network {
     }
 }
 
-/// The time that peers get to close their stores and exit. On an idle machine they need
+/// The time that nodes get to close their stores and exit. On an idle machine they need
 /// milliseconds.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
 /// The maximum time for a killed process to disappear.

@@ -34,7 +34,7 @@ pub fn search_message_kinds(mode: FindMode) -> Vec<&'static str> {
     [own, &["content_ask", "content_have"]].concat()
 }
 
-/// Waits until all peers have joined their overlays and all records are published.
+/// Waits until all nodes have joined their overlays and all records are published.
 pub async fn wait_published(clients: &[Client]) -> Result<(), LocalnetError> {
     let successor_count = SUCCESSORS.min(clients.len().saturating_sub(1));
     let is_ready = |overlays: &OverlaysInfo| {
@@ -63,15 +63,15 @@ pub async fn wait_published(clients: &[Client]) -> Result<(), LocalnetError> {
     }
 }
 
-/// The length of a peer's successor list in Chord if there are enough peers: `successors` in
+/// The length of a node's successor list in Chord if there are enough nodes: `successors` in
 /// `synod_dht::chord::Params::new`.
 const SUCCESSORS: usize = 8;
 /// The time limit for the overlays to be ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The interval between requests to the peers.
+/// The interval between requests to the nodes.
 const POLL: Duration = Duration::from_millis(100);
 
-/// An edge of an overlay's graph: an entry of a peer's routing table.
+/// An edge of an overlay's graph: an entry of a node's routing table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct OverlayEdge {
     /// The overlay.
@@ -79,13 +79,13 @@ pub struct OverlayEdge {
     /// What the entry is: `predecessor`, `successor`, `finger`, `bucket`, `neighbour`, `superpeer`
     /// or `leaf`.
     pub role: &'static str,
-    /// The name of the peer whose table has the entry.
+    /// The name of the node whose table has the entry.
     pub from: String,
-    /// The name of the peer that the entry refers to.
+    /// The name of the node that the entry refers to.
     pub to: String,
 }
 
-/// An entry of a peer's routing table.
+/// An entry of a node's routing table.
 #[derive(Clone, Copy, Debug)]
 pub struct TableEntry<'a> {
     /// The overlay that has the table.
@@ -96,7 +96,7 @@ pub struct TableEntry<'a> {
     pub node: &'a NodeRef,
 }
 
-/// All entries of a peer's routing tables.
+/// All entries of a node's routing tables.
 pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
     let mut entries = Vec::new();
     let mut add = |overlay, role, nodes: &'a [NodeRef]| {
@@ -124,9 +124,9 @@ pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
     entries
 }
 
-/// The edges of the graph that the peers' routing tables form, sorted. With `mode`, only that
-/// overlay's edges are returned. `peers` has each peer's overlays by its name; `names` has the
-/// peers' names by peer id.
+/// The edges of the graph that the nodes' routing tables form, sorted. With `mode`, only that
+/// overlay's edges are returned. `peers` has each node's overlays by its name; `names` has the
+/// nodes' names by peer id.
 pub fn edges(
     peers: &BTreeMap<String, OverlaysInfo>,
     names: &BTreeMap<String, String>,

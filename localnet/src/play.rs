@@ -1,7 +1,7 @@
-//! Blocks on demand, money, the chain's time, and reorganisations, on a network to play with.
+//! Blocks on demand, money, the chain's time, and reorganisations, on a devnet.
 //!
 //! Commands hold [`Network::lock_play`], so that they act one after the other, and act on a
-//! [`Side`]: the peers that can be reached, once these are in step.
+//! [`Side`]: the nodes that can be reached, once these are in step.
 
 mod reorg;
 mod side;
@@ -24,7 +24,7 @@ use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
 use crate::wallets::Wallets;
 
-/// Makes blocks with the payments that wait at any peer of the side. Its other peers get them
+/// Makes blocks with the transactions that wait at any node of the side. Its other nodes get them
 /// later; see [`wait_followed`].
 pub async fn mine(
     network: &Network,
@@ -32,7 +32,7 @@ pub async fn mine(
     request: &MineRequest,
 ) -> Result<Vec<MinedBlock>, LocalnetError> {
     side.check_quorum(network)?;
-    // Without validators one peer makes the blocks. With them, each lets its own payments go.
+    // Without validators one node makes the blocks. With them, each lets its own transactions go.
     let has_validators = network.manifest().settings.validator_count() > 0;
     let mut blocks = Vec::new();
     let mut refusal = None;
@@ -97,8 +97,8 @@ pub fn format_time(time: ChainTime) -> String {
     humantime::format_rfc3339_seconds(time).to_string()
 }
 
-/// Pays `amount` from the first test wallet that has it, and confirms the payment. An error after
-/// the payment was sent names it.
+/// Pays `amount` from the first test wallet that has it, and confirms the transaction. An error
+/// after the transaction was sent names it.
 pub async fn fund(
     network: &Network,
     side: &Side,
@@ -125,7 +125,7 @@ async fn pay_from_any(
     let reservations = Reservations::of(network.dir());
     let peer = side.first();
     if network.manifest().settings.validator_count() == 0 {
-        side.gather(peer).await?; // Payments at other peers may spend the wallets' coins.
+        side.gather(peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
     }
     let mut refusal = None;
     for payer in &network.manifest().settings.wallets {
@@ -146,14 +146,14 @@ async fn pay_from_any(
     }))
 }
 
-/// Waits until all peers have the payment in a block. Makes blocks, unless the peers do.
+/// Waits until all nodes have the transaction in a block. Makes blocks, unless the nodes do.
 async fn confirm(
     network: &Network,
     side: &Side,
     id: TxId,
 ) -> Result<TransactionInfo, LocalnetError> {
     let is_confirmed = async |peer: &ReachablePeer| match peer.client.transaction(id).await {
-        // Another peer may have seen a conflicting payment first, which then loses.
+        // Another node may have seen a conflicting transaction first, which then loses.
         Ok(info) if info.status == TransactionStatus::Conflicted => {
             if peer.name == side.first().name {
                 Err(LocalnetError::Conflicted { id })
@@ -162,14 +162,14 @@ async fn confirm(
             }
         }
         Ok(info) => Ok(info.confirmations > 0),
-        // The peer has not heard of the payment yet, or is reorganising.
+        // The node has not heard of the transaction yet, or is reorganising.
         Err(ClientError::Api(_)) => Ok(false),
         Err(error) => Err(peer.error(error)),
     };
     let first = side.first();
     if network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
     {
-        // Many other payments may come first.
+        // Many other transactions may come first.
         for _ in 0..BLOCKS_MAX {
             if is_confirmed(first).await? {
                 break;
@@ -178,14 +178,14 @@ async fn confirm(
             wait_followed(side, &blocks).await?;
         }
     }
-    side.wait_all("the payment in a block", is_confirmed).await?;
+    side.wait_all("the transaction in a block", is_confirmed).await?;
     first.client.transaction(id).await.map_err(|error| first.error(error))
 }
 
-/// The number of blocks that are made for a payment at most.
+/// The number of blocks that are made for a transaction at most.
 const BLOCKS_MAX: usize = 100;
 
-/// Waits until the main chain of all peers has these new blocks, of which the last is the highest.
+/// Waits until the main chain of all nodes has these new blocks, of which the last is the highest.
 pub async fn wait_followed(side: &Side, blocks: &[MinedBlock]) -> Result<(), LocalnetError> {
     let Some(block) = blocks.last() else { return Ok(()) };
     let what = format!("block {}, which was made,", block.height);

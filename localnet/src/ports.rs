@@ -1,9 +1,9 @@
-//! Free ports for a network's peers.
+//! Free ports for a network's nodes.
 //!
 //! They are below the range of ephemeral ports. Otherwise an outgoing connection of any program
-//! could take a stopped peer's port, and the peer could not restart.
+//! could take a stopped node's port, and the node could not restart.
 //!
-//! A port stays free from its choice until the peer has started. So that networks that are created
+//! A port stays free from its choice until the node has started. So that networks that are created
 //! at the same time do not choose the same, all processes of a user take ports in turn from one
 //! counter.
 //!

@@ -1,7 +1,7 @@
-//! Starts, finds and signals peers' processes.
+//! Starts, finds and signals nodes' processes.
 //!
 //! The operating system reuses process ids. Before each signal, the process's command line is
-//! therefore checked for the path of the peer's configuration file.
+//! therefore checked for the path of the node's configuration file.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -53,7 +53,7 @@ pub fn spawn(
         .stdin(Stdio::null())
         .stdout(output.try_clone()?)
         .stderr(output)
-        // Ctrl-C in a terminal must reach only this process, which stops the peers in order.
+        // Ctrl-C in a terminal must reach only this process, which stops the nodes in order.
         .process_group(0)
         .spawn()?;
     // Wait until the new process has its command line, by which it is recognised. That takes
@@ -76,7 +76,7 @@ pub fn spawn(
 /// The maximum time for a new process to appear in the list of processes.
 const VISIBLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Checks that this system lists processes with their command lines, by which peers are recognised.
+/// Checks that this system lists processes with their command lines, by which nodes are recognised.
 /// Linux does if `/proc` is mounted; macOS always does.
 pub fn check_visible() -> Result<(), LocalnetError> {
     let kind = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always);
@@ -96,7 +96,7 @@ pub fn end_with(pid: u32) -> io::Result<()> {
     thread::Builder::new().name("synod-attached".into()).spawn(watch).map(|_| ())
 }
 
-/// The interval at which a peer checks that its supervisor is alive.
+/// The interval at which a node checks that its supervisor is alive.
 const SUPERVISOR_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Raises the number of files that this process and its children may open as far as is allowed, and
@@ -112,7 +112,7 @@ pub fn raise_open_files() -> u64 {
 /// (`OPEN_MAX`).
 const OPEN_FILES: u64 = 10_240;
 
-/// The state of process `pid`, if it is the peer started with `config`.
+/// The state of process `pid`, if it is the node started with `config`.
 pub fn activity(pid: u32, config: &Path) -> Option<Activity> {
     inspect(pid, ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always), |process| {
         if !process.cmd().iter().any(|argument| is_config(argument, config)) {
@@ -126,7 +126,7 @@ pub fn activity(pid: u32, config: &Path) -> Option<Activity> {
     })?
 }
 
-/// Whether a peer's argument is the path `config`, or was its path until the network's directory
+/// Whether a node's argument is the path `config`, or was its path until the network's directory
 /// was renamed.
 fn is_config(argument: &OsStr, config: &Path) -> bool {
     let named = Path::new(argument);
@@ -139,7 +139,7 @@ const fn is_dead(status: ProcessStatus) -> bool {
     matches!(status, ProcessStatus::Dead | ProcessStatus::Zombie)
 }
 
-/// A peer's process.
+/// A node's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerProcess {
     /// Its process id.
@@ -149,7 +149,7 @@ pub struct PeerProcess {
 }
 
 impl PeerProcess {
-    /// The peer's name: that of its folder.
+    /// The node's name: that of its folder.
     pub fn name(&self) -> String {
         let folder = self.config.parent().and_then(Path::file_name);
         folder.unwrap_or_default().to_string_lossy().into_owned()
@@ -259,7 +259,7 @@ fn memory_peak_bytes(pid: u32) -> Option<u64> {
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1_024)
 }
 
-/// Sends `signal` to the peer that was started with `config`, if `pid` is still that peer. Returns
+/// Sends `signal` to the node that was started with `config`, if `pid` is still that node. Returns
 /// false if it is not.
 pub fn send(pid: u32, config: &Path, signal: Signal) -> io::Result<bool> {
     if activity(pid, config).is_none() {

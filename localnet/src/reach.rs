@@ -1,4 +1,4 @@
-//! Peers of a network whose HTTP API answers.
+//! Nodes of a network whose HTTP API answers.
 
 use std::sync::Arc;
 
@@ -12,45 +12,45 @@ use crate::error::LocalnetError;
 use crate::network::{Network, PeerState};
 use crate::witness::Choice;
 
-/// A peer whose API answered.
+/// A node whose API answered.
 #[derive(Clone, Debug)]
 pub struct ReachablePeer {
-    /// The peer's name, or the API address by which it was reached.
+    /// The node's name, or the API address by which it was reached.
     pub name: String,
-    /// A client of the peer's API.
+    /// A client of the node's API.
     pub client: Client,
-    /// The status that the peer reported when it was reached.
+    /// The status that the node reported when it was reached.
     pub status: Status,
     /// Present if it is a [witness](crate::witness).
     pub(crate) choice: Option<Arc<Choice>>,
 }
 
-/// A peer whose API did not answer.
+/// A node whose API did not answer.
 #[derive(Clone, Debug, Serialize)]
 pub struct UnreachablePeer {
-    /// The peer's name.
+    /// The node's name.
     pub peer: String,
-    /// Why the peer did not answer.
+    /// Why the node did not answer.
     pub error: String,
 }
 
 impl ReachablePeer {
-    /// Reaches the peer whose API listens at `address`, such as `127.0.0.1:8001`.
+    /// Reaches the node whose API listens at `address`, such as `127.0.0.1:8001`.
     pub async fn at(address: &str) -> Result<Self, LocalnetError> {
         Self::reach(address.to_owned(), Client::new(address)).await
     }
 
-    /// Adds the peer's name to an error of its API.
+    /// Adds the node's name to an error of its API.
     pub fn error(&self, source: ClientError) -> LocalnetError {
         LocalnetError::api(&self.name, source)
     }
 
-    /// The peer's present status.
+    /// The node's present status.
     pub(crate) async fn status_now(&self) -> Result<Status, LocalnetError> {
         self.client.status().await.map_err(|error| self.error(error))
     }
 
-    /// Whether a block is on the peer's main chain.
+    /// Whether a block is on the node's main chain.
     pub(crate) async fn has_followed(&self, id: BlockId) -> Result<bool, LocalnetError> {
         match self.client.block(BlockRef::Id(id)).await {
             Ok(block) => Ok(block.active),
@@ -68,14 +68,14 @@ impl ReachablePeer {
 }
 
 impl Network {
-    /// Reaches the peer at `index`.
+    /// Reaches the node at `index`.
     pub async fn reach(&self, index: usize) -> Result<ReachablePeer, LocalnetError> {
         self.check_machine(index)?;
         self.check_not_paused(index)?;
         ReachablePeer::reach(self.peers()[index].name.clone(), self.client(index)).await
     }
 
-    /// Reaches all peers concurrently. It is an error if none of them answers.
+    /// Reaches all nodes concurrently. It is an error if none of them answers.
     pub async fn reach_all(
         &self,
     ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
@@ -96,8 +96,8 @@ impl Network {
         })
     }
 
-    /// Returns an error if the peer is paused. The operating system still accepts connections for a
-    /// paused peer, so a request would wait until it times out.
+    /// Returns an error if the node is paused. The operating system still accepts connections for a
+    /// paused node, so a request would wait until it times out.
     pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
         match self.state(index) {
             PeerState::Paused { .. } => {
@@ -108,5 +108,5 @@ impl Network {
     }
 }
 
-/// The error if the network has no peers.
-pub(crate) const NO_PEERS: &str = "the network has no peers";
+/// The error if the network has no nodes.
+pub(crate) const NO_PEERS: &str = "the network has no nodes";

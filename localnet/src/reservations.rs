@@ -1,13 +1,13 @@
-//! Reserves the coins that payments are made with, so that processes that pay from one wallet at
-//! once choose different ones.
+//! Reserves the UTXOs that transactions are made with, so that processes that pay from one wallet
+//! at once choose different ones.
 //!
-//! A peer does not say which coins a payment spends that is on its way to it. The processes that
-//! use a network's folder tell each other in a file there. A reservation ends by itself, so a
-//! process that is killed blocks its coins for a short time only.
+//! A node does not say which UTXOs a transaction spends that is on its way to it. The processes
+//! that use a network's folder tell each other in a file there. A reservation ends by itself, so a
+//! process that is killed blocks its UTXOs for a short time only.
 //!
-//! A load pays hundreds of times a second, from the change of its own payments. It notes no coin of
-//! these. Instead, all coins that are newer than the load are its own, unless a block created them
-//! or another payment noted them.
+//! A load pays hundreds of times a second, from the change of its own transactions. It notes no
+//! UTXO of these. Instead, all UTXOs that are newer than the load are its own, unless a block
+//! created them or another transaction noted them.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -23,7 +23,7 @@ use crate::error::LocalnetError;
 use crate::spending::outpoint;
 use crate::wallets;
 
-/// The reserved coins of a network's wallets.
+/// The reserved UTXOs of a network's wallets.
 #[derive(Clone, Debug)]
 pub struct Reservations {
     path: PathBuf,
@@ -32,27 +32,27 @@ pub struct Reservations {
 /// What is reserved at a moment. Each entry has its end, in milliseconds since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reserved {
-    /// Coins that payments spend.
+    /// UTXOs that transactions spend.
     coins: BTreeMap<OutPoint, u64>,
-    /// The loads that run, by payer and by the first coin of the load, which tells loads apart.
+    /// The loads that run, by payer and by the first UTXO of the load, which tells loads apart.
     loads: BTreeMap<(Address, OutPoint), (Height, u64)>,
-    /// Coins that other payments than those of loads have created.
+    /// UTXOs that other transactions than those of loads have created.
     created: BTreeMap<OutPoint, u64>,
 }
 
-/// The coins that a running load spends.
+/// The UTXOs that a running load spends.
 #[derive(Clone, Debug)]
 pub(crate) struct LoadClaim {
-    /// The coins that it starts with, at least one.
+    /// The UTXOs that it starts with, at least one.
     pub(crate) coins: Vec<OutPoint>,
-    /// The payers. Those of their coins that are newer than `since` are the load's, too.
+    /// The payers. Those of their UTXOs that are newer than `since` are the load's, too.
     pub(crate) payers: Vec<Address>,
-    /// The height of the newest coins that the load's payments cannot have created.
+    /// The height of the newest UTXOs that the load's transactions cannot have created.
     pub(crate) since: Height,
 }
 
 impl Reserved {
-    /// Whether a new payment of `owner` may spend the coin.
+    /// Whether a new transaction of `owner` may spend the UTXO.
     pub(crate) fn is_free(&self, owner: &Address, coin: &CoinInfo) -> bool {
         let point = outpoint(coin);
         let mut loads = self.loads.iter().filter(|((payer, _), _)| payer == owner);
@@ -99,8 +99,8 @@ impl Reservations {
         &self.path
     }
 
-    /// Passes the reserved coins to `choose`, and reserves the coins that it returns until their
-    /// payment is sent.
+    /// Passes the reserved UTXOs to `choose`, and reserves the UTXOs that it returns until their
+    /// transaction is sent.
     pub(crate) async fn reserve<T>(
         &self,
         choose: impl FnOnce(&Reserved) -> Result<(Vec<OutPoint>, T), LocalnetError>,
@@ -113,7 +113,7 @@ impl Reservations {
         .await?
     }
 
-    /// Passes the reserved coins to `choose`, and reserves what it claims for a load, which then
+    /// Passes the reserved UTXOs to `choose`, and reserves what it claims for a load, which then
     /// has to be [`renew`](Self::renew)ed.
     pub(crate) async fn reserve_for_load<T>(
         &self,
@@ -127,7 +127,8 @@ impl Reservations {
         .await?
     }
 
-    /// Extends the reservations of an accepted payment's coins until all peers know the payment.
+    /// Extends the reservations of an accepted transaction's UTXOs until all nodes know the
+    /// transaction.
     pub(crate) async fn keep(&self, tx: &Tx) -> Result<(), LocalnetError> {
         self.change(|reserved| reserved.insert_payment(tx)).await
     }
@@ -136,7 +137,7 @@ impl Reservations {
     pub(crate) async fn renew(&self, claim: &LoadClaim) -> Infallible {
         loop {
             tokio::time::sleep(LOADING / 3).await;
-            // If this fails, others may choose the coins, and one of two payments is refused.
+            // If this fails, others may choose the UTXOs, and one of two transactions is refused.
             let _ = self.change(|reserved| reserved.insert_load(claim)).await;
         }
     }
@@ -150,7 +151,7 @@ impl Reservations {
         .await
     }
 
-    /// Frees coins whose payment was refused.
+    /// Frees UTXOs whose transaction was refused.
     pub(crate) async fn release(&self, coins: &[OutPoint]) -> Result<(), LocalnetError> {
         self.change(|reserved| reserved.coins.retain(|coin, _| !coins.contains(coin))).await
     }
@@ -168,7 +169,7 @@ impl Reservations {
         {
             Ok(file) => file,
             // The user may pay from wallets in a folder that only others may write to, but cannot
-            // reserve coins.
+            // reserve UTXOs.
             Err(error) if is_read_only(&error) => return Ok(change(&mut Reserved::default())),
             Err(error) => return Err(failed(error)),
         };
@@ -187,8 +188,8 @@ impl Reservations {
 }
 
 /// Locks the file until it is closed. Each process holds the lock for milliseconds, so this fails
-/// only if one was paused meanwhile. Nobody goes on without the lock: two payments could choose the
-/// same coin, and would be the same payment.
+/// only if one was paused meanwhile. Nobody goes on without the lock: two transactions could choose
+/// the same UTXO, and would be the same transaction.
 async fn lock(file: File) -> io::Result<File> {
     // The operating system wakes the waiting processes one after the other. If hundreds polled,
     // some would starve.
@@ -262,15 +263,15 @@ fn millis(duration: Duration) -> u64 {
 
 /// The name of the file in the folder of wallets.
 const FILE: &str = "reserved-coins";
-/// The duration of a reservation while its payment is built and sent: longer than a request to a
-/// peer can take.
+/// The duration of a reservation while its transaction is built and sent: longer than a request to
+/// a node can take.
 const SENDING: Duration = Duration::from_secs(60);
 /// The duration of a load's claim, unless the load renews it.
 const LOADING: Duration = Duration::from_secs(15);
-/// The duration of a reservation once a peer has accepted the payment. Other peers hear of it
+/// The duration of a reservation once a node has accepted the transaction. Other nodes hear of it
 /// within seconds, or when they are connected again.
 const SENT: Duration = Duration::from_secs(600);
-/// The time for which the coins that a payment creates are noted, and their maximum number. The
+/// The time for which the UTXOs that a transaction creates are noted, and their maximum number. The
 /// oldest are dropped first.
 const CREATED: Duration = Duration::from_secs(86_400);
 const CREATED_MAX: usize = 1_000;
@@ -345,7 +346,7 @@ mod tests {
             reservations.reserve_for_load(|_| Ok((claim(coin(1), 5), ()))).await.expect("writable");
         let (second, _) =
             reservations.reserve_for_load(|_| Ok((claim(coin(2), 8), ()))).await.expect("writable");
-        // Somebody else spends an old coin.
+        // Somebody else spends an old UTXO.
         let spent = listed(coin(3), 5);
         let builder =
             PaymentBuilder::new(Default::default()).spend(coin(3), to_coin(&spent, owner), &payer);

@@ -2,8 +2,8 @@
 //! the simulator would give it.
 //!
 //! A [`RealScenario`] becomes a network's files. Each node finds its routes there
-//! ([`emulation()`]). A `RunningScenario` then submits the payments and executes the actions, on
-//! the scenario's clock.
+//! ([`emulation()`]). A `RunningScenario` then submits the transactions and executes the actions,
+//! on the scenario's clock.
 
 mod emulation;
 mod real_scenario;
@@ -39,24 +39,24 @@ pub(crate) const INPUTS: &str = "inputs";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Layout {
-    /// The indices of each peer's neighbours.
+    /// The indices of each node's neighbours.
     pub neighbours: Vec<Vec<usize>>,
-    /// The hashes per second of each peer.
+    /// The hashes per second of each node.
     pub hash_rates: Vec<u64>,
-    /// The interval of the overlays' upkeep, if there are any.
+    /// The interval of the overlays' maintenance, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub round_ms: Option<u64>,
 }
 
 impl Layout {
-    /// Whether it is for this many peers.
+    /// Whether it is for this many nodes.
     pub(crate) fn fits(&self, peers: usize) -> bool {
         [self.neighbours.len(), self.hash_rates.len()] == [peers; 2]
             && self.neighbours.iter().flatten().all(|other| *other < peers)
     }
 
-    /// Gives the usual configuration of a peer its neighbours and its hash rate. It looks for no
-    /// other peers.
+    /// Gives the usual configuration of a node its neighbours and its hash rate. It looks for no
+    /// other nodes.
     pub(crate) fn adjust(&self, usual: Config, manifest: &Manifest, index: usize) -> Config {
         let neighbours = &self.neighbours[index];
         let addresses =
@@ -66,7 +66,7 @@ impl Layout {
             mining: usual.mining.map(|it| MiningConfig { hash_rate: self.hash_rates[index], ..it }),
             network: NetworkConfig {
                 neighbours_min: neighbours.len(),
-                // Two peers that dial each other have two connections for a moment.
+                // Two nodes that dial each other have two connections for a moment.
                 connections_max: usual.network.connections_max.max(2 * neighbours.len()),
                 discover: false,
                 kad_public: false,

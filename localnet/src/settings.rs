@@ -27,10 +27,10 @@ pub use self::consensus::Consensus;
 use crate::error::LocalnetError;
 use crate::files;
 
-/// The maximum number of peers of a network. Each needs about 40 MB of memory.
+/// The maximum number of nodes of a network. Each needs about 40 MB of memory.
 pub const NODES_MAX: usize = real::PEERS_MAX;
 
-/// The transport of the peers' connections.
+/// The transport of the nodes' connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Transport {
@@ -49,19 +49,19 @@ pub enum Transport {
 pub struct Settings {
     /// The network's name, which is part of the genesis.
     pub name: String,
-    /// The number of peers.
+    /// The number of nodes.
     pub nodes: usize,
-    /// The number of light peers, which store only headers. They are the last peers.
+    /// The number of light clients, which store only headers. They are the last nodes.
     pub light: usize,
-    /// Whether the full peers delete old blocks.
+    /// Whether the full nodes delete old blocks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub prune: bool,
-    /// The number of validators, which are the first peers. 0 means all full peers, but at
+    /// The number of validators, which are the first nodes. 0 means all full nodes, but at
     /// most 128.
     pub validators: usize,
     /// The consensus protocol.
     pub consensus: Consensus,
-    /// The hashes per second of each peer, such as `50k`; 0 disables mining.
+    /// The hashes per second of each node, such as `50k`; 0 disables mining.
     #[serde(with = "hash_rate")]
     pub hash_rate: u64,
     /// The target time between blocks, such as `2s`.
@@ -72,51 +72,51 @@ pub struct Settings {
     pub slasher: bool,
     /// From which seed stakes draw (proof of stake only).
     pub lottery: Lottery,
-    /// Each peer's stake in the genesis, in coins (proof of stake only).
+    /// Each node's stake in the genesis, in coins (proof of stake only).
     #[serde(with = "coins")]
     pub stake: Amount,
     /// The number of blocks that the difficulty adjustment (LWMA) considers; 0 disables it.
     pub retarget_window: u32,
     /// The transport of connections.
     pub transport: Transport,
-    /// Regions of Amazon Web Services, which the peers take in turn. Links get their latencies.
+    /// Regions of Amazon Web Services, which the nodes take in turn. Links get their latencies.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub regions: Vec<String>,
-    /// The gossip protocol for blocks and payments.
+    /// The gossip protocol for blocks and transactions.
     pub gossip: Gossip,
-    /// How payments reach those who make blocks. `None` is the engine's own route.
+    /// How transactions reach those who make blocks. `None` leaves it to the engine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
-    /// The distributed hash tables that all peers join.
+    /// The distributed hash tables that all nodes join.
     pub dht: Vec<DhtKind>,
-    /// The search protocols that all peers join. The first peer is the server of the central index.
+    /// The search protocols that all nodes join. The first node is the server of the central index.
     pub search: Vec<SearchKind>,
-    /// The dishonest validators, stakers or miners by peer name, with their behaviour.
+    /// The Byzantine validators, stakers or miners by node name, with their behaviour.
     pub adversaries: BTreeMap<String, String>,
     /// The parameters of the engine. Those that are left out have the engine's defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub params: EngineFields,
-    /// What a network to play with needs. Other networks have no such section.
+    /// What a devnet with blocks on demand needs. Other networks have no such section.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub play: Option<PlaySettings>,
     /// The parameters of the ledger.
     pub ledger: LedgerSettings,
-    /// The wallets with coins in the genesis.
+    /// The wallets with UTXOs in the genesis.
     pub wallets: Vec<WalletSettings>,
 }
 
-/// The settings of a network to play with: its blocks are made on demand, and everybody may know
+/// The settings of a devnet whose blocks are made on demand. Everybody may know
 /// its keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PlaySettings {
     /// When blocks are made.
     pub mine: MineWhen,
-    /// The seed of all keys. With the same seed, the same payments have the same ids, and so have
-    /// blocks.
+    /// The seed of all keys. With the same seed, the same transactions have the same ids, and so
+    /// have blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// The API's port of the first peer. The others have the next ones. Without it, the ports are
+    /// The API's port of the first node. The others have the next ones. Without it, the ports are
     /// random.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub api_port: Option<u16>,
@@ -135,12 +135,12 @@ pub struct LedgerSettings {
     pub maturity: u64,
     /// The maximum block size, in bytes.
     pub block_bytes_max: u32,
-    /// The minimum fee of a payment, in coins.
+    /// The minimum fee of a transaction, in coins.
     #[serde(with = "coins")]
     pub fee_min: Amount,
 }
 
-/// A wallet with coins in the genesis.
+/// A wallet with UTXOs in the genesis.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WalletSettings {
@@ -152,7 +152,7 @@ pub struct WalletSettings {
     /// The number of outputs that this amount is split into.
     #[serde(default = "one")]
     pub coins: u32,
-    /// Its secret key in hexadecimal, in a network to play with. By default, a new key.
+    /// Its secret key in hexadecimal, in a devnet with blocks on demand. By default, a new key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Bytes<32>>,
 }
@@ -161,11 +161,11 @@ impl Default for Settings {
     fn default() -> Self {
         let wallet = |name: &str| WalletSettings {
             name: name.to_owned(),
-            // Enough for many payments; as much as 20 block subsidies.
+            // Enough for many transactions; as much as 20 block subsidies.
             amount: Amount::from_coins(1_000),
             key: None,
-            // The number of small payments that a wallet can make before it must spend unconfirmed
-            // change.
+            // The number of small transactions that a wallet can make before it must spend
+            // unconfirmed change.
             coins: 100,
         };
         Self {
@@ -175,7 +175,7 @@ impl Default for Settings {
             validators: 0,
             nodes: 5,
             consensus: Consensus::Pow,
-            hash_rate: 50_000, // Twenty-five such peers use a tenth of a core.
+            hash_rate: 50_000, // Twenty-five such nodes use a tenth of a core.
             block_time: Duration::from_secs(2),
             slasher: true,
             lottery: RulesVersion::NEWEST.lottery(),
@@ -207,14 +207,14 @@ impl Default for LedgerSettings {
     fn default() -> Self {
         Self {
             subsidy: Amount::from_coins(50), // Bitcoin's first subsidy.
-            // Total subsidies of 20 million coins leave 1 million of Bitcoin's 21 million for the
+            // Total subsidies of 20 million UTXOs leave 1 million of Bitcoin's 21 million for the
             // genesis.
             halving_interval: 200_000,
             // Bitcoin has 100. In a local network, reorganisations deeper than ten occur only in
             // attacks.
             maturity: 10,
-            block_bytes_max: 1 << 20, // Bitcoin's 1 MB: about 3,000 payments per block.
-            // 0.00001 coins: about 1 unit per byte of a small payment, Bitcoin's default.
+            block_bytes_max: 1 << 20, // Bitcoin's 1 MB: about 3,000 transactions per block.
+            // 0.00001 coins: about 1 unit per byte of a small transaction, Bitcoin's default.
             fee_min: Amount(1_000),
         }
     }
@@ -247,7 +247,7 @@ impl Settings {
         toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))
     }
 
-    /// The number of full peers, which are the first ones.
+    /// The number of full nodes, which are the first ones.
     pub const fn full_count(&self) -> usize {
         self.nodes.saturating_sub(self.light)
     }
@@ -265,12 +265,12 @@ impl Settings {
     pub fn check(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         if self.nodes == 0 || self.nodes > NODES_MAX {
-            return setting("nodes", "a network must have from 1 to 500 peers");
+            return setting("nodes", "a network must have from 1 to 500 nodes");
         }
         if self.light >= self.nodes {
             return setting(
                 "light",
-                "at least one peer must store the blocks; use fewer light peers than `nodes`",
+                "at least one node must store the blocks; use fewer light clients than `nodes`",
             );
         }
         if self.block_time < Duration::from_millis(100)
@@ -315,26 +315,29 @@ impl Settings {
             return match self.wallets.iter().any(|wallet| wallet.key.is_some()) {
                 true => setting(
                     "wallets.key",
-                    "only a network to play with accepts a given key; remove the key, or add a \
-                     section [play]",
+                    "only a devnet with blocks on demand accepts a given key; remove the key, or \
+                     add a section [play]",
                 ),
                 false => Ok(()),
             };
         };
         if self.light > 0 {
-            return setting("light", "a network to play with cannot have light peers; set it to 0");
+            return setting(
+                "light",
+                "a devnet with blocks on demand cannot have light clients; set it to 0",
+            );
         }
         if self.prune {
             return setting(
                 "prune",
-                "a network to play with keeps all blocks, so that it can return to any of them; \
-                 turn pruning off",
+                "a devnet with blocks on demand keeps all blocks, so that it can return to any of \
+                 them; turn pruning off",
             );
         }
         if !self.adversaries.is_empty() {
             return setting(
                 "adversaries",
-                "a network to play with cannot have adversaries; remove them",
+                "a devnet with blocks on demand cannot have adversaries; remove them",
             );
         }
         if play.seed.is_some_and(|seed| i64::try_from(seed).is_err()) {
@@ -346,7 +349,7 @@ impl Settings {
             {
                 setting(
                     "play.api_port",
-                    "the peers take consecutive ports from this one, and all must be from 1 to \
+                    "the nodes take consecutive ports from this one, and all must be from 1 to \
                      65535",
                 )
             }
@@ -393,7 +396,7 @@ impl Settings {
     }
 
     /// Checks that an existing network with these settings can change to the settings `new`.
-    /// Settings that determine the genesis or the number of peers are fixed.
+    /// Settings that determine the genesis or the number of nodes are fixed.
     pub fn check_change(&self, new: &Self) -> Result<(), LocalnetError> {
         new.check()?;
         let contradiction = |option: &str, expected, got| {
@@ -457,7 +460,7 @@ impl Settings {
     }
 }
 
-/// The links between peers that take these regions in turn, if there are any.
+/// The links between nodes that take these regions in turn, if there are any.
 pub(crate) fn links_between(locations: Vec<String>) -> Option<Links> {
     let regions = Some("aws".to_owned());
     (!locations.is_empty()).then(|| Links { regions, locations, ..Links::default() })
@@ -496,7 +499,7 @@ fn label(value: &toml::Value) -> String {
     }
 }
 
-/// The name of the peer with this index.
+/// The name of the node with this index.
 pub fn peer_name(index: usize) -> String {
     format!("peer{}", index + 1)
 }

@@ -1,7 +1,7 @@
-//! Snapshots of a network to play with: the state and the faults of all peers, to which the network
+//! Snapshots of a devnet: the state and the faults of all nodes, to which the network
 //! can go back while it runs, or from which another network begins.
 //!
-//! To save it, all peers are suspended while their stores are copied. What a suspended process has
+//! To save it, all nodes are suspended while their stores are copied. What a suspended process has
 //! written is what a crash would leave, and a store opens after any crash.
 
 mod copy;
@@ -81,7 +81,7 @@ impl Network {
         Ok(list)
     }
 
-    /// Saves the state of all peers, once those that can reach each other are in step.
+    /// Saves the state of all nodes, once those that can reach each other are in step.
     pub async fn save_snapshot(&self, name: &str) -> Result<Snapshot, LocalnetError> {
         let _lock = self.lock_play().await?;
         // Like a wallet's name, it becomes that of a file.
@@ -111,7 +111,7 @@ impl Network {
             }
             tokio::time::sleep(POLL).await; // The last block is on its way to the disk.
         }
-        let what = format!("no peer has written block {height_min} to its disk yet; try again");
+        let what = format!("no node has written block {height_min} to its disk yet; try again");
         Err(LocalnetError::Check { what })
     }
 
@@ -125,7 +125,7 @@ impl Network {
         Ok(snapshot)
     }
 
-    /// Checks that this is a network to play with.
+    /// Checks that this is a devnet.
     pub fn check_play(&self) -> Result<(), LocalnetError> {
         if self.manifest().settings.play.is_some() { Ok(()) } else { Err(LocalnetError::NoPlay) }
     }
@@ -162,12 +162,12 @@ impl Network {
         Ok(names)
     }
 
-    /// An empty folder on the file system of the peers' stores.
+    /// An empty folder on the file system of the nodes' stores.
     fn draft(&self) -> Result<Draft, LocalnetError> {
         Draft::create(self.dir().join(".draft"))
     }
 
-    /// Copies the stores and the faults of all peers into a folder.
+    /// Copies the stores and the faults of all nodes into a folder.
     async fn copy_state(&self, folder: &Path) -> Result<Contents, LocalnetError> {
         let mut contents = Contents::default();
         let mut sources = Vec::new();
@@ -202,7 +202,7 @@ impl Network {
     }
 
     /// Waits until no other command makes blocks, moves the time or works on snapshots, and keeps
-    /// them from it until the file is dropped. Fails unless this is a network to play with.
+    /// them from it until the file is dropped. Fails unless this is a devnet.
     pub async fn lock_play(&self) -> Result<File, LocalnetError> {
         self.check_play()?;
         let folder = self.dir().join(FOLDER);
@@ -223,7 +223,7 @@ impl Network {
         }
     }
 
-    /// Runs `work` while none of these peers writes to its disk.
+    /// Runs `work` while none of these nodes writes to its disk.
     async fn while_suspended(
         &self,
         indices: &[usize],
@@ -238,7 +238,7 @@ impl Network {
     }
 }
 
-/// Suspended peers, which go on when this is dropped, whatever happens.
+/// Suspended nodes, which go on when this is dropped, whatever happens.
 struct Suspended<'a> {
     network: &'a Network,
     indices: Vec<usize>,
@@ -246,7 +246,7 @@ struct Suspended<'a> {
 
 impl Drop for Suspended<'_> {
     fn drop(&mut self) {
-        // Peers may have ended.
+        // Nodes may have ended.
         let _ = self.network.signal(&self.indices, Signal::SIGCONT);
     }
 }
@@ -254,7 +254,7 @@ impl Drop for Suspended<'_> {
 /// How often the stores are copied until they have the last block.
 const ATTEMPTS_MAX: usize = 20;
 
-/// The last block of a peer's main chain that is among `blocks`, or the genesis.
+/// The last block of a node's main chain that is among `blocks`, or the genesis.
 async fn last_among(
     peer: &ReachablePeer,
     blocks: &BTreeSet<(BlockId, Height)>,

@@ -21,7 +21,7 @@ use crate::wallets::{Named, UnlockedWallet};
 /// A change of stake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StakeAction {
-    /// Lock coins as stake.
+    /// Lock UTXOs as stake.
     Lock,
     /// Begin to unlock stake. It can be spent after the unbonding period, and slashed until then.
     Unlock,
@@ -34,7 +34,7 @@ pub struct StakeOrder {
     pub action: StakeAction,
     /// The amount.
     pub amount: Amount,
-    /// The fee, which is paid with coins that are not locked; `None` for the network's lowest.
+    /// The fee, which is paid with UTXOs that are not locked; `None` for the network's lowest.
     pub fee: Option<Amount>,
 }
 
@@ -53,7 +53,7 @@ pub struct StakeReceipt {
     pub amount: Amount,
     /// The fee.
     pub fee: Amount,
-    /// The peer that accepted the transaction.
+    /// The node that accepted the transaction.
     pub peer: String,
     /// `accepted` without waiting, or `confirmed` after waiting.
     pub status: &'static str,
@@ -67,7 +67,7 @@ pub struct StakeReceipt {
     pub height: Option<Height>,
 }
 
-/// An address's stake as a peer sees it.
+/// An address's stake as a node sees it.
 #[derive(Clone, Debug, Serialize)]
 pub struct StakeStatus {
     /// The wallet's name; `None` for an address that belongs to no wallet.
@@ -75,9 +75,9 @@ pub struct StakeStatus {
     pub wallet: Option<String>,
     /// The address.
     pub address: Address,
-    /// The peer's name.
+    /// The node's name.
     pub peer: String,
-    /// The height of the peer's chain.
+    /// The height of the node's chain.
     pub height: Height,
     /// The stake.
     #[serde(flatten)]
@@ -133,7 +133,7 @@ pub async fn stake_status(
     Ok(StakeStatus { wallet, address, peer: peer.name.clone(), height: peer.status.height, stake })
 }
 
-/// Builds the transaction from the wallet's unspent coins.
+/// Builds the transaction from the wallet's unspent outputs.
 fn build(
     chain: ChainId,
     wallet: &UnlockedWallet,
@@ -173,8 +173,8 @@ fn no_stakes(peer: &ReachablePeer) -> LocalnetError {
     LocalnetError::NoStakes { peer: peer.name.clone(), engine: peer.status.chain.engine.clone() }
 }
 
-/// Converts a coin for [`lock_stake`] and [`unlock_stake`]. Returns `None` if a new transaction
-/// cannot spend the coin.
+/// Converts a UTXO for [`lock_stake`] and [`unlock_stake`]. Returns `None` if a new transaction
+/// cannot spend the UTXO.
 fn usable(coin: &CoinInfo, owner: Address) -> Option<(OutPoint, Coin)> {
     let is_usable = match coin.kind {
         OutputKind::Plain => coin.mature || coin.pending,
@@ -187,7 +187,7 @@ fn usable(coin: &CoinInfo, owner: Address) -> Option<(OutPoint, Coin)> {
     Some((outpoint(coin), to_coin(coin, owner)))
 }
 
-/// The sum of the coins that are locked as stake or, if `is_stake` is false, of all other coins.
+/// The sum of the UTXOs that are locked as stake or, if `is_stake` is false, of all other UTXOs.
 fn sum(coins: &[(OutPoint, Coin)], is_stake: bool) -> Amount {
     let selected =
         coins.iter().filter(|(_, coin)| (coin.output.kind == OutputKind::Stake) == is_stake);

@@ -25,11 +25,11 @@ const READY_TIMEOUT: Duration = Duration::from_secs(300);
 /// The options of a node.
 #[derive(Default)]
 pub(crate) struct NodeOptions {
-    /// Its dishonest behaviour, if any.
+    /// Its Byzantine behaviour, if any.
     pub(crate) adversary: Option<String>,
-    /// The addresses of its bootstrap peers.
+    /// The addresses of its bootstrap nodes.
     pub(crate) bootstrap: Vec<Multiaddr>,
-    /// Whether it connects only to its bootstrap peers.
+    /// Whether it connects only to its bootstrap nodes.
     pub(crate) bootstrap_only: bool,
     /// Whether its API accepts faults.
     pub(crate) faults: bool,
@@ -39,7 +39,7 @@ pub(crate) struct NodeOptions {
     pub(crate) mining: Option<MiningConfig>,
     /// The minimum number of neighbours. Numbers below the default have no effect.
     pub(crate) neighbours: usize,
-    /// The route of payments, if it is not the engine's own.
+    /// The dissemination of transactions, if it is not the engine's own.
     pub(crate) payments: Option<PaymentRoute>,
     /// The transport of its connections.
     pub(crate) transport: Transport,

@@ -17,20 +17,20 @@ use crate::settings::Consensus;
 pub struct NetworkStatus {
     /// The chain's id.
     pub chain_id: String,
-    /// How the peers agree on blocks.
+    /// How the nodes agree on blocks.
     pub consensus: Consensus,
-    /// Whether all peers that answer have the same tip; false if no peer answers.
+    /// Whether all nodes that answer have the same tip; false if no node answers.
     pub agree: bool,
     /// The common tip, if they agree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tip: Option<BlockId>,
-    /// The greatest height of any peer.
+    /// The greatest height of any node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height_max: Option<Height>,
     /// Whether a fault cuts links, as a partition does.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,
-    /// All peers, running or not.
+    /// All nodes, running or not.
     pub peers: Vec<PeerStatus>,
     /// The nodes that have joined on their own, such as those of `synod node`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -45,14 +45,14 @@ pub struct NetworkStatus {
 pub struct JoinedNode {
     /// Its libp2p id.
     pub peer_id: String,
-    /// The address at which a peer sees it.
+    /// The address at which a node sees it.
     pub address: String,
     /// What it calls its program.
     pub agent: String,
-    /// The greatest height that it has told a peer.
+    /// The greatest height that it has told a node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height: Option<Height>,
-    /// The number of the asked peers that are connected to it.
+    /// The number of the asked nodes that are connected to it.
     pub peers: usize,
 }
 
@@ -60,27 +60,27 @@ pub struct JoinedNode {
 /// first ones, and a partition cuts links of every peer.
 const ASKED_MAX: usize = 32;
 
-/// The state of a peer.
+/// The state of a node.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PeerStatus {
-    /// The peer's name.
+    /// The node's name.
     pub name: String,
     /// `ready`, `starting`, `paused`, `stopped`, or `unreachable` if its machine has failed.
     pub state: &'static str,
     /// Its machine, if the network spans machines.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub machine: Option<String>,
-    /// The peer's process.
+    /// The node's process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pid: Option<u32>,
-    /// The peer's libp2p id.
+    /// The node's libp2p id.
     pub peer_id: String,
-    /// The address of the peer's API.
+    /// The address of the node's API.
     pub api: String,
-    /// The status that the peer reported, if it answered.
+    /// The status that the node reported, if it answered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Status>,
-    /// Why a running peer did not answer.
+    /// Why a running node did not answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
@@ -89,14 +89,14 @@ pub struct PeerStatus {
 /// protocol tolerates.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SafetyViolation {
-    /// The names of the peers that saw both certificates and stopped.
+    /// The names of the nodes that saw both certificates and stopped.
     pub peers: Vec<String>,
-    /// Both blocks with their certificates, as the first of these peers reports them.
+    /// Both blocks with their certificates, as the first of these nodes reports them.
     pub proof: ViolationInfo,
 }
 
 impl Network {
-    /// Requests the status of all peers concurrently.
+    /// Requests the status of all nodes concurrently.
     pub async fn status(&self) -> NetworkStatus {
         let machines = self.machine_statuses();
         let peers = self.indices().into_iter().map(|index| self.peer_status(index, &machines));
@@ -117,7 +117,7 @@ impl Network {
         }
     }
 
-    /// Whether a fault cuts a link of one of the first of these peers.
+    /// Whether a fault cuts a link of one of the first of these nodes.
     async fn is_cut(&self, asked: &[usize]) -> bool {
         let faults =
             asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).faults().await);
@@ -172,17 +172,17 @@ impl Network {
 }
 
 impl NetworkStatus {
-    /// The number of peers that answer.
+    /// The number of nodes that answer.
     pub fn ready_count(&self) -> usize {
         reported(&self.peers).count()
     }
 
-    /// The size of the largest mempool, in payments.
+    /// The size of the largest mempool, in transactions.
     pub fn mempool_max(&self) -> u64 {
         reported(&self.peers).map(|status| status.mempool.payments).max().unwrap_or(0)
     }
 
-    /// The safety violation that peers report, if any does.
+    /// The safety violation that nodes report, if any does.
     pub fn violation(&self) -> Option<SafetyViolation> {
         SafetyViolation::find(reported(&self.peers))
     }
@@ -213,14 +213,14 @@ impl SafetyViolation {
     }
 }
 
-/// The common tip of all peers that answer; `None` if their tips differ or no peer answers.
+/// The common tip of all nodes that answer; `None` if their tips differ or no node answers.
 fn common_tip(peers: &[PeerStatus]) -> Option<BlockId> {
     let mut tips = reported(peers).map(|status| status.tip);
     let first = tips.next()?;
     tips.all(|tip| tip == first).then_some(first)
 }
 
-/// The statuses of the peers that answered.
+/// The statuses of the nodes that answered.
 fn reported(peers: &[PeerStatus]) -> impl Iterator<Item = &Status> {
     peers.iter().filter_map(|peer| peer.status.as_ref())
 }

@@ -1,4 +1,4 @@
-//! Verifies the transaction that a peer returns: its id, its Merkle leaf and its proof.
+//! Verifies the transaction that a node returns: its id, its Merkle leaf and its proof.
 
 use synod_ledger::{ChainId, Coinbase, OutPoint, Output, Payment, Tx, TxId, TxInput, merkle};
 use synod_machine::Bytes;
@@ -13,7 +13,7 @@ use crate::reach::ReachablePeer;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProofError {
     /// The transaction has no content, or it is confirmed but has no proof.
-    #[error("the peer returned no proof of the transaction")]
+    #[error("the node returned no proof of the transaction")]
     Missing,
     /// The content has a different id.
     #[error("the transaction's content has id {got}, not {expected}")]
@@ -101,7 +101,7 @@ pub fn check(
     if path.verify(&leaf, &root) { Ok(()) } else { Err(ProofError::Root { root }) }
 }
 
-/// Rebuilds a payment from its JSON.
+/// Rebuilds a transaction from its JSON.
 pub fn rebuild(payment: &PaymentInfo, chain: ChainId) -> Tx {
     let inputs = payment.inputs.iter().map(|input| TxInput {
         coin: OutPoint { tx: input.coin.tx, index: input.coin.index },

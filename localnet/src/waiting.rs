@@ -8,7 +8,7 @@ use synod_node::api::types::{Status, WaitingFor, WaitingInfo};
 
 use crate::status::NetworkStatus;
 
-/// What a peer waits for, with the time that is left.
+/// What a node waits for, with the time that is left.
 pub fn describe(waiting: &WaitingInfo) -> String {
     match waiting.until_unix_ms.map(time_left) {
         Some(left) => format!("{} in {}", waiting.message, format_wait(left)),
@@ -16,13 +16,13 @@ pub fn describe(waiting: &WaitingInfo) -> String {
     }
 }
 
-/// Whether the peer waits for something that does not happen in a healthy network.
+/// Whether the node waits for something that does not happen in a healthy network.
 pub fn is_halted(waiting: &WaitingInfo) -> bool {
     use WaitingFor::{Clock, Disk, Leader, Quorum};
     matches!(waiting.reason, Clock | Disk | Leader | Quorum)
 }
 
-/// Why the network makes no blocks, one sentence each. Empty if it does, or if no peer knows the
+/// Why the network makes no blocks, one sentence each. Empty if it does, or if no node knows the
 /// reason.
 pub fn reasons(network: &NetworkStatus) -> Vec<String> {
     let answers: Vec<&Status> = network
@@ -39,7 +39,7 @@ pub fn reasons(network: &NetworkStatus) -> Vec<String> {
     reasons.extend(by_group(&waiting, WaitingFor::Quorum));
     let silent_leader =
         waiting.iter().map(|(_, info)| *info).filter(|info| info.reason == WaitingFor::Leader);
-    // The peer whose timeout ends first determines when the next leader follows.
+    // The node whose timeout ends first determines when the next leader follows.
     reasons.extend(
         silent_leader.min_by_key(|info| info.until_unix_ms.unwrap_or(u64::MAX)).map(describe),
     );
@@ -49,7 +49,7 @@ pub fn reasons(network: &NetworkStatus) -> Vec<String> {
     reasons
 }
 
-/// A sentence for each group of peers that give this reason in the same words.
+/// A sentence for each group of nodes that give this reason in the same words.
 fn by_group(waiting: &[(&str, &WaitingInfo)], reason: WaitingFor) -> Vec<String> {
     let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
     for (name, info) in waiting.iter().filter(|(_, info)| info.reason == reason) {
@@ -66,7 +66,7 @@ fn by_group(waiting: &[(&str, &WaitingInfo)], reason: WaitingFor) -> Vec<String>
     groups.iter().map(sentence).collect()
 }
 
-/// Why there is no block although all peers are well. All of them wait for something.
+/// Why there is no block although all nodes are well. All of them wait for something.
 fn common_reason(
     makers: Makers,
     answers: &[&Status],
@@ -74,7 +74,7 @@ fn common_reason(
 ) -> Option<String> {
     let all = |reason| waiting.iter().all(|(_, info)| info.reason == reason);
     if all(WaitingFor::Clock) {
-        // The first peer that can go on makes the next block.
+        // The first node that can go on makes the next block.
         return waiting
             .iter()
             .map(|(_, info)| *info)
@@ -87,9 +87,9 @@ fn common_reason(
     }
     if all(WaitingFor::Others) {
         let reason = if makers == Makers::Miners {
-            "no peer mines; try `synod fault heal`, or `synod up --hash-rate 50k`"
+            "no node mines; try `synod fault heal`, or `synod up --hash-rate 50k`"
         } else {
-            "no peer makes blocks: either none of them has a stake, or they are suspended; try \
+            "no node makes blocks: either none of them has a stake, or they are suspended; try \
              `synod fault heal`"
         };
         return Some(reason.to_owned());

@@ -1,8 +1,8 @@
-//! Chooses the witness: the peer that a command asks if the user names none.
+//! Chooses the witness: the node that a command asks if the user names none.
 //!
-//! The witness has a chain at least as good as any other peer had when it was chosen. Among such
-//! peers, it is on the side of a partition with the most block producers. The order of the peers
-//! only breaks ties, so that consecutive commands on a healthy network ask the same peer.
+//! The witness has a chain at least as good as any other node had when it was chosen. Among such
+//! nodes, it is on the side of a partition with the most block producers. The order of the nodes
+//! only breaks ties, so that consecutive commands on a healthy network ask the same node.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -23,16 +23,16 @@ use crate::network::Network;
 use crate::reach::{NO_PEERS, ReachablePeer};
 use crate::status::SafetyViolation;
 
-/// A peer that can be the witness.
+/// A node that can be the witness.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     pub(crate) name: String,
     pub(crate) client: Client,
-    /// A validator's stake, 1 for a full peer of a chain without validators, and otherwise 0.
+    /// A validator's stake, 1 for a full node of a chain without validators, and otherwise 0.
     pub(crate) weight: u64,
 }
 
-/// What a witness knows of the peers among which it was chosen.
+/// What a witness knows of the nodes among which it was chosen.
 #[derive(Debug)]
 pub(crate) struct Choice {
     candidates: Vec<Candidate>,
@@ -42,7 +42,7 @@ pub(crate) struct Choice {
 }
 
 impl Network {
-    /// Reaches the witness. It is an error if no peer answers.
+    /// Reaches the witness. It is an error if no node answers.
     pub async fn witness(&self) -> Result<ReachablePeer, LocalnetError> {
         let mut indices = self.indices();
         let settings = &self.manifest().settings;
@@ -78,7 +78,7 @@ impl Network {
     }
 }
 
-/// Reaches the witness among these peers. It is an error if none answers.
+/// Reaches the witness among these nodes. It is an error if none answers.
 pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, LocalnetError> {
     let answers = ask_all(&candidates).await?;
     let sides = sides(&answers);
@@ -107,8 +107,8 @@ pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, 
 }
 
 impl ReachablePeer {
-    /// Waits until another peer has a better chain, which this one does not get within `grace`, and
-    /// returns that peer. Waits for ever if this peer is no witness, because the user has named it.
+    /// Waits until another node has a better chain, which this one does not get within `grace`, and
+    /// returns that node. Waits for ever if this node is no witness, because the user has named it.
     pub async fn successor(&self, grace: Duration) -> Self {
         let others = self.choice.iter().flat_map(|choice| &choice.candidates);
         let others: Vec<&Candidate> = others.filter(|other| other.name != self.name).collect();
@@ -129,26 +129,26 @@ impl ReachablePeer {
         std::future::pending().await
     }
 
-    /// Whether the peer called `name` was out of this witness's reach when it was chosen.
+    /// Whether the node called `name` was out of this witness's reach when it was chosen.
     pub fn is_apart_from(&self, name: &str) -> bool {
         self.choice.as_ref().is_some_and(|choice| !choice.side.contains(name))
     }
 
-    /// The safety violation that this peer reports or, if it is a witness, that any peer does.
+    /// The safety violation that this node reports or, if it is a witness, that any node does.
     pub fn violation(&self) -> Option<SafetyViolation> {
         let of_all = self.choice.as_ref().and_then(|choice| choice.violation.clone());
         of_all.or_else(|| SafetyViolation::find(std::iter::once(&self.status)))
     }
 }
 
-/// How long a peer may lag and stay the witness: several times what a block takes around the world.
+/// How long a node may lag and stay the witness: several times what a block takes around the world.
 pub const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 
-/// How good a peer's chain is. The order of the fields is their precedence.
+/// How good a node's chain is. The order of the fields is their precedence.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ChainRank {
     is_full: bool,
-    /// A Byzantine peer may have blocks that it shows to nobody.
+    /// A Byzantine node may have blocks that it shows to nobody.
     is_honest: bool,
     is_settled: bool,
     final_height: Option<Height>,
@@ -170,7 +170,7 @@ impl ChainRank {
     }
 }
 
-/// Groups peers by who can reach whom. Those that do not answer are left out.
+/// Groups nodes by who can reach whom. Those that do not answer are left out.
 pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<ReachablePeer>> {
     let answers = ask_all(candidates).await.unwrap_or_default();
     let peers = |side: Vec<usize>| side.into_iter().map(|it| answers[it].peer.clone()).collect();
@@ -181,11 +181,11 @@ pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<Reacha
 struct Answer {
     peer: ReachablePeer,
     weight: u64,
-    /// The ids of the peers to or from which a fault stops all messages.
+    /// The ids of the nodes to or from which a fault stops all messages.
     cut: BTreeSet<String>,
 }
 
-/// The answers in the order of the candidates, at least one. A peer that hangs is left out.
+/// The answers in the order of the candidates, at least one. A node that hangs is left out.
 async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError> {
     let mut asked = FuturesUnordered::new();
     for (index, candidate) in candidates.iter().enumerate() {
@@ -231,7 +231,7 @@ fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
     faults::groups(0..answers.len(), |one, other| !cuts(one, other) && !cuts(other, one))
 }
 
-/// What speaks for a peer as the witness.
+/// What speaks for a node as the witness.
 struct Standing {
     index: usize,
     chain: ChainRank,
@@ -240,12 +240,12 @@ struct Standing {
     has_neighbours: bool,
 }
 
-/// The indices of the two peers that can become the witness. They are often the same.
+/// The indices of the two nodes that can become the witness. They are often the same.
 #[derive(Debug, PartialEq, Eq)]
 struct Shortlist {
-    /// The peer with the best chain.
+    /// The node with the best chain.
     best: usize,
-    /// The peer that would be the best if all had that chain.
+    /// The node that would be the best if all had that chain.
     usual: usize,
 }
 
@@ -253,11 +253,11 @@ fn shortlist(standings: &[Standing]) -> Shortlist {
     let place = |it: &Standing| (it.producers, it.has_neighbours, Reverse(it.index));
     let best = standings.iter().max_by_key(|it| (&it.chain, place(it)));
     let usual = standings.iter().max_by_key(|it| (it.chain.is_full, it.chain.is_honest, place(it)));
-    let [best, usual] = [best, usual].map(|it| it.expect("a peer has answered").index);
+    let [best, usual] = [best, usual].map(|it| it.expect("a node has answered").index);
     Shortlist { best, usual }
 }
 
-/// Whether a peer's chain is as good as `bar` within `grace`. Updates the peer's status.
+/// Whether a node's chain is as good as `bar` within `grace`. Updates the node's status.
 async fn catches_up(peer: &mut ReachablePeer, bar: &ChainRank, grace: Duration) -> bool {
     let catching_up = async {
         while ChainRank::of(&peer.status) < *bar {
@@ -272,9 +272,9 @@ async fn catches_up(peer: &mut ReachablePeer, bar: &ChainRank, grace: Duration) 
     timeout(grace, catching_up).await.is_ok()
 }
 
-/// The interval between requests to a peer that is behind.
+/// The interval between requests to a node that is behind.
 const CATCH_UP_POLL: Duration = Duration::from_millis(20);
-/// The interval at which a witness is compared with each other peer.
+/// The interval at which a witness is compared with each other node.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(250);
 
 async fn status_after(wait: Duration, candidate: &Candidate) -> (&Candidate, Option<Status>) {

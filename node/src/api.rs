@@ -1,7 +1,7 @@
 //! The HTTP API: REST and JSON over axum, server-sent events, metrics and an OpenAPI document.
 //!
 //! Handlers parse a request, query the protocol thread and convert the result to JSON. Long work,
-//! such as iterating over all coins or reading blocks, runs on other threads, which read clones of
+//! such as iterating over all UTXOs or reading blocks, runs on other threads, which read clones of
 //! the driver's state and the disk. [`Access`] decides who may use the API.
 
 mod access;
@@ -65,7 +65,7 @@ struct Api {
 }
 
 impl Api {
-    /// Runs long `work`, whose time grows with the number of coins or blocks, on a thread where it
+    /// Runs long `work`, whose time grows with the number of UTXOs or blocks, on a thread where it
     /// may block.
     async fn scan<T: Send + 'static>(
         &self,
@@ -150,12 +150,12 @@ fn routes() -> Vec<(&'static str, MethodRouter<Api>)> {
     ]
 }
 
-/// The longest body of a request: the largest payment in hexadecimal, with room for the JSON around
-/// it.
+/// The longest body of a request: the largest transaction in hexadecimal, with room for the JSON
+/// around it.
 const BODY_BYTES_MAX: usize = 2 * synod_ledger::TX_BYTES_MAX + 4_096;
 
-/// The longest body of a batch: room for the 1,000 payments that it may have, of about 4 kB each,
-/// in hexadecimal.
+/// The longest body of a batch: room for the 1,000 transactions that it may have, of about 4 kB
+/// each, in hexadecimal.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
 /// The longest body of an item. It leaves room for items that are slightly too long, because the

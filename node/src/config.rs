@@ -32,8 +32,8 @@ pub const GRINDER: &str = "grinder";
 /// The adversary that mints on every branch of a proof-of-stake chain.
 pub const MULTI_MINTER: &str = "multi-minter";
 
-/// The adversary that stays in the overlays' tables, but loses records and queries, and forges what
-/// it passes on.
+/// The adversary that stays in the overlays' routing tables, but loses records and queries, and
+/// forges what it passes on.
 pub const SABOTEUR: &str = "saboteur";
 
 /// The adversary that withholds its blocks on a proof-of-work chain.
@@ -73,18 +73,18 @@ pub struct Config {
     /// [`MULTI_MINTER`], [`SABOTEUR`] or [`SELFISH_MINER`]. Honest by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adversary: Option<String>,
-    /// Whether it is a light peer, which stores headers only and fetches blocks and payments from
-    /// others.
+    /// Whether it is a light client, which stores headers only and fetches blocks and transactions
+    /// from others.
     #[serde(default)]
     pub light: bool,
     /// Whether it deletes old blocks, which no reorganisation can reach. Their headers and the
-    /// coins stay.
+    /// UTXOs stay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prune: bool,
-    /// When the node makes blocks on a chain to play with.
+    /// When the node makes blocks, if its genesis says `play`.
     #[serde(default, skip_serializing_if = "MineWhen::is_on_demand")]
     pub mine: MineWhen,
-    /// With `mine = "payments"`: the ids of the peers that make the blocks before this one. It
+    /// With `mine = "payments"`: the ids of the nodes that make the blocks before this one. It
     /// takes over if their block does not arrive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mine_after: Vec<String>,
@@ -103,7 +103,7 @@ pub enum MineWhen {
     /// When somebody asks for them ([`POST /v1/mine`](crate::api::types::MineRequest)).
     #[default]
     OnDemand,
-    /// Also for each payment, at once.
+    /// Also for each transaction, at once.
     Payments,
 }
 
@@ -127,7 +127,7 @@ pub struct MiningConfig {
     pub threads: usize,
 }
 
-/// The protocol that spreads blocks and payments.
+/// The protocol that spreads blocks and transactions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GossipKind {
@@ -159,7 +159,7 @@ impl GossipKind {
         }
     }
 
-    /// The table over which items travel, if any.
+    /// The DHT over which items travel, if any.
     pub const fn table(self) -> Option<DhtKind> {
         match self {
             Self::Chord => Some(DhtKind::Chord),
@@ -196,8 +196,8 @@ pub struct NetworkConfig {
     pub gossip_signed: bool,
     /// Whether it answers the public Kademlia protocol `/ipfs/kad/1.0.0`, too.
     pub kad_public: bool,
-    /// How payments reach those who make blocks, the same for all peers. By default, as the engine
-    /// has it.
+    /// How transactions reach those who make blocks, the same for all nodes. By default, as the
+    /// engine has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
     /// The id of a block. A new node follows no chain that lacks it.

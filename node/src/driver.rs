@@ -65,7 +65,7 @@ use crate::store::{Store, StoreError};
 /// The maximum number of inputs in one batch. Without a bound, effects could wait for ever behind
 /// new input.
 const BATCH_MAX: usize = 512;
-/// The maximum number of effects that wait for the disk, and of inputs that wait for coins on disk.
+/// The maximum number of effects that wait for the disk, and of inputs that wait for UTXOs on disk.
 /// While so many wait, the driver takes neither network events nor API requests.
 const EFFECTS_MAX: usize = 8_192;
 /// The number of faults after which a peer is disconnected. A fault is a message that no honest
@@ -115,7 +115,7 @@ pub(crate) struct DriverParts {
     pub(crate) is_first: bool,
     /// The seed of the overlays' random choices.
     pub(crate) seed: (u64, u64),
-    /// What the driver needs for a chain to play with.
+    /// What the driver needs for a devnet.
     pub(crate) play: Play,
     /// Whether the node deletes old blocks.
     pub(crate) prune: bool,
@@ -131,7 +131,7 @@ pub enum DriverError {
     /// The network's task ended, which is a bug.
     #[error("the network task has ended")]
     Network,
-    /// The disk failed. All payments that were acknowledged before are stored.
+    /// The disk failed. All transactions that were acknowledged before are stored.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
@@ -152,7 +152,8 @@ enum DriverInput {
     Timer,
 }
 
-/// The payments in an input. The signatures of a whole batch's payments are checked together.
+/// The transactions in an input. The signatures of a whole batch's transactions are checked
+/// together.
 fn received_payments(input: &DriverInput) -> &[Tx] {
     match input {
         DriverInput::Message { message: Message::Replica(message), .. } => message.payments(),
@@ -190,7 +191,7 @@ struct Driver {
     /// When a block that a peer lacks was last logged.
     missing_logged_at: Option<Instant>,
     clock: Clock,
-    /// The last state of a full peer that was settled, for queries.
+    /// The last state of a full node that was settled, for queries.
     settled_state: Option<State>,
     /// Whether somebody reads observations.
     is_observed: bool,

@@ -1,7 +1,7 @@
 //! The interface of the protocol thread for the rest of the process.
 //!
 //! The protocol thread owns the peer. A query is a closure over a [`View`] that runs between two
-//! steps and must be short. Longer work, such as reading blocks or iterating over all coins, uses a
+//! steps and must be short. Longer work, such as reading blocks or iterating over all UTXOs, uses a
 //! cheap clone or the [`Archive`] on another thread.
 
 use std::fmt;
@@ -32,7 +32,7 @@ use crate::store::{StoreError, StoreSizes};
 pub enum DriverRequest {
     /// Find, fetch or share content.
     Discovery(ContentRequest),
-    /// Make blocks or move the time of a chain to play with.
+    /// Make blocks or move the time of a devnet.
     Play(PlayRequest),
     /// Run a query between two steps.
     Query(Box<dyn FnOnce(&View<'_>) + Send>),
@@ -45,9 +45,9 @@ pub enum DriverRequest {
         /// Notified when the faults are in place.
         reply: oneshot::Sender<()>,
     },
-    /// Submit a payment. The reply is sent when the payment is durable or refused.
+    /// Submit a transaction. The reply is sent when the transaction is durable or refused.
     Submit {
-        /// The payment.
+        /// The transaction.
         tx: Tx,
         /// Receives the result.
         reply: oneshot::Sender<Result<Acknowledged, synod_consensus::SubmitError>>,
@@ -74,7 +74,7 @@ pub struct View<'a> {
     pub chain: &'a Arc<Chain>,
     /// The numbers of messages, bytes and rejected messages.
     pub counters: &'a Counters,
-    /// The round, its leader and the peer's part. `None` for a light peer.
+    /// The round, its leader and the peer's part. `None` for a light client.
     pub engine: Option<EngineState>,
     /// The peer's part of the chain.
     pub chain_view: ChainView<'a>,
@@ -96,30 +96,30 @@ pub struct View<'a> {
 /// What a peer stores of its chain.
 #[derive(Clone, Copy)]
 pub enum ChainView<'a> {
-    /// A full peer: blocks and unspent outputs.
+    /// A full node: blocks and unspent outputs.
     Full(FullChainView<'a>),
-    /// A light peer: headers.
+    /// A light client: headers.
     Light(&'a Light),
 }
 
-/// The state of a full peer.
+/// The state of a full node.
 #[derive(Clone, Copy)]
 pub struct FullChainView<'a> {
-    /// The unconfirmed payments.
+    /// The unconfirmed transactions.
     pub mempool: &'a Mempool,
-    /// Recent blocks and the status of recent payments.
+    /// Recent blocks and the status of recent transactions.
     pub recent: &'a dyn RecentBlocks,
     /// The unspent outputs after the main chain's last block.
     pub state: &'a State,
     /// Whether the peer has started and has not connected all stored blocks yet. `state` then means
     /// nothing to users.
     pub is_loading: bool,
-    /// The time of the next block, at the earliest, if the chain is for play.
+    /// The time of the next block, at the earliest, if the chain is a devnet.
     pub play_time: Option<Time>,
 }
 
 impl<'a> View<'a> {
-    /// The view of a full peer.
+    /// The view of a full node.
     pub fn full(replica: &'a Replica, counters: &'a Counters, node: &'a NodeInfo) -> Self {
         let state = replica.state();
         let play_time = replica.chain().genesis().is_play().then(|| replica.play_time());
@@ -144,7 +144,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The view of a light peer.
+    /// The view of a light client.
     pub fn light(light: &'a Light, counters: &'a Counters, node: &'a NodeInfo) -> Self {
         Self {
             chain: light.chain(),
@@ -162,7 +162,7 @@ impl<'a> View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// Replaces the state of a full peer that is connecting blocks by the last one for which it was
+    /// Replaces the state of a full node that is connecting blocks by the last one for which it was
     /// settled, if there was any since the start. Otherwise queries would see states on the way to
     /// the new tip.
     pub fn at_last_settled(mut self, last: Option<&'a State>) -> Self {
@@ -177,7 +177,7 @@ impl<'a> View<'a> {
 }
 
 impl View<'_> {
-    /// The main chain's last block. For a light peer, the best header.
+    /// The main chain's last block. For a light client, the best header.
     pub fn tip(&self) -> BlockId {
         match &self.chain_view {
             // The blocks that are being connected.
@@ -245,18 +245,18 @@ pub trait PeerNames {
     fn peer(&self, handle: Handle) -> Option<PeerId>;
 }
 
-/// The recent blocks and payments that are in memory.
+/// The recent blocks and transactions that are in memory.
 pub trait RecentBlocks {
-    /// The status of a payment that this peer acknowledged, until it is deep in the chain.
+    /// The status of a transaction that this node acknowledged, until it is deep in the chain.
     fn tx_status(&self, id: &TxId) -> Option<TxStatus>;
 
     /// A block, or `None` if it is not in memory.
     fn recent_block(&self, id: &BlockId) -> Option<Block>;
 
-    /// The matching replies of f + 1 validators for a payment that this peer acknowledged.
+    /// The matching replies of f + 1 validators for a transaction that this node acknowledged.
     fn accepted_reply(&self, id: &TxId) -> Option<AcceptedReply>;
 
-    /// Whether a payment is in a block that is decided, but has no certificate yet.
+    /// Whether a transaction is in a block that is decided, but has no certificate yet.
     fn is_decided(&self, id: &TxId) -> bool;
 }
 
@@ -344,7 +344,7 @@ pub trait Archive: Send + Sync + 'static {
     /// The content of a shared item, or a part of it.
     fn content(&self, source: &Source) -> Result<Option<Vec<u8>>, StoreError>;
 
-    /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
+    /// The UTXOs of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
     fn coins_of(
         &self,
         snapshot: &Snapshot,
@@ -354,7 +354,7 @@ pub trait Archive: Send + Sync + 'static {
     /// A block's body.
     fn block(&self, id: &BlockId) -> Result<Option<Block>, StoreError>;
 
-    /// A payment that this peer acknowledged. It is deleted once it is deep in the chain.
+    /// A transaction that this node acknowledged. It is deleted once it is deep in the chain.
     fn payment(&self, id: &TxId) -> Result<Option<Tx>, StoreError>;
 
     /// The size of the store.
@@ -370,18 +370,18 @@ pub trait Archive: Send + Sync + 'static {
     fn undo(&self, id: &BlockId) -> Result<Option<Arc<Undo>>, StoreError>;
 }
 
-/// A payment that is on this peer's disk.
+/// A transaction that is on this node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Acknowledged {
-    /// The payment.
+    /// The transaction.
     pub id: TxId,
-    /// Whether this peer had the payment already: another caller submitted the same one, or it came
-    /// from another peer.
+    /// Whether this node had the transaction already: another caller submitted the same one, or it
+    /// came from a peer.
     pub is_known: bool,
 }
 
 impl Acknowledged {
-    /// Whether the replica has the payment before it is submitted.
+    /// Whether the replica has the transaction before it is submitted.
     pub(crate) fn is_known(replica: &Replica, id: &TxId) -> bool {
         replica.tx_status(id).is_some() || replica.mempool().contains(id)
     }
@@ -392,7 +392,7 @@ impl Acknowledged {
 #[error("the node is stopping")]
 pub struct Stopped;
 
-/// Why a payment was not acknowledged.
+/// Why a transaction was not acknowledged.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum SubmitError {
     /// The peer refuses it.
@@ -401,8 +401,8 @@ pub enum SubmitError {
     /// The node is stopping and did not examine it.
     #[error(transparent)]
     Stopped(#[from] Stopped),
-    /// The node stopped in the meantime. The payment may be on disk or not.
-    #[error("the node stopped before it could say whether the payment is on its disk")]
+    /// The node stopped in the meantime. The transaction may be on disk or not.
+    #[error("the node stopped before it could say whether the transaction is on its disk")]
     Unknown,
 }
 
@@ -451,14 +451,14 @@ impl NodeHandle {
         answer.await.map_err(|_| Stopped)
     }
 
-    /// Submits a payment. `Ok` means that it is on this peer's disk.
+    /// Submits a transaction. `Ok` means that it is on this node's disk.
     pub async fn submit(&self, tx: Tx) -> Result<Acknowledged, SubmitError> {
         let mut results = self.submit_all(vec![tx]).await;
-        results.pop().expect("one payment has one result")
+        results.pop().expect("one transaction has one result")
     }
 
-    /// Submits payments in order, without waiting between them, so that they share one sync of the
-    /// disk. Returns one result for each payment, in order.
+    /// Submits transactions in order, without waiting between them, so that they share one sync of
+    /// the disk. Returns one result for each transaction, in order.
     pub async fn submit_all(&self, txs: Vec<Tx>) -> Vec<Result<Acknowledged, SubmitError>> {
         let slots =
             u32::try_from(txs.len().min(REQUESTS_MAX)).expect("`REQUESTS_MAX` fits into 32 bits");
@@ -496,7 +496,7 @@ impl NodeHandle {
         answer.await.map_err(|_| Stopped)
     }
 
-    /// Sends a request about a chain to play with and waits for its result.
+    /// Sends a request about a devnet and waits for its result.
     pub async fn play<T>(
         &self,
         request: impl FnOnce(oneshot::Sender<T>) -> PlayRequest,

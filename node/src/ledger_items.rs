@@ -1,4 +1,4 @@
-//! Blocks and payments as shared items of the overlays. They are found by id or keywords, and a
+//! Blocks and transactions as shared items of the overlays. They are found by id or keywords, and a
 //! peer that fetches one checks it against a header.
 
 use serde::{Deserialize, Serialize};
@@ -12,23 +12,23 @@ use crate::store::StoreError;
 
 /// The keyword of all shared blocks, besides their height.
 const BLOCK: &str = "block";
-/// The keyword of all shared payments, besides the height of their block.
+/// The keyword of all shared transactions, besides the height of their block.
 const PAYMENT: &str = "payment";
 
-/// A payment with a proof that it is in a block.
+/// A transaction with a proof that it is in a block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedPayment {
     /// The block.
     pub block: BlockId,
-    /// The proof that the block contains the payment.
+    /// The proof that the block contains the transaction.
     pub proof: merkle::Proof,
-    /// The payment.
+    /// The transaction.
     pub tx: Tx,
 }
 
 impl Wire for SharedPayment {
     // A block's id, two numbers, the number of hashes, a hash for each level of a tree of 2^32
-    // leaves, and the payment.
+    // leaves, and the transaction.
     const BYTES_MAX: usize = 33 + 2 * 9 + 1 + 32 * 33 + TX_BYTES_MAX;
 
     fn kind(&self) -> &'static str {
@@ -37,7 +37,7 @@ impl Wire for SharedPayment {
 }
 
 impl SharedPayment {
-    /// The payment with this index in [`Block::payments`], or `None` if the block has fewer.
+    /// The transaction with this index in [`Block::payments`], or `None` if the block has fewer.
     pub fn of(block: &Block, index: usize) -> Option<Self> {
         let tx = block.payments().get(index)?.clone();
         let leaves = block.leaves();
@@ -51,7 +51,7 @@ pub fn block_item(block: &Block) -> Option<Item> {
     item(&block.id().0, BLOCK, block, &wire::encode(block))
 }
 
-/// The item of a payment. Its name is the payment's id.
+/// The item of a transaction. Its name is the transaction's id.
 pub fn payment_item(block: &Block, shared: &SharedPayment) -> Option<Item> {
     item(&shared.tx.id().0, PAYMENT, block, &wire::encode(shared))
 }

@@ -1,4 +1,4 @@
-//! The node's metrics: chain, mempool, messages, store and submitted payments.
+//! The node's metrics: chain, mempool, messages, store and submitted transactions.
 //!
 //! Most figures are read when `/metrics` is requested: a query to the driver gives a [`Snapshot`],
 //! which is encoded after the registry that libp2p fills.
@@ -28,7 +28,7 @@ use crate::store::StoreSizes;
 /// The content type of the page that [`encode`] returns.
 pub const CONTENT_TYPE: &str = Format::OpenMetrics.content_type();
 
-/// Submitted payments by result: `accepted`, or the code of the refusal.
+/// Submitted transactions by result: `accepted`, or the code of the refusal.
 pub type Submits = Family<[(&'static str, String); 1], Counter>;
 
 /// The metrics that the driver fills as things happen.
@@ -74,7 +74,7 @@ pub struct Snapshot {
     uptime_seconds: f64,
 }
 
-/// Figures that light peers do not have.
+/// Figures that light clients do not have.
 #[derive(Clone, Debug)]
 struct LedgerFigures {
     mempool_bytes: u64,
@@ -135,7 +135,7 @@ pub fn encode_as(
     let mut own_registry = Registry::default();
     own_registry.register(
         "synod_submits",
-        "Payments submitted to the API, by result",
+        "Transactions submitted to the API, by result",
         submits.clone(),
     );
     own_registry.register_collector(Box::new(SnapshotCollector { snapshot, sizes }));
@@ -184,23 +184,23 @@ impl SnapshotCollector {
         if let Some((round, role)) = snapshot.engine.and_then(|it| Some((it.round?, it.role))) {
             let help = "Number of the engine's view, term, round or slot";
             writer.gauge("synod_engine_round", help, None, round.number)?;
-            let help = "1 if this peer is the leader of that round";
+            let help = "1 if this node is the leader of that round";
             writer.gauge("synod_engine_leader", help, None, u64::from(role == Role::Leader))?;
         }
         let Some(ledger) = &snapshot.ledger else { return Ok(()) };
         writer.gauge(
             "synod_chain_supply_units",
-            "The sum of all coins, in units",
+            "The sum of all UTXOs, in units",
             None,
             ledger.supply,
         )?;
         writer.gauge(
             "synod_mempool_payments",
-            "Unconfirmed payments",
+            "Unconfirmed transactions",
             None,
             ledger.mempool_payments,
         )?;
-        let help = "Encoded size of the unconfirmed payments";
+        let help = "Encoded size of the unconfirmed transactions";
         writer.gauge("synod_mempool", help, Some(&Unit::Bytes), ledger.mempool_bytes)?;
         writer.gauge(
             "synod_mempool_conflicts",
@@ -212,7 +212,7 @@ impl SnapshotCollector {
 
     fn encode_host(&self, writer: &mut MetricWriter<'_>) -> fmt::Result {
         let counters = &self.snapshot.counters;
-        writer.counter("synod_steps", "Steps of the peer's state machine", counters.steps)?;
+        writer.counter("synod_steps", "Steps of the node's state machine", counters.steps)?;
         let rejects: BTreeMap<_, _> =
             counters.rejects.iter().map(|(reason, &count)| (reason.name(), count)).collect();
         writer.counters("synod_rejects", "Rejected messages, by reason", "reason", &rejects)?;

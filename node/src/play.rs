@@ -1,4 +1,4 @@
-//! What a node is asked to do on a chain to play with ([`synod_consensus::play`]).
+//! What a node is asked to do on a devnet ([`synod_consensus::play`]).
 
 use synod_consensus::play::DraftError;
 use synod_ledger::{Address, BlockId, Height, Tx};
@@ -29,11 +29,11 @@ pub enum PlayRequest {
 pub struct MineOrder {
     /// Their number.
     pub blocks: u32,
-    /// Who gets the rewards; this peer's wallet by default.
+    /// Who gets the rewards; this node's wallet by default.
     pub to: Option<Address>,
     /// The parent, if another branch begins there.
     pub parent: Option<BlockId>,
-    /// The payments in the first block, by default those in the mempool.
+    /// The transactions in the first block, by default those in the mempool.
     pub payments: Option<Vec<Tx>>,
 }
 
@@ -46,20 +46,20 @@ pub enum MineError {
     /// The time is too far in the future.
     #[error("the chain's time cannot be more than 200 years after its beginning")]
     Future,
-    /// The block is invalid, because a payment is.
-    #[error("the block of height {height} is invalid, because one of its payments is")]
+    /// The block is invalid, because a transaction is.
+    #[error("the block of height {height} is invalid, because one of its transactions is")]
     Invalid {
         /// Its height.
         height: Height,
     },
-    /// The peer is light.
-    #[error("a light peer makes no blocks")]
+    /// The node is light.
+    #[error("a light client makes no blocks")]
     Light,
-    /// The peer is connecting blocks.
-    #[error("the peer is loading its chain or reorganising")]
+    /// The node is connecting blocks.
+    #[error("the node is loading its chain or reorganising")]
     Loading,
     /// Nothing waits for the validators.
-    #[error("no payment waits at this peer, and validators make no empty blocks")]
+    #[error("no transaction waits at this node, and validators make no empty blocks")]
     NoPayments,
     /// The time is before the last block.
     #[error("the chain's time cannot go back behind its last block")]

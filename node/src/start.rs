@@ -34,7 +34,7 @@ use crate::store::{self, Store, StoreError, StoreIdentity, Write};
 use crate::{api, damage_report};
 
 /// The maximum number of events that wait between the network and the driver. While so many wait,
-/// the network reads nothing from peers.
+/// the network reads nothing from nodes.
 const EVENTS_MAX: usize = 1_024;
 /// The number of threads for the network and the API. The driver and the miner, which do most of
 /// the work, have their own.
@@ -112,7 +112,7 @@ pub enum StartError {
     /// The driver ended.
     #[error("the node stopped: {0}")]
     Driver(#[from] DriverError),
-    /// The protocol thread panicked, which is a bug. Acknowledged payments are on disk.
+    /// The protocol thread panicked, which is a bug. Acknowledged transactions are on disk.
     #[error("the node stopped because of an internal error; its log has the details")]
     Internal,
     /// The node's key cannot be read or created.
@@ -127,7 +127,7 @@ pub enum StartError {
     /// The network could not be started.
     #[error(transparent)]
     Net(#[from] NetError),
-    /// A peer of a chain to play with would listen for other machines.
+    /// A node of a devnet would listen for other machines.
     #[error(
         "the genesis says `play`, so the node may only listen on this machine, not at {address}"
     )]
@@ -143,13 +143,13 @@ pub enum StartError {
         /// The reason.
         source: StoreError,
     },
-    /// The node cannot be a light peer of this chain.
+    /// The node cannot be a light client of this chain.
     #[error("the node cannot be light: {why}")]
     Light {
         /// The reason.
         why: String,
     },
-    /// Payments cannot take the configured route.
+    /// Transactions cannot take the configured route.
     #[error(transparent)]
     Route(#[from] synod_consensus::NoLeader),
     /// The operating system refused a thread, a signal handler or another resource.
@@ -198,7 +198,7 @@ impl StartError {
                  free one"
             }
             Self::Chain { .. } => {
-                "correct the genesis file; all peers of a network need the same one"
+                "correct the genesis file; all nodes of a network need the same one"
             }
             Self::Config(_) => "correct the file; `synod node --help` lists its fields",
             Self::Route(_) => "remove `payments` from the configuration",
@@ -207,14 +207,14 @@ impl StartError {
                 "make the folder writable, or set another `data` folder in the configuration"
             }
             Self::Driver(DriverError::Network) | Self::Internal => {
-                "start the node again; no acknowledged payment is lost"
+                "start the node again; no acknowledged transaction is lost"
             }
-            Self::Identity(_) => "restore the key file, or remove it to start as a new peer",
+            Self::Identity(_) => "restore the key file, or remove it to start as a new node",
             Self::KeyMissing { .. } => {
-                "restore the key file, or move the files store.* away to start as a new peer"
+                "restore the key file, or move the files store.* away to start as a new node"
             }
             Self::Light { .. } => {
-                "run it as a full peer: remove `light` from the configuration and do not pass \
+                "run it as a full node: remove `light` from the configuration and do not pass \
                  --light"
             }
             Self::Net(_) => "check `listen` in the configuration",
@@ -448,7 +448,7 @@ async fn data_failure(
 /// The interval at which a node checks its data folder.
 const DATA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Opens the store, or creates it. A full peer's coins are on disk. If the store is new but the key
+/// Opens the store, or creates it. A full node's UTXOs are on disk. If the store is new but the key
 /// has been used, an earlier store was lost. A validator or staker then begins with a record that
 /// prevents it from contradicting what it signed before.
 fn open_store(
@@ -520,7 +520,7 @@ fn net_config(
         connections_max: config.network.connections_max,
         discover: config.network.discover,
         gossip: config.network.gossip,
-        // A light peer needs headers only. This setting spares it the blocks that gossipsub would
+        // A light client needs headers only. This setting spares it the blocks that gossipsub would
         // deliver. The other gossip protocols have no subscriptions, so with them it receives
         // blocks, too.
         gossip_subscribed: !config.light,
@@ -583,7 +583,7 @@ fn public_key(identity: &Identity) -> [u8; 32] {
     net::public_key_of(&identity.peer()).expect("our own key is an ed25519 key")
 }
 
-/// The seed of this peer's random choices, derived from its key.
+/// The seed of this node's random choices, derived from its key.
 fn seed_of(identity: &Identity) -> u64 {
     u64::from_le_bytes(public_key(identity)[..8].try_into().expect("the slice has eight bytes"))
 }

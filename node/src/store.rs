@@ -1,4 +1,4 @@
-//! A peer's disk: its records, an index from transactions to blocks, and the owner's identity.
+//! A node's disk: its records, an index from transactions to blocks, and the owner's identity.
 //!
 //! A commit is one synced append to a log: after [`Store::commit`] has returned, its writes survive
 //! a killed process and a power loss. Many commits together follow to the tables of a redb file,
@@ -85,7 +85,7 @@ pub struct StoreSizes {
     pub records: u64,
 }
 
-/// A peer's disk.
+/// A node's disk.
 #[derive(Debug)]
 pub struct Store {
     tables: Arc<Tables>,

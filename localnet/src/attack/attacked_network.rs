@@ -27,17 +27,17 @@ pub(super) const POLL: Duration = Duration::from_millis(50);
 const LOCK_FILE: &str = "attack.lock";
 /// The time limit for the attacker's node to join the network.
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time limit for restarting peers with another behaviour.
+/// The time limit for restarting nodes with another behaviour.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The wallets and the peer that take part in an attack.
+/// The wallets and the node that take part in an attack.
 #[derive(Clone, Debug)]
 pub struct Roles {
-    /// The attacker's wallet, whose coins are spent twice.
+    /// The attacker's wallet, whose UTXOs are spent twice.
     pub attacker: UnlockedWallet,
     /// The merchant's address.
     pub merchant: Address,
-    /// The merchant's peer; `None` for the last full peer.
+    /// The merchant's node; `None` for the last full node.
     pub peer: Option<String>,
 }
 
@@ -45,21 +45,21 @@ pub struct Roles {
 pub struct AttackedNetwork {
     /// Its peers.
     pub network: Network,
-    /// The indices of the full peers that do not belong to the attacker. All of them run.
+    /// The indices of the full nodes that do not belong to the attacker. All of them run.
     pub full_peers: Vec<usize>,
-    /// The index of the merchant's peer.
+    /// The index of the merchant's node.
     pub merchant_peer: usize,
-    /// The indices of the peers whose miners are paused.
+    /// The indices of the nodes whose miners are paused.
     paused_miners: BTreeSet<usize>,
-    /// The settings before peers were corrupted, while they are.
+    /// The settings before nodes were corrupted, while they are.
     honest_settings: Option<Settings>,
     roles: Roles,
     genesis: VersionedGenesis,
 }
 
 impl AttackedNetwork {
-    /// Opens a network for an attack. Fails unless it has at least two full peers, all of them run
-    /// and none is partitioned, and all peers listen only where `synod up` has put them.
+    /// Opens a network for an attack. Fails unless it has at least two full nodes, all of them run
+    /// and none is partitioned, and all nodes listen only where `synod up` has put them.
     pub async fn open(network: Network, roles: Roles) -> Result<Self, LocalnetError> {
         let genesis = load_genesis(&network.genesis_path())?;
         let full_peers: Vec<usize> = (0..network.manifest().settings.full_count()).collect();
@@ -89,7 +89,7 @@ impl AttackedNetwork {
                 .map_err(|error| LocalnetError::api(&peer, error))?;
             if [&faults.cut, &faults.lost_to, &faults.lost_from].iter().any(|it| !it.is_empty()) {
                 let message =
-                    format!("{peer} is partitioned from other peers; run `synod fault heal` first");
+                    format!("{peer} is partitioned from other nodes; run `synod fault heal` first");
                 return Err(LocalnetError::InvalidRequest { message });
             }
             if faults.resting {
@@ -99,12 +99,12 @@ impl AttackedNetwork {
         }
         target.merchant_peer = match &target.roles.peer {
             Some(name) => target.network.find(name)?,
-            // The last full peer, because attacks observe the honest chain at the first.
+            // The last full node, because attacks observe the honest chain at the first.
             None => target.full_peers[target.full_peers.len() - 1],
         };
         if !target.full_peers.contains(&target.merchant_peer) {
             return Err(LocalnetError::InvalidRequest {
-                message: "the merchant's peer must be a full peer".to_owned(),
+                message: "the merchant's node must be a full node".to_owned(),
             });
         }
         Ok(target)
@@ -131,7 +131,7 @@ impl AttackedNetwork {
         }
     }
 
-    /// The number of honest mining peers.
+    /// The number of honest mining nodes.
     pub fn miner_count(&self) -> usize {
         self.full_peers.iter().filter(|index| !self.paused_miners.contains(index)).count()
     }
@@ -152,7 +152,7 @@ impl AttackedNetwork {
         }
     }
 
-    /// Locks the network for an attack that restarts peers. A `synod up` in the foreground holds
+    /// Locks the network for an attack that restarts nodes. A `synod up` in the foreground holds
     /// this lock, and would end when they stop.
     pub(super) fn lock_against_up(&self) -> Result<NetworkLock, LocalnetError> {
         self.network.lock().map_err(|error| match error {
@@ -165,7 +165,7 @@ impl AttackedNetwork {
         })
     }
 
-    /// Restarts peers with the behaviour of this name. If this process is killed, the next
+    /// Restarts nodes with the behaviour of this name. If this process is killed, the next
     /// `synod up` makes them honest again. The caller holds [`Self::lock_against_up`].
     pub(super) async fn corrupt(
         &mut self,
@@ -181,7 +181,7 @@ impl AttackedNetwork {
         self.network.restart(indices, RESTART_TIMEOUT).await
     }
 
-    /// Restarts these peers as they were before [`Self::corrupt`], if that was called.
+    /// Restarts these nodes as they were before [`Self::corrupt`], if that was called.
     pub(super) async fn restore(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
         let Some(settings) = self.honest_settings.take() else { return Ok(()) };
         self.network.reconfigure(settings)?;
@@ -208,17 +208,17 @@ impl AttackedNetwork {
         &self.roles.attacker
     }
 
-    /// The client of a peer's API.
+    /// The client of a node's API.
     pub fn client(&self, index: usize) -> Client {
         self.network.client(index)
     }
 
-    /// A peer's name.
+    /// A node's name.
     pub fn name(&self, index: usize) -> &str {
         &self.network.peers()[index].name
     }
 
-    /// A peer's status.
+    /// A node's status.
     pub async fn status(&self, index: usize) -> Result<Status, LocalnetError> {
         self.client(index)
             .status()
@@ -233,7 +233,7 @@ impl AttackedNetwork {
         limit: Duration,
     ) -> Result<BlockId, LocalnetError> {
         let mut common = None;
-        wait_until("all peers to have the same tip", limit, async || {
+        wait_until("all nodes to have the same tip", limit, async || {
             let clients = self.full_peers.iter().map(|&index| self.client(index));
             let all: Vec<Client> =
                 clients.chain(others.iter().map(|client| (*client).clone())).collect();
@@ -247,7 +247,7 @@ impl AttackedNetwork {
         Ok(common.expect("the wait ends only when there is a common tip"))
     }
 
-    /// Selects peers other than the merchant's, in order, until together they have at least `share`
+    /// Selects nodes other than the merchant's, in order, until together they have at least `share`
     /// of all stake. Returns their indices and their actual share.
     pub async fn peers_with_stake(&self, share: f64) -> Result<(Vec<usize>, f64), LocalnetError> {
         let mut indices = Vec::new();
@@ -266,7 +266,7 @@ impl AttackedNetwork {
         }
         if indices.is_empty() || selected_share < share {
             let message = format!(
-                "all peers except the merchant's have {selected_share:.3} of all stake; choose a \
+                "all nodes except the merchant's have {selected_share:.3} of all stake; choose a \
                  smaller --share"
             );
             return Err(LocalnetError::InvalidRequest { message });
@@ -274,17 +274,17 @@ impl AttackedNetwork {
         Ok((indices, selected_share))
     }
 
-    /// Removes peers that the attacker controls from `full_peers`.
+    /// Removes nodes that the attacker controls from `full_peers`.
     pub fn exclude(&mut self, indices: &[usize]) {
         self.full_peers.retain(|index| !indices.contains(index));
     }
 
-    /// A peer's stake as the merchant's peer reports it; `None` if the chain has no stakes.
+    /// A node's stake as the merchant's node reports it; `None` if the chain has no stakes.
     pub async fn stake(&self, index: usize) -> Result<Option<StakeInfo>, LocalnetError> {
         self.stake_reported_by(self.merchant_peer, index).await
     }
 
-    /// A peer's stake as `witness` reports it.
+    /// A node's stake as `witness` reports it.
     pub async fn stake_reported_by(
         &self,
         witness: usize,
@@ -311,7 +311,7 @@ impl AttackedNetwork {
         .await
     }
 
-    /// Ends all partitions, including those at the attacker's peers.
+    /// Ends all partitions, including those at the attacker's nodes.
     pub async fn heal(&self) -> Result<(), LocalnetError> {
         let heal = async |index| {
             let set = set_faults(self.client(index), |faults| faults.cut.clear());
@@ -323,7 +323,7 @@ impl AttackedNetwork {
             .collect()
     }
 
-    /// The libp2p peer id of a peer.
+    /// The libp2p peer id of a node.
     pub fn peer_id(&self, index: usize) -> String {
         self.network.peers()[index].peer_id.clone()
     }

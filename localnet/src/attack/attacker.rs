@@ -91,7 +91,7 @@ impl Attacker {
         }
     }
 
-    /// Takes control of some of the network's peers.
+    /// Takes control of some of the network's nodes.
     pub(super) fn with_stakes(target: &AttackedNetwork, indices: &[usize]) -> Self {
         let controlled = |&index: &usize| ControlledNode {
             name: target.name(index).to_owned(),
@@ -133,7 +133,7 @@ impl Attacker {
         }
     }
 
-    /// The indices of the network's peers that it controls.
+    /// The indices of the network's nodes that it controls.
     pub(super) fn peers(&self) -> Vec<usize> {
         self.nodes.iter().filter_map(|node| node.peer_index).collect()
     }

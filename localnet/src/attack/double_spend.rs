@@ -63,7 +63,7 @@ pub(super) struct Series {
     pub(super) network: AttackedNetwork,
     pub(super) attack: Attack,
     options: DoubleSpendOptions,
-    /// The peers whose stake the attacker has.
+    /// The nodes whose stake the attacker has.
     attackers: Vec<usize>,
     /// The tries that have ended.
     pub(super) runs: Vec<DoubleSpendRun>,
@@ -71,7 +71,7 @@ pub(super) struct Series {
 }
 
 impl Series {
-    /// Locks the network against other attacks, and chooses the attacker's peers.
+    /// Locks the network against other attacks, and chooses the attacker's nodes.
     pub(super) async fn new(
         mut network: AttackedNetwork,
         mut attack: Attack,

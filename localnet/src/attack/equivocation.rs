@@ -29,20 +29,20 @@ pub struct EquivocationReport {
     pub chain_id: String,
     /// The number of validators.
     pub validators: usize,
-    /// The number of lying validators that the protocol tolerates, if they are the heaviest.
+    /// The number of Byzantine validators that the protocol tolerates, if they are the heaviest.
     pub faulty_max: usize,
     /// The names of the colluding validators.
     pub colluders: Vec<String>,
     /// Whether two blocks of the same height were decided.
     pub forked: bool,
-    /// The names of the peers that detected the fork and stopped.
+    /// The names of the nodes that detected the fork and stopped.
     pub stopped: Vec<String>,
     /// The two blocks with their certificates, if the chain forked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub violation: Option<ViolationInfo>,
-    /// The number of conflicting pairs of payments that were submitted.
+    /// The number of conflicting pairs of transactions that were submitted.
     pub pairs: u64,
-    /// The status of the last pair at each peer.
+    /// The status of the last pair at each node.
     #[serde(rename = "fates")]
     pub pair_statuses: Vec<PairStatus>,
     /// Whether the attack ran to its end; false if it was stopped.
@@ -51,10 +51,10 @@ pub struct EquivocationReport {
     pub timeline: Vec<TimelineEntry>,
 }
 
-/// How long too few colluders try with one pair of payments.
+/// How long too few colluders try with one pair of transactions.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Runs `colluders` validators twice, and submits conflicting payments until the chain forks,
+/// Runs `colluders` validators twice, and submits conflicting transactions until the chain forks,
 /// `duration` has passed or `stop` completes. With `None`, as many collude as a fork takes.
 ///
 /// The twins need their peers on one machine, so a network that spans several is copied first.
@@ -103,7 +103,7 @@ pub async fn equivocate(
         match series.play(program, stop.as_mut(), &mut on_progress).await? {
             Err(LocalnetError::Interrupted) => is_complete = false,
             Err(LocalnetError::Funds { .. }) if !series.runs.is_empty() => {
-                timeline.record("the attacker has no coin left that no other payment spends");
+                timeline.record("the attacker has no UTXO left that no other transaction spends");
                 break;
             }
             played => played?,
@@ -162,7 +162,7 @@ fn attack(
         return Err(invalid("`--colluders 0`: it takes a validator to equivocate".to_owned()));
     }
     let mut params = Params::of(&target.chain);
-    // If all but the merchant's peer collude, one of them is the other side and needs no copy.
+    // If all but the merchant's node collude, one of them is the other side and needs no copy.
     let validators = target.validators();
     let is_merchant_alone = |count| count + 1 == validators && target.merchant < validators;
     params.colluders = colluders.map(|count| count - usize::from(is_merchant_alone(count)));

@@ -1,7 +1,7 @@
 //! The other side of a partition with twins.
 //!
 //! Both copies of a validator have one peer id, so no cut by ids can tell them apart. The far side
-//! moves instead: its honest peers restart on other ports, beside the second copies, and know no
+//! moves instead: its honest nodes restart on other ports, beside the second copies, and know no
 //! address but each other's. To the rest of the network they are down.
 
 use std::time::Duration;
@@ -17,13 +17,13 @@ use crate::network::{Network, PeerState, STOP_GRACE};
 use crate::standalone::StandaloneNode;
 use crate::{files, ports};
 
-/// The time limit for peers to come back.
+/// The time limit for nodes to come back.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The nodes of the far side. Dropping it ends their processes.
 #[derive(Default)]
 pub(super) struct FarSide {
-    /// The honest peers that have left their places.
+    /// The honest nodes that have left their places.
     moved: Vec<usize>,
     /// They are dropped before their folder.
     nodes: Vec<StandaloneNode>,
@@ -31,7 +31,7 @@ pub(super) struct FarSide {
 }
 
 impl FarSide {
-    /// Moves the `honest` peers, with their stores and APIs, and starts a copy of each colluder
+    /// Moves the `honest` nodes, with their stores and APIs, and starts a copy of each colluder
     /// beside them.
     pub(super) async fn split(
         &mut self,
@@ -72,14 +72,14 @@ impl FarSide {
         try_join_all(self.nodes.iter_mut().map(StandaloneNode::ready)).await.map(drop)
     }
 
-    /// Ends the second copies, and starts the honest peers in their old places. They end with this
+    /// Ends the second copies, and starts the honest nodes in their old places. They end with this
     /// process if `is_attached`. Without a split, it does nothing.
     pub(super) async fn rejoin(
         &mut self,
         network: &mut Network,
         is_attached: bool,
     ) -> Result<(), LocalnetError> {
-        // The honest peers come first. Their API shows a block a moment before it is on disk.
+        // The honest nodes come first. Their API shows a block a moment before it is on disk.
         self.nodes.truncate(self.moved.len());
         join_all(self.nodes.drain(..).map(|node| node.stop(STOP_GRACE))).await;
         self.folder = None;

@@ -1,5 +1,5 @@
-//! Floods a peer with payments, requests or connections, and measures the service that an honest
-//! client still gets.
+//! Floods a node with transactions, requests or connections, and measures the service that an
+//! honest client still gets.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -25,11 +25,11 @@ use crate::wallets::UnlockedWallet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FloodKind {
-    /// TCP connections to the peer's listening port that stay open and send nothing.
+    /// TCP connections to the node's listening port that stay open and send nothing.
     Connections,
     /// Requests for all headers of the chain, which cost more to answer than to send.
     Messages,
-    /// Valid payments of the attacker to itself, gossiped by its own node.
+    /// Valid transactions of the attacker to itself, gossiped by its own node.
     Transactions,
 }
 
@@ -49,9 +49,9 @@ impl FloodKind {
 pub struct FloodParams {
     /// The kind of flood.
     pub kind: FloodKind,
-    /// The attacker's payments, requests or connections per second.
+    /// The attacker's transactions, requests or connections per second.
     pub rate: f64,
-    /// The honest client's payments per second.
+    /// The honest client's transactions per second.
     pub honest_rate: f64,
     /// The duration of each of the two measurements: without the flood, and during it.
     #[serde(skip)]
@@ -67,7 +67,7 @@ pub struct FloodReport {
     pub dir: String,
     /// The chain's id.
     pub chain_id: String,
-    /// The name of the flooded peer.
+    /// The name of the flooded node.
     pub peer: String,
     /// The parameters.
     #[serde(flatten)]
@@ -78,29 +78,29 @@ pub struct FloodReport {
     pub during: Option<LoadReport>,
     /// Whether the attack ran to its end; false if it was stopped.
     pub is_complete: bool,
-    /// The number of payments that the attacker's node accepted, of requests sent, or of
+    /// The number of transactions that the attacker's node accepted, of requests sent, or of
     /// connections opened.
     pub taken: u64,
-    /// The number of payments that the attacker's node refused or for which the attacker had no
-    /// coin, of requests that could not be sent, or of refused connections.
+    /// The number of transactions that the attacker's node refused or for which the attacker had no
+    /// UTXO, of requests that could not be sent, or of refused connections.
     pub refused: u64,
     /// The answers to a flood of requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answers: Option<FloodAnswers>,
 }
 
-/// The flooded peer's answers to a flood of requests.
+/// The flooded node's answers to a flood of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct FloodAnswers {
-    /// The number of messages that the peer sent back.
+    /// The number of messages that the node sent back.
     pub messages: u64,
     /// The size of these messages in bytes.
     pub bytes: u64,
-    /// The number of times that the peer closed the connection.
+    /// The number of times that the node closed the connection.
     pub hung_up: u64,
 }
 
-/// Floods the merchant's peer while an honest client submits payments to it.
+/// Floods the merchant's node while an honest client submits transactions to it.
 pub async fn flood(
     target: AttackedNetwork,
     program: &Path,
@@ -190,7 +190,7 @@ async fn pay_in_flood(
     })
 }
 
-/// Submits the honest client's payments to the flooded peer.
+/// Submits the honest client's transactions to the flooded node.
 async fn pay(
     target: &AttackedNetwork,
     params: FloodParams,
@@ -218,8 +218,8 @@ async fn pay(
     load::run(plan, vec![peer], vec![payer], &reservations, None, stop, |_| {}).await
 }
 
-/// Submits the attacker's payments to the attacker's own node. Returns the numbers of accepted and
-/// refused payments.
+/// Submits the attacker's transactions to the attacker's own node. Returns the numbers of accepted
+/// and refused transactions.
 async fn spend(
     target: &AttackedNetwork,
     node: &AttackerNode,
@@ -248,7 +248,7 @@ async fn spend(
     Ok((report.accepted, report.scheduled - report.accepted))
 }
 
-/// The address at which the flooded peer listens for other peers.
+/// The address at which the flooded node listens for its peers.
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
     let peer = &target.network.peers()[target.merchant_peer];
     if target.network.manifest().settings.transport == crate::settings::Transport::Quic {
@@ -301,7 +301,7 @@ async fn connect(
 const HONEST_FEE_FACTOR: u64 = 10;
 /// The maximum time to wait for the honest client's last confirmations.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(30);
-/// The number of concurrent clients that submit the attacker's payments.
+/// The number of concurrent clients that submit the attacker's transactions.
 const CLIENTS: usize = 8;
 /// The maximum number of connections that the attacker keeps open.
 const CONNECTIONS_MAX: usize = 400;

@@ -28,7 +28,7 @@ const EVENTS_MAX: usize = 1_024;
 /// The minimum time between two attempts to open a closed connection again.
 const REDIAL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The attacker's connection to the flooded peer.
+/// The attacker's connection to the flooded node.
 pub(super) struct HeaderRequester {
     network: Network,
     events: mpsc::Receiver<NetEvent>,
@@ -50,12 +50,12 @@ pub(super) struct RequestCounts {
     pub(super) unsent: u64,
     /// The answers received.
     pub(super) answers: MessageCount,
-    /// The number of times that the peer closed the connection.
+    /// The number of times that the node closed the connection.
     pub(super) hung_up: u64,
 }
 
 impl HeaderRequester {
-    /// Connects to the merchant's peer as a new peer of its chain.
+    /// Connects to the merchant's node as a new peer.
     pub(super) async fn connect(target: &AttackedNetwork) -> Result<Self, LocalnetError> {
         let settings = &target.network.manifest().settings;
         let entry = &target.network.peers()[target.merchant_peer];
@@ -174,7 +174,7 @@ impl HeaderRequester {
                 self.is_connected = false;
                 counts.hung_up += 1;
             }
-            // Count only headers: the peer also sends messages that are not answers.
+            // Count only headers: the node also sends messages that are not answers.
             NetEvent::Frame { bytes, .. } => {
                 if let Ok(Message::<synod_dht::Contact>::Replica(ReplicaMessage::Headers(_))) =
                     wire::decode(&bytes)

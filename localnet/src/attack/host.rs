@@ -28,9 +28,9 @@ use super::journal::Journal;
 use super::report::{AttackCosts, DoubleSpendEvidence, DoubleSpendRun};
 use crate::error::LocalnetError;
 
-/// The maximum number of double spends to request from a peer.
+/// The maximum number of double spends to request from a node.
 const CONFLICTS_MAX: u32 = 10_000;
-/// The maximum number of blocks to request from a peer, from its tip downwards.
+/// The maximum number of blocks to request from a node, from its tip downwards.
 const BRANCH_DEPTH_MAX: u32 = 200;
 
 /// What an attack has just done.
@@ -58,7 +58,7 @@ pub(super) struct Host<'a> {
     before: AttackerResources,
     /// The hashes that it has computed until they ended. Afterwards it mines honestly.
     hashes: u64,
-    /// Those of the honest peers when an attack on the rewards began.
+    /// Those of the honest nodes when an attack on the rewards began.
     honest_hashes_before: Option<u64>,
     /// Those that they have computed during the steps.
     honest_hashes: u64,
@@ -221,7 +221,7 @@ impl<'a> Host<'a> {
             }
             Request::Turn(behaviour) => self.turn(behaviour).await?,
             Request::Wait => tokio::time::sleep(POLL / 2).await,
-            request => unreachable!("both hosts must know {request:?}"),
+            request => unreachable!("both backends must know {request:?}"),
         }
         Ok(Answer::Done)
     }
@@ -257,7 +257,7 @@ impl<'a> Host<'a> {
     }
 
     fn tx(&self, spend: Spend) -> &Tx {
-        let pair = self.pair.as_ref().expect("steps begin with their payments");
+        let pair = self.pair.as_ref().expect("steps begin with their transactions");
         if spend == Spend::Payment { &pair.payment } else { &pair.rival }
     }
 
@@ -299,7 +299,7 @@ impl<'a> Host<'a> {
         Votes::new(block.view, block.votes.iter().filter_map(|it| index(&it.validator)).collect())
     }
 
-    /// Returns false if the node has the other payment. Waits while it reorganises.
+    /// Returns false if the node has the other transaction. Waits while it reorganises.
     async fn submit(&self, node: usize, spend: Spend) -> Result<bool, LocalnetError> {
         let mut is_accepted = false;
         wait_until("a node to reorganise", JOIN_TIMEOUT, async || {
@@ -355,7 +355,7 @@ impl<'a> Host<'a> {
         attacker.is_some_and(|(attacker, miner)| attacker.payees().contains(&miner))
     }
 
-    /// A peer's evidence of the double spend, if it has seen both payments.
+    /// A node's evidence of the double spend, if it has seen both transactions.
     async fn evidence(&self, peer: usize) -> Result<Vec<DoubleSpendEvidence>, LocalnetError> {
         let ids = [Spend::Payment, Spend::Rival].map(|spend| self.tx(spend).id());
         let pool = self.client(peer).mempool(MempoolQuery { limit: Some(CONFLICTS_MAX) }).await;

@@ -24,7 +24,7 @@ pub struct AttackStep {
     pub share: f64,
     /// The number of confirmations after which the merchant delivers.
     pub confirmations: u64,
-    /// The index of the merchant's peer.
+    /// The index of the merchant's node.
     pub merchant: usize,
     /// The indices of the attacker's peers; empty if it has a node of its own.
     pub attackers: Vec<usize>,
@@ -46,7 +46,7 @@ pub struct AttackStep {
 }
 
 impl AttackStep {
-    /// What all steps of an attack have in common. `attackers` are the peers that make its blocks.
+    /// What all steps of an attack have in common. `attackers` are the nodes that make its blocks.
     pub fn of(attack: &Attack, attackers: &[usize], is_on_copy: bool) -> Self {
         Self {
             strategy: attack.strategy.name.to_owned(),

@@ -9,9 +9,9 @@ use super::attacker_node::NodeFolder;
 use crate::error::LocalnetError;
 use crate::network::Network;
 
-/// The time limit for the copy's peers to start, and again to connect.
+/// The time limit for the copy's nodes to start, and again to connect.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
-/// The longest wait for killed peers.
+/// The longest wait for killed nodes.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A copy. Dropping it ends its peers and removes its files.
@@ -40,7 +40,7 @@ impl NetworkCopy {
 impl Drop for NetworkCopy {
     fn drop(&mut self) {
         let AttackedNetwork { network, full_peers, .. } = &mut self.attacked;
-        // A peer that cannot be killed ends with this process.
+        // A node that cannot be killed ends with this process.
         let _ = network.signal(full_peers, Signal::SIGKILL);
         let deadline = Instant::now() + KILL_TIMEOUT;
         while !full_peers.iter().all(|it| network.has_ended(*it)) && Instant::now() < deadline {

@@ -15,10 +15,10 @@ use super::double_spend::DoubleSpendOptions;
 /// The significance level of the confidence interval.
 const SIGNIFICANCE: f64 = 0.05;
 
-/// The status of the two payments at a peer.
+/// The status of the two payments at a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PairStatus {
-    /// The peer's name.
+    /// The node's name.
     pub peer: String,
     /// The payment to the merchant.
     pub payment: PaymentStatus,
@@ -26,14 +26,14 @@ pub struct PairStatus {
     pub rival: PaymentStatus,
 }
 
-/// A peer's stored evidence of a double spend.
+/// A node's stored evidence of a double spend.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DoubleSpendEvidence {
-    /// The peer's name.
+    /// The node's name.
     pub peer: String,
-    /// The payment that the peer received first.
+    /// The payment that the node received first.
     pub kept: TxId,
-    /// The conflicting payment, which the peer saw later and refused.
+    /// The conflicting payment, which the node saw later and refused.
     pub seen: TxId,
 }
 
@@ -87,16 +87,16 @@ pub struct DoubleSpendRun {
     pub reorganisation: u64,
     /// The attacker's costs.
     pub costs: AttackCosts,
-    /// The final status of the payments at each peer.
+    /// The final status of the payments at each node.
     #[serde(rename = "fates")]
     pub pair_statuses: Vec<PairStatus>,
-    /// The evidence that honest peers have stored.
+    /// The evidence that honest nodes have stored.
     pub evidence: Vec<DoubleSpendEvidence>,
-    /// The peers that have halted, because they know two conflicting final blocks.
+    /// The nodes that have halted, because they know two conflicting final blocks.
     pub halted: Vec<String>,
     /// The validators whose guilt the certificates of those blocks prove.
     pub culprits: Vec<String>,
-    /// Those blocks with their certificates, as a real peer reports them.
+    /// Those blocks with their certificates, as a real node reports them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub violation: Option<ViolationInfo>,
     /// The events of the attack.
@@ -146,7 +146,7 @@ pub struct DoubleSpendReport {
     pub dir: String,
     /// The chain's id.
     pub chain_id: String,
-    /// The number of honest full peers.
+    /// The number of honest full nodes.
     pub peers: usize,
     /// The names of the peers that the attacker controls; empty if it uses an additional node.
     #[serde(rename = "turned")]
@@ -183,7 +183,7 @@ pub struct DoubleSpendReport {
 }
 
 impl DoubleSpendReport {
-    /// Summarises completed tries. `attackers` are the peers whose stake the attacker has.
+    /// Summarises completed tries. `attackers` are the nodes whose stake the attacker has.
     pub fn new(
         attack: &Attack,
         options: DoubleSpendOptions,

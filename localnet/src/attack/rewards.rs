@@ -21,7 +21,7 @@ use crate::error::LocalnetError;
 /// How an attack on the rewards is run on real nodes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RewardsOptions {
-    /// The name of the attacker's peer, against stake.
+    /// The name of the attacker's node, against stake.
     pub minter: String,
     /// Against work, the pool's share of the total hash rate. The total includes its own.
     pub share: f64,
@@ -36,7 +36,7 @@ pub struct RewardsOptions {
 /// The maximum time until the attacker's node has caught up, and until all peers agree again.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Plays a strategy until it ends or `stop` completes. Afterwards all peers are honest again, even
+/// Plays a strategy until it ends or `stop` completes. Afterwards all nodes are honest again, even
 /// if it has failed.
 pub async fn attack_rewards(
     mut network: AttackedNetwork,
@@ -77,7 +77,7 @@ async fn take_over(network: &mut AttackedNetwork, minter: &str) -> Result<Attack
     let index = network.network.find(minter)?;
     let name = network.name(index);
     if index == network.merchant_peer {
-        let message = format!("{name} is the peer that observes the attack; choose another --peer");
+        let message = format!("{name} is the node that observes the attack; choose another --peer");
         return Err(invalid(message));
     }
     if network.stake(index).await?.is_none_or(|stake| stake.locked == Amount::ZERO) {

@@ -1,4 +1,4 @@
-//! The actions that do what a client of a peer's API has done to its faults.
+//! The actions that do what a client of a node's API has done to its faults.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use synod_sim::model::{Rate, Span};
 use crate::faults::selection;
 use crate::manifest::PeerEntry;
 
-/// The actions for a change at the peer with this index, without their time. An action treats both
+/// The actions for a change at the node with this index, without their time. An action treats both
 /// directions of a link alike, whichever of them the client has changed.
 pub(super) fn actions(peers: &[PeerEntry], index: usize, change: &FaultChange) -> Vec<Action> {
     let (at, own) = (Span::ZERO, || selection(&[index]));

@@ -64,10 +64,10 @@ async fn explain(address: &Multiaddr, refused: &[RefusedPeer]) -> String {
         return format!("{socket}: {}", peer.reason);
     }
     if transport == Transport::Quic {
-        return format!("{socket}: the expected peer does not answer over QUIC");
+        return format!("{socket}: the expected node does not answer over QUIC");
     }
     let reason = match timeout(CONNECT_TIME_MAX, TcpStream::connect(socket)).await {
-        Ok(Ok(_)) => "something listens there, but not the expected peer, or it admits no more",
+        Ok(Ok(_)) => "something listens there, but not the expected node, or it admits no more",
         Ok(Err(_)) if socket.ip().is_loopback() => "nothing listens there on this machine",
         Ok(Err(error)) => return format!("{socket}: {error}"),
         Err(_) => "no answer; a firewall may be in the way",

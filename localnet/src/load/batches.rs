@@ -1,7 +1,7 @@
-//! Joins the payments that a load sends to one peer into requests.
+//! Joins the transactions that a load sends to one node into requests.
 //!
 //! One request is on its way at a time, and the next one takes all that have come meanwhile. So a
-//! payment leaves at once while the peer is idle, and the requests grow with the rate.
+//! transaction leaves at once while the node is idle, and the requests grow with the rate.
 
 use std::sync::Arc;
 
@@ -12,18 +12,18 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::LoadContext;
 
-/// A payment that waits for a request. The reply is dropped if it is not sent.
+/// A transaction that waits for a request. The reply is dropped if it is not sent.
 pub(super) struct Queued {
     pub(super) tx: Tx,
     pub(super) reply: oneshot::Sender<Result<Submitted, ClientError>>,
 }
 
-/// The maximum number of payments in a request, which is the API's limit.
+/// The maximum number of transactions in a request, which is the API's limit.
 pub const BATCH_MAX: usize = 1_000;
-/// A request of payments with this many bytes is well below the API's limit.
+/// A request of transactions with this many bytes is well below the API's limit.
 const BYTES_MAX: usize = 1 << 20;
 
-/// Sends the payments of `queue` to the target with this index, until the task is aborted. The
+/// Sends the transactions of `queue` to the target with this index, until the task is aborted. The
 /// clients bound the queue.
 pub(super) async fn run(
     common: Arc<LoadContext>,
@@ -40,7 +40,7 @@ pub(super) async fn run(
             bytes += next.tx.len();
             batch.push(next);
         }
-        // The last request has failed while these waited. They can still go to another peer.
+        // The last request has failed while these waited. They can still go to another node.
         if !common.is_up(peer) {
             continue;
         }

@@ -1,5 +1,5 @@
-//! A client of a load: submits its share of the payments when they are due, several in parallel if
-//! answers are slow.
+//! A client of a load: submits its share of the transactions when they are due, several in parallel
+//! if answers are slow.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,47 +19,48 @@ use super::follow::ChainStep;
 use super::signing::SignedAhead;
 use super::{LoadContext, Schedule, unless_stopped};
 
-/// A payment's due time and result.
+/// A transaction's due time and result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PaymentOutcome {
     /// The time at which it was due.
     pub(super) due: Instant,
-    /// Whether it waited for a block, because the client had no coin.
+    /// Whether it waited for a block, because the client had no UTXO.
     pub(super) lacked_coin: bool,
     /// The result.
     pub(super) result: SubmissionResult,
 }
 
-/// The result of submitting a payment.
+/// The result of submitting a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum SubmissionResult {
-    /// A peer acknowledged it.
+    /// A node acknowledged it.
     Accepted {
-        /// The payment.
+        /// The transaction.
         id: TxId,
-        /// The peer's index in the list of targets.
+        /// The node's index in the list of targets.
         peer: usize,
         /// The time of the acknowledgement.
         at: Instant,
     },
-    /// It is the first of the payments that a client never sent.
+    /// It is the first of the transactions that a client never sent.
     NotSent {
-        /// The number of these payments. Billions of them may remain when a long load is stopped.
+        /// The number of these transactions. Billions of them may remain when a long load is
+        /// stopped.
         count: u64,
     },
-    /// A peer refused it.
+    /// A node refused it.
     Refused {
         /// The error code.
         code: String,
     },
     /// It was sent, but not answered.
     Unknown {
-        /// The payment.
+        /// The transaction.
         id: TxId,
     },
 }
 
-/// A peer's answer to a payment.
+/// A node's answer to a transaction.
 enum Answer {
     Accepted {
         peer: usize,
@@ -68,13 +69,13 @@ enum Answer {
     Refused {
         code: String,
     },
-    /// Somebody else has spent the coins.
+    /// Somebody else has spent the UTXOs.
     Taken,
     Unknown,
     Unreachable,
 }
 
-/// A payment that is due.
+/// A transaction that is due.
 #[derive(Clone, Copy)]
 struct Due {
     /// Its number in the load.
@@ -82,7 +83,7 @@ struct Due {
     at: Instant,
 }
 
-/// A submitted payment with its answer.
+/// A submitted transaction with its answer.
 struct Submission {
     due: Due,
     selected: SelectedCoins,
@@ -94,29 +95,29 @@ struct Sender {
     common: Arc<LoadContext>,
     pool: CoinPool,
     signed: SignedAhead,
-    /// Due payments that wait for a coin or for an earlier payment's answer.
+    /// Due transactions that wait for a UTXO or for an earlier transaction's answer.
     waiting: VecDeque<Due>,
-    /// When the client last had no coin although all its payments were answered.
+    /// When the client last had no UTXO although all its transactions were answered.
     lacked_coin_at: Option<Instant>,
-    /// When a peer last refused a payment.
+    /// When a node last refused a transaction.
     refused_at: Option<Instant>,
     in_flight: FuturesUnordered<BoxFuture<'static, Submission>>,
-    /// For each payment in flight, whether its block has come before its answer.
+    /// For each transaction in flight, whether its block has come before its answer.
     is_confirmed: IdMap<TxId, bool>,
     steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
     stop: watch::Receiver<bool>,
 }
 
-/// The maximum number of a client's payments in flight, unless one request holds more. Further
-/// payments wait, which counts as latency.
+/// The maximum number of a client's transactions in flight, unless one request holds more. Further
+/// transactions wait, which counts as latency.
 const IN_FLIGHT_MAX: usize = 64;
-/// For this long after it had no coin, a client without a rate counts as short of coins.
+/// For this long after it had no UTXO, a client without a rate counts as short of UTXOs.
 const CATCH_UP: Duration = Duration::from_secs(1);
 /// How long a client without a rate pauses after a refusal.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Sends the payments of the client with this index.
+/// Sends the transactions of the client with this index.
 pub(super) async fn run(
     common: Arc<LoadContext>,
     client_index: usize,
@@ -146,7 +147,7 @@ pub(super) async fn run(
 }
 
 impl Sender {
-    /// Sends the payments with these numbers when the schedule says so.
+    /// Sends the transactions with these numbers when the schedule says so.
     async fn follow(mut self, schedule: Schedule, numbers: impl Iterator<Item = u64>) {
         let start = self.common.start;
         let deadline = start + self.common.plan.duration + self.common.plan.settle;
@@ -173,7 +174,7 @@ impl Sender {
         }
     }
 
-    /// Sends as many payments as it can, for the load's duration.
+    /// Sends as many transactions as it can, for the load's duration.
     async fn saturate(mut self, mut numbers: impl Iterator<Item = u64>) {
         let end = self.common.start + self.common.plan.duration;
         let mut next = self.common.start;
@@ -209,7 +210,7 @@ impl Sender {
         true
     }
 
-    /// Whether a client without a schedule makes another payment.
+    /// Whether a client without a schedule makes another transaction.
     fn wants_more(&self) -> bool {
         let backlog = self.pool.unconfirmed_payments() + self.in_flight.len();
         let is_short = backlog * self.common.plan.clients < self.common.backlog_max;
@@ -220,7 +221,8 @@ impl Sender {
         self.in_flight.len() < IN_FLIGHT_MAX.max(self.common.plan.batch_max / 2)
     }
 
-    /// Sends due payments, as far as there are coins and the limit of payments in flight allows.
+    /// Sends due transactions, as far as there are UTXOs and the limit of transactions in flight
+    /// allows.
     fn send_waiting(&mut self) {
         while self.has_room() {
             let Some(&due) = self.waiting.front() else { return };
@@ -280,18 +282,18 @@ impl Sender {
         self.report(due, result);
     }
 
-    /// Returns the coin of a refused payment to the pool if another payment may spend it.
+    /// Returns the UTXO of a refused transaction to the pool if another transaction may spend it.
     fn on_refusal(&mut self, code: &str, selected: SelectedCoins) {
         match ErrorCode::named(code) {
-            // The peer's mempool is full, or the peer is behind: a confirmed coin stays usable.
+            // The node's mempool is full, or the node is behind: a confirmed UTXO stays usable.
             Some(
                 ErrorCode::TooMany
                 | ErrorCode::TxFeeTooLow
                 | ErrorCode::TxMissingCoin
                 | ErrorCode::TxPoolFull,
             ) if selected.depth == 0 => self.pool.returned(selected),
-            // The peer has not looked at the coins. It takes payments again when earlier ones are
-            // final.
+            // The node has not looked at the UTXOs. It takes transactions again when earlier ones
+            // are final.
             Some(ErrorCode::TooManyPending) => self.pool.returned(selected),
             Some(_) | None => self.pool.set_aside(selected),
         }
@@ -315,7 +317,7 @@ impl Sender {
     }
 
     fn report(&self, due: Due, result: SubmissionResult) {
-        // Without a schedule, the payments that would have waited are made afterwards.
+        // Without a schedule, the transactions that would have waited are made afterwards.
         let after = if self.common.schedule.is_some() { Duration::ZERO } else { CATCH_UP };
         let lacked_coin = self.lacked_coin_at.is_some_and(|at| due.at <= at + after);
         // The receiver is dropped only if the whole load was cancelled.
@@ -324,8 +326,8 @@ impl Sender {
 }
 
 impl LoadContext {
-    /// Submits a payment to the selected peer. If that peer is unreachable or behind, tries the
-    /// next one, unless the payment spends an unconfirmed coin, which only the selected peer is
+    /// Submits a transaction to the selected node. If that node is unreachable or behind, tries the
+    /// next one, unless the transaction spends an unconfirmed UTXO, which only the selected node is
     /// sure to know.
     async fn send(&self, tx: &Tx, selected: &SelectedCoins) -> Answer {
         let peer_count = self.targets.len();
@@ -348,7 +350,7 @@ impl LoadContext {
             }
         }
         if matches!(answer, Answer::Unreachable) {
-            // No peer is reachable: wait before trying again.
+            // No node is reachable: wait before trying again.
             tokio::time::sleep(super::RETRY_DELAY).await;
         }
         answer
@@ -362,11 +364,11 @@ impl LoadContext {
             let Ok(result) = answer.await else { return Answer::Unreachable };
             result
         } else {
-            // Boxed, so that payments in batches need no room for a request each.
+            // Boxed, so that transactions in batches need no room for a request each.
             Box::pin(self.targets[peer].client.submit(tx)).await
         };
         match result {
-            // Another program has made the same payment with the same key.
+            // Another program has made the same transaction with the same key.
             Ok(submitted) if submitted.known => Answer::Taken,
             Ok(_) => Answer::Accepted { peer, at: Instant::now() },
             Err(error) if error.leaves_result_unknown() => {
@@ -384,19 +386,19 @@ impl LoadContext {
         }
     }
 
-    /// Submits a payment again, to the next peer, because `first_peer` did not answer. The same
-    /// payment cannot be confirmed twice. If the payment was lost and not repeated, its coin would
-    /// stay unusable until the load ends.
+    /// Submits a transaction again, to the next node, because `first_peer` did not answer. The same
+    /// transaction cannot be confirmed twice. If the transaction was lost and not repeated, its
+    /// UTXO would stay unusable until the load ends.
     async fn submit_again(&self, tx: &Tx, first_peer: usize) {
         let peer = (first_peer + 1) % self.targets.len();
         if self.is_up(peer) {
-            // Ignore the answer: the result stays unknown until the payment is confirmed.
+            // Ignore the answer: the result stays unknown until the transaction is confirmed.
             self.send_to(tx, peer).await;
         }
     }
 }
 
-/// Whether the node takes no payments at all.
+/// Whether the node takes no transactions at all.
 fn is_unavailable(error: &ApiError) -> bool {
     [ErrorCode::Halted, ErrorCode::Stopping, ErrorCode::Unsettled]
         .into_iter()

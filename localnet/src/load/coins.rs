@@ -1,47 +1,48 @@
-//! The coins of a load's clients. Each client has its own coins, so that no two clients spend the
-//! same one. A client also spends the change of its own unconfirmed payments, and what its
-//! confirmed payments paid to wallets of the load. Coins that are too small for a payment are
-//! combined.
+//! The UTXOs of a load's clients. Each client has its own UTXOs, so that no two clients spend the
+//! same one. A client also spends the change of its own unconfirmed transactions, and what its
+//! confirmed transactions paid to wallets of the load. UTXOs that are too small for a transaction
+//! are combined.
 //!
-//! An unconfirmed coin can be spent only at the peer that accepted its payment, and only up to a
-//! maximum chain length, because mempools limit chains of unconfirmed payments. A confirmed coin
-//! can be spent at any peer.
+//! An unconfirmed UTXO can be spent only at the node that accepted its transaction, and only up to
+//! a maximum chain length, because mempools limit chains of unconfirmed transactions. A confirmed
+//! UTXO can be spent at any node.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{Amount, INPUTS_MAX, IdMap, OutPoint, TxId};
 
-/// A coin that a client may spend.
+/// A UTXO that a client may spend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnCoin {
-    /// The output, which identifies the coin.
+    /// The output, which identifies the UTXO.
     pub point: OutPoint,
-    /// Its amount. The coin does not exist if this is zero.
+    /// Its amount. The UTXO does not exist if this is zero.
     pub amount: Amount,
     /// Its owner's index in the load's list of wallets.
     pub wallet: usize,
 }
 
-/// An unconfirmed coin, and where it can be spent.
+/// An unconfirmed UTXO, and where it can be spent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Unconfirmed {
     coin: OwnCoin,
-    /// The index of the peer that accepted its payment.
+    /// The index of the node that accepted its transaction.
     peer: usize,
-    /// The number of unconfirmed payments that it depends on; [`UNCERTAIN`] if it may not exist.
+    /// The number of unconfirmed transactions that it depends on; [`UNCERTAIN`] if it may not
+    /// exist.
     depth: u32,
 }
 
-/// Selected coins and the peer to spend them at.
+/// Selected UTXOs and the node to spend them at.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SelectedCoins {
-    /// The coins, at least one. All belong to the same wallet.
+    /// The UTXOs, at least one. All belong to the same wallet.
     pub coins: Vec<OwnCoin>,
-    /// The peer to send the payment to.
+    /// The node to send the transaction to.
     pub peer: usize,
-    /// The number of unconfirmed payments that the coin depends on; 0 if the coins are confirmed.
-    /// Only confirmed coins are combined.
+    /// The number of unconfirmed transactions that the UTXO depends on; 0 if the UTXOs are
+    /// confirmed. Only confirmed UTXOs are combined.
     pub depth: u32,
 }
 
@@ -51,14 +52,14 @@ impl SelectedCoins {
         self.coins[0].wallet
     }
 
-    /// The sum of the coins.
+    /// The sum of the UTXOs.
     pub fn amount(&self) -> Amount {
         Amount::checked_sum(self.coins.iter().map(|coin| coin.amount))
             .expect("the supply fits into an amount")
     }
 }
 
-/// The outputs of a load's payment.
+/// The outputs of a load's transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CreatedCoins {
     /// What the recipient got.
@@ -67,35 +68,35 @@ pub struct CreatedCoins {
     pub change: OwnCoin,
 }
 
-/// The coins of one client.
+/// The UTXOs of one client.
 #[derive(Clone, Debug, Default)]
 pub struct CoinPool {
     confirmed: VecDeque<OwnCoin>,
-    /// The confirmed coins that are too small for a payment, by wallet.
+    /// The confirmed UTXOs that are too small for a transaction, by wallet.
     small: BTreeMap<usize, SmallCoins>,
-    /// The change of unconfirmed payments, by payment id.
+    /// The change of unconfirmed transactions, by transaction id.
     unconfirmed: IdMap<TxId, Unconfirmed>,
-    /// Those of them that can be spent, by peer and depth.
+    /// Those of them that can be spent, by node and depth.
     spendable: BTreeMap<usize, BTreeSet<(u32, TxId)>>,
-    /// What unconfirmed payments paid to a wallet of the load, by payment id.
+    /// What unconfirmed transactions paid to a wallet of the load, by transaction id.
     received: IdMap<TxId, OwnCoin>,
     /// See [`spare_small_coins`](Self::spare_small_coins).
     spares_small_coins: bool,
 }
 
-/// The small coins of one wallet.
+/// The small UTXOs of one wallet.
 #[derive(Clone, Debug, Default)]
 struct SmallCoins {
     coins: BTreeSet<(Amount, OutPoint)>,
     sum: Amount,
 }
 
-/// The maximum length of a chain of unconfirmed payments. It is below the default limit of
+/// The maximum length of a chain of unconfirmed transactions. It is below the default limit of
 /// mempools, which is 25 (`MempoolLimits::ancestors_max`).
 pub const DEPTH_MAX: u32 = 20;
-/// The depth of a coin that may not exist. It exceeds [`DEPTH_MAX`], so that the coin is not spent.
+/// The depth of a UTXO that may not exist. It exceeds [`DEPTH_MAX`], so that the UTXO is not spent.
 const UNCERTAIN: u32 = u32::MAX;
-/// The maximum number of a wallet's small coins that a client remembers. The smallest are dropped
+/// The maximum number of a wallet's small UTXOs that a client remembers. The smallest are dropped
 /// first.
 const SMALL_MAX: usize = 10_000;
 
@@ -114,7 +115,8 @@ impl SmallCoins {
         }
     }
 
-    /// The number of coins that a payment of `amount` needs, the largest first, if they suffice.
+    /// The number of UTXOs that a transaction of `amount` needs, the largest first, if they
+    /// suffice.
     fn count_for(&self, amount: Amount) -> Option<usize> {
         if self.sum < amount {
             return None;
@@ -139,25 +141,25 @@ impl SmallCoins {
 }
 
 impl CoinPool {
-    /// Creates the pool of a client's coins.
+    /// Creates the pool of a client's UTXOs.
     pub fn new(coins: impl IntoIterator<Item = OwnCoin>) -> Self {
         Self { confirmed: coins.into_iter().collect(), ..Self::default() }
     }
 
-    /// From now on, waits for a block instead of combining small coins, if one is expected. In a
-    /// fast load, such payments are not signed ahead and cost the nodes more, so they would deepen
-    /// the backlog that has caused them.
+    /// From now on, waits for a block instead of combining small UTXOs, if one is expected. In a
+    /// fast load, such transactions are not signed ahead and cost the nodes more, so they would
+    /// deepen the backlog that has caused them.
     pub(super) const fn spare_small_coins(&mut self) {
         self.spares_small_coins = true;
     }
 
-    /// The confirmed coins that have not been found too small.
+    /// The confirmed UTXOs that have not been found too small.
     pub(super) fn confirmed_coins(&self) -> Vec<OwnCoin> {
         self.confirmed.iter().copied().collect()
     }
 
-    /// Takes coins of at least `amount`, to spend at `peer` if possible and otherwise at another
-    /// peer. Prefers a confirmed coin, then an unconfirmed one at `peer`, then the one with the
+    /// Takes UTXOs of at least `amount`, to spend at `peer` if possible and otherwise at another
+    /// node. Prefers a confirmed UTXO, then an unconfirmed one at `peer`, then the one with the
     /// shortest chain, then several small ones. Returns `None` if the client must wait for a block.
     pub fn take(
         &mut self,
@@ -190,14 +192,14 @@ impl CoinPool {
         Some(SelectedCoins { coins, peer, depth: 0 })
     }
 
-    /// Records that `peer` accepted the payment of `spent`, which leaves `created`.
+    /// Records that `peer` accepted the transaction of `spent`, which leaves `created`.
     pub fn accepted(&mut self, spent: &SelectedCoins, created: CreatedCoins, peer: usize) {
         let CreatedCoins { received, change } = created;
         self.add_unconfirmed(Unconfirmed { coin: change, peer, depth: spent.depth + 1 });
         self.received.insert(received.point.tx, received);
     }
 
-    /// Records an unanswered payment: its outputs can be spent only after it is confirmed.
+    /// Records an unanswered transaction: its outputs can be spent only after it is confirmed.
     pub fn add_uncertain(&mut self, created: CreatedCoins) {
         self.received.insert(created.received.point.tx, created.received);
         self.add_uncertain_coin(created.change);
@@ -224,7 +226,7 @@ impl CoinPool {
         Some(removed)
     }
 
-    /// Puts back the coins of a payment that was refused or not sent.
+    /// Puts back the UTXOs of a transaction that was refused or not sent.
     pub fn returned(&mut self, selected: SelectedCoins) {
         let SelectedCoins { coins, peer, depth } = selected;
         if depth == 0 {
@@ -235,30 +237,31 @@ impl CoinPool {
         }
     }
 
-    /// Records that a payment that spends these coins was refused. If the coin is unconfirmed, it
-    /// can be spent once the payment that created it is confirmed. Confirmed coins are removed.
+    /// Records that a transaction that spends these UTXOs was refused. If the UTXO is unconfirmed,
+    /// it can be spent once the transaction that created it is confirmed. Confirmed UTXOs are
+    /// removed.
     pub fn set_aside(&mut self, selected: SelectedCoins) {
         if selected.depth > 0 {
             selected.coins.into_iter().for_each(|coin| self.add_uncertain_coin(coin));
         }
     }
 
-    /// Records that payment `id` is confirmed: its outputs can be spent at any peer.
+    /// Records that transaction `id` is confirmed: its outputs can be spent at any node.
     pub fn confirmed(&mut self, id: &TxId) {
         let change = self.remove_unconfirmed(id);
         self.confirmed.extend(change.map(|found| found.coin));
         self.confirmed.extend(self.received.remove(id));
     }
 
-    /// The number of this client's payments that wait for a block.
+    /// The number of this client's transactions that wait for a block.
     pub fn unconfirmed_payments(&self) -> usize {
         self.received.len()
     }
 }
 
-/// Groups coins so that the coins of each group suffice for a payment of `amount` and belong to one
-/// wallet. The rest joins the first group. Returns nothing if no wallet has enough in as many coins
-/// as a payment can spend.
+/// Groups UTXOs so that the UTXOs of each group suffice for a transaction of `amount` and belong to
+/// one wallet. The rest joins the first group. Returns nothing if no wallet has enough in as many
+/// UTXOs as a transaction can spend.
 pub fn group(coins: impl IntoIterator<Item = OwnCoin>, amount: Amount) -> Vec<Vec<OwnCoin>> {
     let mut groups: Vec<Vec<OwnCoin>> = Vec::new();
     let mut unfinished: BTreeMap<usize, (u64, Vec<OwnCoin>)> = BTreeMap::new();
@@ -281,7 +284,7 @@ pub fn group(coins: impl IntoIterator<Item = OwnCoin>, amount: Amount) -> Vec<Ve
     groups
 }
 
-/// Distributes groups of coins to clients in turn, so that each client gets coins of every wallet.
+/// Distributes groups of UTXOs to clients in turn, so that each client gets UTXOs of every wallet.
 pub fn distribute(groups: Vec<Vec<OwnCoin>>, clients: usize) -> Vec<CoinPool> {
     assert!(clients > 0, "a load must have at least one client");
     let mut pools = vec![Vec::new(); clients];
@@ -302,7 +305,7 @@ mod tests {
         OwnCoin { point, amount: Amount(amount), wallet: 0 }
     }
 
-    /// The outputs of payment `number`, which pays 3.
+    /// The outputs of transaction `number`, which pays 3.
     fn created(number: u8, change: u64) -> CreatedCoins {
         let change = coin(number, change);
         let point = OutPoint { index: 0, ..change.point };

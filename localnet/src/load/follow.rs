@@ -1,5 +1,5 @@
-//! Follows the active chain, also through reorganisations, and reports the payments of connected
-//! and disconnected blocks.
+//! Follows the active chain, also through reorganisations, and reports the transactions of
+//! connected and disconnected blocks.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -22,14 +22,14 @@ use crate::witness::ChainRank;
 pub(super) enum ChainStep {
     /// A block was connected.
     Connected {
-        /// Its payments.
+        /// Its transactions.
         ids: Vec<TxId>,
         /// The time at which the load learnt of the block.
         at: Instant,
     },
     /// A block was disconnected.
     Disconnected {
-        /// Its payments.
+        /// Its transactions.
         ids: Vec<TxId>,
     },
 }
@@ -39,21 +39,21 @@ struct FollowedChain {
     /// The tip when the load started. After a reorganisation below it, the parent of the lowest
     /// block that was read.
     base: BlockId,
-    /// The blocks on top of `base` with their payments, in ascending order.
+    /// The blocks on top of `base` with their transactions, in ascending order.
     blocks: Vec<(BlockId, Vec<TxId>)>,
     /// The rank of this chain.
     rank: ChainRank,
 }
 
-/// When the peer's events named each block as its tip.
+/// When the node's events named each block as its tip.
 type AnnouncedTips = BTreeMap<BlockId, Instant>;
 
-/// The last block of a peer whose payments count as confirmed.
+/// The last block of a node whose transactions count as confirmed.
 fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
     status.last_final.filter(|_| plan.waits_for_finality).map_or(status.tip, |last| last.id)
 }
 
-/// Sends every step to `listeners` until the task is aborted. Changes to another peer whenever the
+/// Sends every step to `listeners` until the task is aborted. Changes to another node whenever the
 /// witness falls behind it.
 pub(super) async fn run(
     common: Arc<LoadContext>,
@@ -72,8 +72,8 @@ pub(super) async fn run(
 /// How long the witness may lag. Its lag counts as latency, so this is short.
 const LAG_MAX: Duration = Duration::from_millis(100);
 
-/// Subscribes to a peer's events unless that is done, and then requests its status, so that no
-/// change is missed. `None` if the peer does not answer, or is still connecting its stored blocks.
+/// Subscribes to a node's events unless that is done, and then requests its status, so that no
+/// change is missed. `None` if the node does not answer, or is still connecting its stored blocks.
 async fn next_status(
     client: &Client,
     events: &mut Option<Events>,
@@ -109,7 +109,7 @@ async fn note_tips(events: &mut Option<Events>, tips: &mut AnnouncedTips) -> Inf
     }
 }
 
-/// Waits for the peer's next tip event. If the subscription ends, drops it and waits for ever.
+/// Waits for the node's next tip event. If the subscription ends, drops it and waits for ever.
 async fn note_next_tip(events: &mut Option<Events>, tips: &mut AnnouncedTips) {
     while let Some(open) = events {
         match open.next().await {
@@ -167,7 +167,7 @@ impl FollowedChain {
         // The last witness may have moved on while this one was chosen.
         let mut has_caught_up = false;
         loop {
-            // Reading the blocks of a busy peer takes longer than making the next ones. That time
+            // Reading the blocks of a busy node takes longer than making the next ones. That time
             // is no part of their latency, so their events are timed meanwhile.
             let earlier = std::mem::take(tips);
             let is_first = first_status.is_some();
@@ -196,7 +196,7 @@ impl FollowedChain {
                 }
             }
             if tips.is_empty() && !is_first {
-                // After the timeout, the peer is asked for its tip anyway.
+                // After the timeout, the node is asked for its tip anyway.
                 let _ = tokio::time::timeout(POLL, note_next_tip(&mut events, tips)).await;
             }
         }
@@ -214,8 +214,8 @@ impl FollowedChain {
         self.blocks.iter().rposition(|(known, _)| known == id).map(|index| index + 1)
     }
 
-    /// Updates the chain to the tip in the peer's status. Returns the steps that lead there, or
-    /// `None` if the peer does not answer.
+    /// Updates the chain to the tip in the node's status. Returns the steps that lead there, or
+    /// `None` if the node does not answer.
     async fn catch_up(
         &mut self,
         plan: &LoadPlan,

@@ -1,7 +1,7 @@
 //! Spreads a load over the machines of a network. Each runs some of the clients, which prefer its
-//! own peers.
+//! own nodes.
 //!
-//! A machine times its payments from start to end, so every latency comes from one clock. The
+//! A machine times its transactions from start to end, so every latency comes from one clock. The
 //! command asks all machines for their news at short intervals, and adds up their counts.
 
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ use crate::network::Network;
 pub(super) struct Site {
     pub(super) machines: Arc<Machines>,
     pub(super) machine: String,
-    /// The peer's index in the network.
+    /// The node's index in the network.
     pub(super) peer: usize,
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct LoadPart {
     clients: ClientCoins,
     /// The targets on this machine.
     peers: Vec<usize>,
-    /// The targets that get its payments while none of those answers.
+    /// The targets that get its transactions while none of those answers.
     others: Vec<usize>,
     lists_acknowledged: bool,
 }
@@ -52,7 +52,7 @@ enum Order {
 /// The answer to an order.
 #[derive(Default, Serialize, Deserialize)]
 struct News {
-    /// `None` while it signs payments.
+    /// `None` while it signs transactions.
     progress: Option<LoadProgress>,
     /// The lines for `--out` since the last news.
     acknowledged: String,

@@ -25,7 +25,7 @@ use crate::error::LocalnetError;
 use crate::reach::ReachablePeer;
 use crate::wallets::UnlockedWallet;
 
-/// The coins of some clients, and the secret keys of all wallets of the load.
+/// The UTXOs of some clients, and the secret keys of all wallets of the load.
 #[derive(Serialize, Deserialize)]
 pub(super) struct ClientCoins {
     clients: Range<usize>,
@@ -65,7 +65,7 @@ pub(super) struct ReadyPart {
 }
 
 impl ReadyPart {
-    /// Signs payments in advance.
+    /// Signs transactions in advance.
     pub(super) async fn sign(
         plan: LoadPlan,
         own: ClientCoins,
@@ -89,7 +89,7 @@ impl ReadyPart {
         Self { plan, clients, pools, payers, witness }
     }
 
-    /// Sends the payments to the first `preferred` targets, or to others while those are down.
+    /// Sends the transactions to the first `preferred` targets, or to others while those are down.
     pub(super) async fn run(
         self,
         targets: Vec<Target>,
@@ -105,7 +105,7 @@ impl ReadyPart {
             schedule: plan.schedule(),
             backlog_max: backlog_max(&witness.status),
             queues,
-            // Start slightly later, so that the first payment is not late.
+            // Start slightly later, so that the first transaction is not late.
             start: Instant::now() + START_DELAY,
             down_until_ms: targets.iter().map(|_| AtomicU64::new(0)).collect(),
             payers,

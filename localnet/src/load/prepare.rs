@@ -1,5 +1,5 @@
-//! Chooses the coins that a load spends. If they are too few or too small, prepares them with a
-//! payment.
+//! Chooses the UTXOs that a load spends. If they are too few or too small, prepares them with a
+//! transaction.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,9 +19,9 @@ use crate::reservations::{LoadClaim, Reservations, Reserved};
 use crate::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
 use crate::wallets::UnlockedWallet;
 
-/// Reserves the payers' coins, in groups that each suffice for a payment. If they are fewer than
-/// the plan wants, the payers first make more, and the load waits for the block that confirms them.
-/// It is an error if `stop` becomes true meanwhile.
+/// Reserves the payers' UTXOs, in groups that each suffice for a transaction. If they are fewer
+/// than the plan wants, the payers first make more, and the load waits for the block that confirms
+/// them. It is an error if `stop` becomes true meanwhile.
 pub(super) async fn reserve_coins(
     plan: &LoadPlan,
     peer: &ReachablePeer,
@@ -62,7 +62,7 @@ pub(super) async fn reserve_coins(
     let is_for_rate = wanted > plan.clients;
     let count_min = plan.clients * COINS_PER_CLIENT;
     let division = if is_for_rate {
-        // A tenth of the coins is left to others.
+        // A tenth of the UTXOs is left to others.
         let count = (wanted * 10 / 9).div_ceil(payers.len()).max(count_min);
         Division { count, amount_min: needed, amount: Amount::MAX }
     } else {
@@ -74,10 +74,10 @@ pub(super) async fn reserve_coins(
         });
     for result in join_all(dividing).await {
         match result {
-            // The wallet cannot pay for this, but perhaps for some payments of the load.
+            // The wallet cannot pay for this, but perhaps for some transactions of the load.
             Ok(()) | Err(LocalnetError::Funds { .. }) => {}
             Err(error @ LocalnetError::Interrupted) => return Err(error),
-            // The load can run with fewer coins, and reports if it lacked them.
+            // The load can run with fewer UTXOs, and reports if it lacked them.
             Err(_) if is_for_rate && !*stop.borrow() => {}
             Err(error) => return Err(error),
         }
@@ -85,8 +85,8 @@ pub(super) async fn reserve_coins(
     reserve(1).await
 }
 
-/// Groups the coins that nobody has reserved, taken from the wallets in turn. Also returns these
-/// coins.
+/// Groups the UTXOs that nobody has reserved, taken from the wallets in turn. Also returns these
+/// UTXOs.
 fn choose_groups(
     lists: &[Vec<CoinInfo>],
     payers: &[UnlockedWallet],
@@ -104,7 +104,7 @@ fn choose_groups(
         );
     }
     coins.sort_by_key(|(rank, coin)| (*rank, coin.wallet));
-    // One in ten coins of a wallet is left for payments that are made during the load, if the
+    // One in ten UTXOs of a wallet is left for transactions that are made during the load, if the
     // others suffice.
     let groups =
         group(coins.iter().filter(|(rank, _)| rank % 10 != 9).map(|(_, coin)| *coin), needed);
@@ -112,7 +112,7 @@ fn choose_groups(
     (if groups.len() < groups_min { group(coins.iter().copied(), needed) } else { groups }, coins)
 }
 
-/// The error if the payers have too few coins. It names the richest.
+/// The error if the payers have too few UTXOs. It names the richest.
 fn shortage(coins: &[OwnCoin], payers: &[UnlockedWallet], expected: Amount) -> LocalnetError {
     let sum = |wallet: usize| {
         let own = coins.iter().filter(|coin| coin.wallet == wallet).map(|coin| coin.amount);
@@ -123,17 +123,17 @@ fn shortage(coins: &[OwnCoin], payers: &[UnlockedWallet], expected: Amount) -> L
     LocalnetError::Funds { wallet, expected, got }
 }
 
-/// The equal coins that a wallet makes.
+/// The equal UTXOs that a wallet makes.
 #[derive(Clone, Copy)]
 struct Division {
     count: usize,
-    /// A poor wallet makes fewer coins rather than smaller ones.
+    /// A poor wallet makes fewer UTXOs rather than smaller ones.
     amount_min: Amount,
     /// What each is worth if the wallet has enough.
     amount: Amount,
 }
 
-/// Pays a wallet's coins to itself, and waits until the new ones are confirmed.
+/// Pays a wallet's UTXOs to itself, and waits until the new ones are confirmed.
 async fn divide(
     spender: Spender<'_>,
     Division { count, amount_min: needed, amount }: Division,
@@ -147,7 +147,7 @@ async fn divide(
         let shares = (sum.0.saturating_sub(fee.0) / needed.0.max(1))
             .clamp(1, count.min(OUTPUTS_MAX - 1) as u64);
         let cost = |each: Amount| Amount(each.0.saturating_mul(shares).saturating_add(fee.0));
-        // The rest of a rich wallet stays for its other payments.
+        // The rest of a rich wallet stays for its other transactions.
         let expected = cost(amount).min(Amount(sum.0 / 2)).max(cost(needed));
         let chosen = take_until(spendable(), expected).map_err(|got| LocalnetError::Funds {
             wallet: wallet.name.clone(),
@@ -184,10 +184,10 @@ async fn coins_of(
     try_join_all(payers.iter().map(list)).await
 }
 
-/// The coins of each payer, without those that another peer knows to be spent. Payments may have
-/// been made at that peer while it was cut off, or just before the network stopped. To spend their
-/// coins again would undo them. All peers list the largest coins, so few unspent ones are left out
-/// because they are beyond the end of a list.
+/// The UTXOs of each payer, without those that another node knows to be spent. Transactions may
+/// have been made at that node while it was cut off, or just before the network stopped. To spend
+/// their UTXOs again would undo them. All nodes list the largest UTXOs, so few unspent ones are
+/// left out because they are beyond the end of a list.
 fn unspent_everywhere(
     lists: &[AddressInfo],
     others: impl Iterator<Item = Vec<AddressInfo>>,
@@ -196,7 +196,7 @@ fn unspent_everywhere(
     for (payer, other) in others.flat_map(|infos| infos.into_iter().enumerate()) {
         let is_unspent: BTreeMap<OutPoint, bool> =
             other.coins.iter().map(|coin| (outpoint(coin), !coin.spent_by_pending)).collect();
-        // A peer that is behind does not have the newest coins yet.
+        // A node that is behind does not have the newest UTXOs yet.
         let is_new = |coin: &CoinInfo| coin.height.is_none_or(|height| height > other.height);
         coins[payer].retain(|coin| {
             is_unspent.get(&outpoint(coin)).copied().unwrap_or_else(|| is_new(coin))
@@ -205,14 +205,14 @@ fn unspent_everywhere(
     coins
 }
 
-/// The maximum time to wait until the new coins are confirmed.
+/// The maximum time to wait until the new UTXOs are confirmed.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
-/// The number of coins for each client after a division. As many payments can be on their way at
-/// once, and each coin can pay several times before a block.
+/// The number of UTXOs for each client after a division. As many transactions can be on their way
+/// at once, and each UTXO can pay several times before a block.
 const COINS_PER_CLIENT: usize = 8;
-/// The number of other peers that are asked which coins are spent.
+/// The number of other nodes that are asked which UTXOs are spent.
 const OTHERS_MAX: usize = 16;
-/// How deep a reorganisation may be that moves the load's payments to blocks below its start.
+/// How deep a reorganisation may be that moves the load's transactions to blocks below its start.
 const REORG_MAX: u64 = 6;
 
 #[cfg(test)]

@@ -11,50 +11,50 @@ use synod_scenario::measure::LatencyHistogram;
 use super::{LoadPlan, LoadProgress};
 use crate::machines::ClockOffset;
 
-/// The results of a load. Every scheduled payment is counted in exactly one of `accepted`,
+/// The results of a load. Every scheduled transaction is counted in exactly one of `accepted`,
 /// `refused`, `unknown` and `not_sent`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LoadReport {
-    /// The scheduled payments per second; `None` for as many as the network takes.
+    /// The scheduled transactions per second; `None` for as many as the network takes.
     pub rate: Option<f64>,
     /// The duration of the schedule.
     pub duration_ms: u64,
     /// The number of clients.
     pub clients: usize,
-    /// The number of scheduled payments.
+    /// The number of scheduled transactions.
     pub scheduled: u64,
-    /// Payments that a peer acknowledged, after it stored them on disk.
+    /// Transactions that a node acknowledged, after it stored them on disk.
     pub accepted: u64,
-    /// Refused payments by error code.
+    /// Refused transactions by error code.
     pub refused: BTreeMap<String, u64>,
-    /// Payments that were sent but not answered, and may or may not be confirmed.
+    /// Transactions that were sent but not answered, and may or may not be confirmed.
     pub unknown: u64,
-    /// Payments that were never sent: no peer could be reached, no coin was free, or the load was
-    /// interrupted.
+    /// Transactions that were never sent: no node could be reached, no UTXO was free, or the load
+    /// was interrupted.
     pub not_sent: u64,
-    /// Accepted payments in the active chain at the end.
+    /// Accepted transactions in the active chain at the end.
     pub confirmed: u64,
-    /// Those of the `unknown` payments that were in the active chain at the end.
+    /// Those of the `unknown` transactions that were in the active chain at the end.
     pub unknown_confirmed: u64,
-    /// The time that the payments took: the schedule up to an interruption, or until the last
+    /// The time that the transactions took: the schedule up to an interruption, or until the last
     /// acknowledgement if that came later.
     pub elapsed_ms: u64,
-    /// The accepted payments per second of that time.
+    /// The accepted transactions per second of that time.
     pub accepted_rate: f64,
-    /// The payments per second that were confirmed within the schedule's duration.
+    /// The transactions per second that were confirmed within the schedule's duration.
     pub confirmed_rate: f64,
     /// What the load itself lacked, if the network could have taken more.
     pub limit: Option<LoadLimit>,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: Latencies,
-    /// Latencies from the scheduled time until the payment was observed in a block.
+    /// Latencies from the scheduled time until the transaction was observed in a block.
     pub confirmation: Latencies,
     /// Why `acceptance` or `confirmation` has no latencies, by these names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unmeasured: BTreeMap<&'static str, &'static str>,
     /// Whether the load was stopped early.
     pub interrupted: bool,
-    /// The machines that sent the payments, if the network spans machines.
+    /// The machines that sent the transactions, if the network spans machines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub machines: Vec<MachineLoad>,
     /// Throughput and latency second by second, if the plan asks for them.
@@ -68,11 +68,12 @@ pub struct LoadReport {
 pub struct MachineLoad {
     /// The machine's name.
     pub name: String,
-    /// Its payments that a peer acknowledged.
+    /// Its transactions that a node acknowledged.
     pub accepted: u64,
     /// Its clock. No latency depends on it.
     pub clock: ClockOffset,
-    /// Why it did not finish. Then its latencies are missing, and its other payments are unknown.
+    /// Why it did not finish. Then its latencies are missing, and its other transactions are
+    /// unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
@@ -183,7 +184,7 @@ impl Counts {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LoadLimit {
-    /// Its payments waited for blocks that confirm their coins.
+    /// Its transactions waited for blocks that confirm their UTXOs.
     Coins,
     /// It took most of a core for itself.
     Processor,

@@ -1,41 +1,42 @@
-//! The schedule of a load's payments. It is fixed in advance: a slow network delays payments but
-//! does not reduce their number, which avoids coordinated omission in the latencies.
+//! The schedule of a load's transactions. It is fixed in advance: a slow network delays
+//! transactions but does not reduce their number, which avoids coordinated omission in the
+//! latencies.
 
 use std::time::Duration;
 
 /// An open-loop schedule with a constant rate, distributed to the clients in turn.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Schedule {
-    /// Payments per second.
+    /// Transactions per second.
     rate: f64,
-    /// The number of payments.
+    /// The number of transactions.
     count: u64,
 }
 
 impl Schedule {
-    /// Schedules `rate` payments per second for `span`, but at least one payment in total.
+    /// Schedules `rate` transactions per second for `span`, but at least one transaction in total.
     pub fn new(rate: f64, span: Duration) -> Self {
         assert!(rate > 0.0, "the rate must be above 0");
         Self { rate, count: ((rate * span.as_secs_f64()).round() as u64).max(1) }
     }
 
-    /// The number of payments.
+    /// The number of transactions.
     pub const fn count(&self) -> u64 {
         self.count
     }
 
-    /// The time after the start at which payment `number`, counted from 0, is due.
+    /// The time after the start at which transaction `number`, counted from 0, is due.
     pub fn due(&self, number: u64) -> Duration {
         assert!(
             number < self.count,
-            "the schedule has {} payments, but number {number} was requested",
+            "the schedule has {} transactions, but number {number} was requested",
             self.count
         );
         Duration::from_secs_f64(number as f64 / self.rate)
     }
 
-    /// The numbers of the payments that the client with index `client` sends, in order. `clients`
-    /// is the number of clients.
+    /// The numbers of the transactions that the client with index `client` sends, in order.
+    /// `clients` is the number of clients.
     pub fn of_client(&self, client: usize, clients: usize) -> impl Iterator<Item = u64> + use<> {
         assert!(client < clients, "the client's index must be less than the number of clients");
         (client as u64..self.count).step_by(clients)

@@ -1,8 +1,8 @@
-//! Makes the payments of a load, and signs them before it starts. A signature costs the load as
+//! Makes the transactions of a load, and signs them before it starts. A signature costs the load as
 //! much time as its checks cost several nodes, which may share its cores.
 //!
-//! A payment follows from its coin alone. So the chain of payments that spend a coin, its change,
-//! and the change of that, is known in advance. Only the signatures are kept.
+//! A transaction follows from its UTXO alone. So the chain of transactions that spend a UTXO, its
+//! change, and the change of that, is known in advance. Only the signatures are kept.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -16,14 +16,14 @@ use tokio::sync::watch;
 use super::LoadPlan;
 use super::coins::{CreatedCoins, OwnCoin};
 
-/// Up to this many payments a second, signing takes too little time to matter.
+/// Up to this many transactions a second, signing takes too little time to matter.
 pub(super) const RATE_MIN: f64 = 1_000.0;
 /// The maximum number of signatures in advance. They take 256 MB.
 const SIGNATURES_MAX: usize = 4_000_000;
-/// Signing ends after this share of the load's duration. By then it has about as many payments as
-/// four nodes on the same cores can take.
+/// Signing ends after this share of the load's duration. By then it has about as many transactions
+/// as four nodes on the same cores can take.
 const TIME_SHARE_MAX: f64 = 0.3;
-/// Coins are not spent equally often, so a tenth more is signed than the schedule has.
+/// UTXOs are not spent equally often, so a tenth more is signed than the schedule has.
 const RESERVE: f64 = 1.1;
 
 /// The wallets of a load, and what they pay.
@@ -31,11 +31,11 @@ pub(super) struct Payers {
     chain: ChainId,
     wallets: Vec<(Output, SecretKey)>,
     fee: Amount,
-    /// The size to which payments are padded.
+    /// The size to which transactions are padded.
     bytes: Option<u32>,
 }
 
-/// The signatures of chains of payments, each by the coin that its next payment spends.
+/// The signatures of chains of transactions, each by the UTXO that its next transaction spends.
 #[derive(Default)]
 pub(super) struct SignedAhead(IdMap<OutPoint, VecDeque<Signature>>);
 
@@ -50,16 +50,16 @@ impl Payers {
         }
     }
 
-    /// The payment that spends these coins of one wallet, and its outputs. They must suffice.
+    /// The transaction that spends these UTXOs of one wallet, and its outputs. They must suffice.
     pub(super) fn pay(&self, coins: &[OwnCoin], ahead: &mut SignedAhead) -> (Tx, CreatedCoins) {
-        let (mut payment, created) = self.unsigned(coins).expect("the coins suffice");
+        let (mut payment, created) = self.unsigned(coins).expect("the UTXOs suffice");
         let signed = (coins.len() == 1).then(|| ahead.take(coins[0].point, created.change.point));
         let signature = signed.flatten().unwrap_or_else(|| self.sign(&created));
         payment.inputs.iter_mut().for_each(|input| input.signature = signature);
         (payment.into(), created)
     }
 
-    /// Signs payments for the coins of each client on all cores, as many as the plan needs.
+    /// Signs transactions for the UTXOs of each client on all cores, as many as the plan needs.
     pub(super) fn sign_ahead(
         &self,
         clients: &[Vec<OwnCoin>],
@@ -101,11 +101,11 @@ impl Payers {
         }
     }
 
-    /// Returns `None` if the coins do not suffice.
+    /// Returns `None` if the UTXOs do not suffice.
     fn unsigned(&self, coins: &[OwnCoin]) -> Option<(Payment, CreatedCoins)> {
         let payer = coins[0].wallet;
         let (own, secret) = &self.wallets[payer];
-        // The coin draws one of the other wallets. A single wallet pays itself.
+        // The UTXO draws one of the other wallets. A single wallet pays itself.
         let TxId(draw) = coins[0].point.tx;
         let draw =
             usize::from(u16::from_le_bytes([draw.0[0], draw.0[1]])) + coins[0].point.index as usize;
@@ -139,7 +139,7 @@ impl Payers {
         Some((payment, created))
     }
 
-    /// The signature of the payment that has created these coins.
+    /// The signature of the transaction that has created these UTXOs.
     fn sign(&self, created: &CreatedCoins) -> Signature {
         let (_, secret) = &self.wallets[created.change.wallet];
         secret.sign(created.change.point.tx.0.as_slice())
@@ -147,7 +147,7 @@ impl Payers {
 }
 
 impl SignedAhead {
-    /// The signature of the payment that spends `coin` and leaves `change`.
+    /// The signature of the transaction that spends `coin` and leaves `change`.
     fn take(&mut self, coin: OutPoint, change: OutPoint) -> Option<Signature> {
         let mut signatures = self.0.remove(&coin)?;
         let signature = signatures.pop_front()?;
@@ -156,7 +156,7 @@ impl SignedAhead {
     }
 }
 
-/// A chain of payments while it is signed.
+/// A chain of transactions while it is signed.
 struct Chain {
     first: OutPoint,
     last: OwnCoin,

@@ -24,21 +24,21 @@ pub(super) struct LoadTally {
     /// The time from the start to the last acknowledgement.
     accepted_until: Duration,
     accepted: IdMap<TxId, Accepted>,
-    /// The accepted payments that are not on the active chain.
+    /// The accepted transactions that are not on the active chain.
     unconfirmed: IdSet<TxId>,
-    /// All payments in the blocks that were connected since the start, including those of others,
-    /// with the time at which they were confirmed.
+    /// All transactions in the blocks that were connected since the start, including those of
+    /// others, with the time at which they were confirmed.
     in_chain: IdMap<TxId, Instant>,
-    /// The number of refused payments by error code.
+    /// The number of refused transactions by error code.
     refused: BTreeMap<String, u64>,
-    /// The payments that were sent but not answered.
+    /// The transactions that were sent but not answered.
     unknown: IdSet<TxId>,
     not_sent: u64,
-    /// The number of payments that waited for a coin.
+    /// The number of transactions that waited for a UTXO.
     lacked_coin: u64,
 }
 
-/// When a payment was due, and when a peer acknowledged it.
+/// When a transaction was due, and when a node acknowledged it.
 struct Accepted {
     due: Instant,
     at: Instant,
@@ -52,7 +52,7 @@ pub(super) struct Times {
     pub(super) processor: Duration,
 }
 
-/// A load was short of coins if one in this many payments waited for one.
+/// A load was short of UTXOs if one in this many transactions waited for one.
 const LACKING_ONE_IN: u64 = 20;
 /// A load was short of processor time if it used this share of a core.
 const PROCESSOR_SHARE_MAX: f64 = 0.8;
@@ -72,7 +72,8 @@ impl LoadTally {
         }
     }
 
-    /// Counts a payment's result. If the payment was acknowledged, writes that to `out` first.
+    /// Counts a transaction's result. If the transaction was acknowledged, writes that to `out`
+    /// first.
     pub(super) fn count_outcome(
         &mut self,
         outcome: PaymentOutcome,
@@ -132,7 +133,7 @@ impl LoadTally {
         }
     }
 
-    /// Whether every accepted payment is in the active chain.
+    /// Whether every accepted transaction is in the active chain.
     pub(super) fn is_settled(&self) -> bool {
         self.unconfirmed.is_empty()
     }
@@ -196,7 +197,7 @@ impl LoadTally {
         }
     }
 
-    /// The accepted payments, with times from the start of the schedule.
+    /// The accepted transactions, with times from the start of the schedule.
     fn log(&self) -> RunLog {
         let time = |at: Instant| Time::ZERO + at.saturating_duration_since(self.start);
         let logged = |(id, accepted): (&TxId, &Accepted)| {

@@ -1,6 +1,6 @@
-//! Moves a peer's key, store and log between the network's directory and a machine, as a tar file.
+//! Moves a node's key, store and log between the network's directory and a machine, as a tar file.
 //!
-//! Exactly one copy counts at any time, whichever side crashes. The peer's folder in the network's
+//! Exactly one copy counts at any time, whichever side crashes. The node's folder in the network's
 //! directory says which:
 //!
 //! | It has | What counts |
@@ -9,7 +9,7 @@
 //! | `sent-to-MACHINE.tar` | the machine's files; the archive is a backup |
 //! | that and `returned-from-MACHINE.tar` | the second archive, which [`settle`] unpacks |
 //!
-//! A store is deleted only after its copy is whole and synced. All files in a peer's data folder
+//! A store is deleted only after its copy is whole and synced. All files in a node's data folder
 //! travel, whatever their names and their state.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ use crate::error::LocalnetError;
 use crate::files;
 use crate::settings::{NODES_MAX, peer_name};
 
-/// Hands the files in a peer's folder to a machine. They are on its disk when `upload` returns.
+/// Hands the files in a node's folder to a machine. They are on its disk when `upload` returns.
 pub(super) fn send(
     folder: &Path,
     machine: &str,
@@ -35,7 +35,7 @@ pub(super) fn send(
 ) -> Result<(), LocalnetError> {
     let failed = |error| LocalnetError::io(folder, error);
     if !folder.join(key()).exists() {
-        let reason = "the peer's key is missing; put it back".to_owned();
+        let reason = "the node's key is missing; put it back".to_owned();
         return Err(LocalnetError::KeyFormat { path: folder.join(key()), reason });
     }
     remove(&returned(folder, machine)).map_err(failed)?;
@@ -85,7 +85,7 @@ pub(super) fn is_held_by(folder: &Path, machine: &str) -> bool {
     sent(folder, machine).exists() && !returned(folder, machine).exists()
 }
 
-/// Whether a peer's folder has data that its configuration does not bring back. One that cannot be
+/// Whether a node's folder has data that its configuration does not bring back. One that cannot be
 /// read may have some.
 pub(super) fn has_data(folder: &Path) -> bool {
     match fs::read_dir(folder.join(DATA)) {
@@ -94,7 +94,7 @@ pub(super) fn has_data(folder: &Path) -> bool {
     }
 }
 
-/// The names of the peers in the network's directory that were sent to each machine, and are not
+/// The names of the nodes in the network's directory that were sent to each machine, and are not
 /// settled. It needs no manifest.
 pub(super) fn away(dir: &Path) -> Result<BTreeMap<String, Vec<String>>, LocalnetError> {
     let mut peers: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -114,14 +114,14 @@ pub(super) fn away(dir: &Path) -> Result<BTreeMap<String, Vec<String>>, Localnet
     Ok(peers)
 }
 
-/// The older data that was set aside when the peers of the network in `dir` came home.
+/// The older data that was set aside when the nodes of the network in `dir` came home.
 pub fn set_aside(dir: &Path) -> Vec<PathBuf> {
     let folders = (0..NODES_MAX).flat_map(|index| fs::read_dir(dir.join(peer_name(index))));
     let is_replaced = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(REPLACED);
     folders.flatten().flatten().filter(is_replaced).map(|entry| entry.path()).collect()
 }
 
-/// Writes the archive of a peer's folder.
+/// Writes the archive of a node's folder.
 pub(super) fn pack(folder: &Path, keep: Keep, out: &mut dyn Write) -> io::Result<()> {
     let mut archive = tar::Builder::new(out);
     let mut names = vec![PathBuf::from(LOG)];
@@ -144,7 +144,7 @@ pub(super) fn pack(folder: &Path, keep: Keep, out: &mut dyn Write) -> io::Result
     archive.finish()
 }
 
-/// Replaces a peer's files by those of an archive, and syncs them. Data that the folder has is not
+/// Replaces a node's files by those of an archive, and syncs them. Data that the folder has is not
 /// deleted, but moves to a new folder in `attic`.
 pub(super) fn unpack(archive: &Path, folder: &Path, attic: &Path) -> Result<(), LocalnetError> {
     let draft = Draft::beside(&folder.join(DATA))?;
@@ -202,7 +202,7 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        // What is left goes when the peer next comes home.
+        // What is left goes when the node next comes home.
         let _ = remove(&self.0);
     }
 }
@@ -219,7 +219,7 @@ fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetE
         }
         Ok(None) | Err(_) => {}
     }
-    // A peer that was wiped stays so, because with an older store it may vote twice.
+    // A node that was wiped stays so, because with an older store it may vote twice.
     let is_last_store = !folder.join(store()).exists()
         && !names_in(&backup).is_ok_and(|names| !names.contains(&store()));
     let aside = folder.join(replaced_name(folder)? + ".tar");
@@ -243,7 +243,7 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<()> {
         let is_expected = (kind.is_file() || kind.is_gnu_sparse())
             && (name == Path::new(LOG) || name.starts_with(DATA));
         if !is_expected || !entry.unpack_in(folder)? {
-            return Err(io::Error::other(format!("{name:?} is not a file of a peer")));
+            return Err(io::Error::other(format!("{name:?} is not a file of a node")));
         }
         folders.extend(name.ancestors().skip(1).map(|parent| folder.join(parent)));
         sync(&folder.join(name))
@@ -289,18 +289,18 @@ fn for_each_entry(
     })
 }
 
-/// A new name for older data of the peer in `folder`.
+/// A new name for older data of the node in `folder`.
 fn replaced_name(folder: &Path) -> Result<String, LocalnetError> {
     let peer = folder.file_name().unwrap_or_default().display();
     Ok(format!("{REPLACED}{peer}-{}", super::roster::random::<8>()?))
 }
 
-/// The path of the store in a peer's folder.
+/// The path of the store in a node's folder.
 fn store() -> PathBuf {
     Path::new(DATA).join(STORE)
 }
 
-/// The path of the key in a peer's folder.
+/// The path of the key in a node's folder.
 fn key() -> PathBuf {
     Path::new(DATA).join(IDENTITY_FILE)
 }

@@ -178,13 +178,13 @@ fn in_plain_words(error: io::Error) -> io::Error {
     }
 }
 
-/// As for the APIs of the peers.
+/// As for the APIs of the nodes.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
 /// The time for an answer that takes no work, on a machine under full load.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// With Linux's nine probes, an idle connection notices after five minutes that its peer is gone.
+/// With Linux's nine probes, an idle connection notices after five minutes that its node is gone.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
-/// Far above the configurations of 500 peers, and the coins of a load.
+/// Far above the configurations of 500 nodes, and the UTXOs of a load.
 const JSON_BYTES_MAX: u64 = 1 << 30;
 /// The sizes that Noise specifies.
 const FRAME_BYTES_MAX: usize = 65_535;

@@ -44,7 +44,7 @@ impl Session {
 }
 
 impl Network {
-    /// How far the clock of a peer's machine was ahead when it was started, in milliseconds.
+    /// How far the clock of a node's machine was ahead when it was started, in milliseconds.
     pub fn clock_ahead_ms(&self, index: usize) -> f64 {
         let ahead_ms = |machine| {
             let roster = super::Roster::load(self.dir()).ok()??;

@@ -15,19 +15,19 @@ use crate::error::LocalnetError;
 use crate::lifecycle::StoppedPeers;
 use crate::network::Network;
 
-/// The peers whose stores and logs a machine has not returned.
+/// The nodes whose stores and logs a machine has not returned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Uncollected {
     /// The machine's name.
     pub machine: String,
-    /// The peers' names.
+    /// The nodes' names.
     pub peers: Vec<String>,
     /// Why they were not collected.
     pub reason: String,
 }
 
-/// Which files of the peers are collected.
+/// Which files of the nodes are collected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keep {
     All,
@@ -85,7 +85,7 @@ pub(crate) fn collect(
     roster.save(dir).map(|()| all)
 }
 
-/// Takes back the peers that were sent to a machine, and lets it delete these. None may run.
+/// Takes back the nodes that were sent to a machine, and lets it delete these. None may run.
 pub(super) fn fetch(dir: &Path, session: &mut Session, keep: Keep) -> Result<(), LocalnetError> {
     let machine = session.machine.clone();
     let held: Vec<String> = session.ask(&Request::Held)?;
@@ -119,7 +119,7 @@ pub(super) fn settle(
     Ok(uncollected.collect())
 }
 
-/// Holds a machine's supervisor. If that has ended and left peers behind, SSH starts another.
+/// Holds a machine's supervisor. If that has ended and left nodes behind, SSH starts another.
 fn reach(
     machine: &Machine,
     holds_peers: bool,
@@ -148,13 +148,13 @@ pub(super) fn abandon(dir: &Path, machines: &[String]) -> Result<(), LocalnetErr
 }
 
 impl Network {
-    /// The machine that has a peer's files now, unless they are in the network's directory.
+    /// The machine that has a node's files now, unless they are in the network's directory.
     pub(crate) fn holder_of(&self, index: usize) -> Option<&str> {
         let folder = self.dir().join(&self.peers()[index].name);
         self.machine_of(index).filter(|_| !folder.join(crate::create::DATA).exists())
     }
 
-    /// Unpacks a peer's files, if its supervisor has returned them at the end of its job.
+    /// Unpacks a node's files, if its supervisor has returned them at the end of its job.
     pub(crate) fn unpack_returned(&self, index: usize) -> Result<(), LocalnetError> {
         let folder = self.dir().join(&self.peers()[index].name);
         let has_returned = |machine: &&str| archive::has_returned(&folder, machine);
@@ -163,7 +163,7 @@ impl Network {
         archive::settle(&folder, machine)
     }
 
-    /// Copies the present files of all peers from their machines into folders in `dir`.
+    /// Copies the present files of all nodes from their machines into folders in `dir`.
     pub(crate) fn download_peers(&self, dir: &Path) -> Result<(), LocalnetError> {
         let results = in_parallel(self.by_machine(&self.indices()), |(machine, indices)| {
             let mut session = self.machines.session(machine)?;
@@ -177,7 +177,7 @@ impl Network {
     }
 }
 
-/// The reason for a machine that answers, but lacks peers that were sent to it.
+/// The reason for a machine that answers, but lacks nodes that were sent to it.
 pub(super) const LOST: &str = "it no longer has their files";
 /// The time to log in, and to copy the program again.
 const LAUNCH_TIME_MAX: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! Starts the machines of a network, and gives each its share of the peers.
+//! Starts the machines of a network, and gives each its share of the nodes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -31,7 +31,7 @@ struct Started {
 }
 
 impl Network {
-    /// Brings the peers of a prepared network to where they will run. Returns those that cannot
+    /// Brings the nodes of a prepared network to where they will run. Returns those that cannot
     /// start, because a failed machine holds them that is not `abandoned`. After an error, the
     /// network must be stopped.
     ///
@@ -64,7 +64,7 @@ impl Network {
         let mut machines = self.launch(placement, &mut roster, deadline, on_progress)?;
         roster.machines.retain(|machine| !abandoned.contains(&machine.name));
         let placed = enter(&dir, &mut roster, &mut machines).and_then(|()| {
-            on_progress(format!("copying the peers to {} machines", machines.len()));
+            on_progress(format!("copying the nodes to {} machines", machines.len()));
             let sockets = machines.iter().flat_map(|it| it.session.channel.socket()).collect();
             deadline.cutting_short(sockets, || self.distribute(&mut machines, abandoned, deadline))
         });
@@ -73,7 +73,7 @@ impl Network {
         placed
     }
 
-    /// Notes that the peers have started there, so that it is the [last](Placement::last) place.
+    /// Notes that the nodes have started there, so that it is the [last](Placement::last) place.
     pub fn note_placement(&self, placement: &Placement) -> Result<(), LocalnetError> {
         let placement = if placement.is_here() { &Placement::Here } else { placement };
         if Placement::last(self.dir())? == *placement {
@@ -85,7 +85,7 @@ impl Network {
         roster.save(self.dir())
     }
 
-    /// Gives the machines of these peers their present configurations. Over SSH, a machine whose
+    /// Gives the machines of these nodes their present configurations. Over SSH, a machine whose
     /// supervisor has ended gets a new one first.
     pub(crate) async fn renew_machines(
         &self,
@@ -168,7 +168,7 @@ impl Network {
         }
     }
 
-    /// Divides the peers among the machines, and sends them there.
+    /// Divides the nodes among the machines, and sends them there.
     fn distribute(
         &mut self,
         machines: &mut [Started],
@@ -208,13 +208,13 @@ impl Network {
         Ok(uncollected)
     }
 
-    /// These peers without those that failed machines hold.
+    /// These nodes without those that failed machines hold.
     pub fn without(&self, indices: &[usize], uncollected: &[Uncollected]) -> Vec<usize> {
         let is_held = |name| uncollected.iter().any(|machine| machine.peers.contains(name));
         indices.iter().copied().filter(|index| !is_held(&self.peers()[*index].name)).collect()
     }
 
-    /// Writes the machine, address and ports of these peers into the network's files.
+    /// Writes the machine, address and ports of these nodes into the network's files.
     fn assign(&mut self, indices: &[usize], machines: &mut [Started]) -> Result<(), LocalnetError> {
         let mut manifest = self.manifest().clone();
         let wanted: Vec<_> = machines.iter().map(|it| it.host.as_ref()?.nodes).collect();

@@ -1,4 +1,4 @@
-//! Where a network runs, and which machine gets which peer.
+//! Where a network runs, and which machine gets which node.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::error::LocalnetError;
 use crate::manifest::Manifest;
 use crate::settings::{Settings, Transport};
 
-/// Where the peers of a network run.
+/// Where the nodes of a network run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
@@ -30,7 +30,7 @@ impl Placement {
         Ok(Roster::load(dir)?.map(|roster| roster.placement).unwrap_or_default())
     }
 
-    /// The same without some machines, whose peers the others share.
+    /// The same without some machines, whose nodes the others share.
     #[must_use]
     pub fn without(self, machines: &[String]) -> Self {
         let Self::Hosts(mut hosts) = self else { return self };
@@ -83,8 +83,8 @@ impl Placement {
         }
         if settings.play.is_some() {
             return refuse(
-                "a network to play with stays on loopback, because anybody may know its keys; \
-                 leave out `--seed` and `--mine`, or run it on this machine",
+                "a devnet with blocks on demand stays on loopback, because anybody may know its \
+                 keys; leave out `--seed` and `--mine`, or run it on this machine",
             );
         }
         let has_regions = self.has_regions();
@@ -131,14 +131,14 @@ impl Placement {
     }
 }
 
-/// Checks that this many peers fit into this machine's memory.
+/// Checks that this many nodes fit into this machine's memory.
 pub(super) fn check_memory(peers: usize) -> Result<(), LocalnetError> {
     MemoryBound::of_processes()
         .check(&MemoryNeed::of_real_peers(peers))
         .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
 }
 
-/// The index of each peer's machine. The machines take peers in turn, so that the validators, which
+/// The index of each node's machine. The machines take nodes in turn, so that the validators, which
 /// are the first, lie apart. A machine takes its `wanted` number, and those without one the rest.
 pub(super) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
     let mut rest = peers.checked_sub(wanted.iter().flatten().sum()).unwrap_or(peers);

@@ -15,22 +15,22 @@ use super::channel::{Channel, Key, SILENCE_MAX};
 use crate::error::LocalnetError;
 use crate::load::LoadPart;
 
-/// A request. Numbers are the indices of peers, and texts their names.
+/// A request. Numbers are the indices of nodes, and texts their names.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
     /// Replace these files of the share, which are given by their relative paths.
     Configure(BTreeMap<PathBuf, String>),
-    /// What a peer has said about its damaged store.
+    /// What a node has said about its damaged store.
     Damage(usize),
-    /// Delete the folders of these peers, which have been collected.
+    /// Delete the folders of these nodes, which have been collected.
     Discard(Vec<String>),
     /// Execute an action as far as it concerns the share.
     Execute(Action),
     /// The last lines of a log. Each further message asks for the lines that have come since.
     FollowLog { peer: usize, lines_max: usize },
-    /// The peers whose folders the machine has.
+    /// The nodes whose folders the machine has.
     Held,
-    /// Stop the peers and end when this connection closes.
+    /// Stop the nodes and end when this connection closes.
     Hold,
     /// Prepare a part of a load. Further messages run it.
     Load(Box<LoadPart>),
@@ -38,30 +38,30 @@ pub(crate) enum Request {
     Log { peer: usize, lines_max: usize },
     /// The lines of a log that an error shows.
     LogTail(usize),
-    /// Check that there is room for a peer for each two of the `wanted` ports, and return them.
+    /// Check that there is room for a node for each two of the `wanted` ports, and return them.
     /// Those in use are replaced by others that are not `reserved`.
     Ports { wanted: Vec<u16>, reserved: Vec<u16> },
-    /// Replace a peer's folder by the archive in the next message.
+    /// Replace a node's folder by the archive in the next message.
     Receive(String),
     /// Undo [`Hold`](Self::Hold).
     Release,
-    /// Send the archive of a peer's folder.
+    /// Send the archive of a node's folder.
     Send(String, Keep),
-    /// Send the signal with this number to peers.
+    /// Send the signal with this number to nodes.
     Signal(Vec<usize>, i32),
-    /// Start peers.
+    /// Start nodes.
     Start(Vec<usize>),
-    /// The states of the peers' processes.
+    /// The states of the nodes' processes.
     States,
-    /// Stop all peers, and start none again.
+    /// Stop all nodes, and start none again.
     Stop,
-    /// The size of a peer's store.
+    /// The size of a node's store.
     StoreBytes(usize),
     /// The machine's time, in milliseconds since the Unix epoch.
     Time,
-    /// What the files of peers tell about their faults.
+    /// What the files of nodes tell about their faults.
     Traces(Vec<usize>),
-    /// The processor time and memory of peers.
+    /// The processor time and memory of nodes.
     Usage(Vec<usize>),
 }
 
@@ -111,7 +111,7 @@ impl Session {
         self.exchange(SILENCE_MAX, |channel| channel.send(message))
     }
 
-    /// Gives the machine the archive of a peer. Afterwards its files are on that machine's disk.
+    /// Gives the machine the archive of a node. Afterwards its files are on that machine's disk.
     pub(super) fn upload(
         &mut self,
         peer: &str,
@@ -123,7 +123,7 @@ impl Session {
         })
     }
 
-    /// Writes the archive of a peer to `out`.
+    /// Writes the archive of a node to `out`.
     pub(super) fn download(
         &mut self,
         peer: &str,
@@ -154,5 +154,5 @@ impl Session {
     }
 }
 
-/// The time to start hundreds of peers, or to sync a large store.
+/// The time to start hundreds of nodes, or to sync a large store.
 const WORK_TIME_MAX: Duration = Duration::from_secs(180);

@@ -27,7 +27,7 @@ pub(super) struct Roster {
     pub(super) placement: Placement,
     /// The job that runs the supervisors, until it is cancelled.
     pub(super) job: Option<SlurmJob>,
-    /// The machines that run, and those that have failed and still hold peers.
+    /// The machines that run, and those that have failed and still hold nodes.
     pub(super) machines: Vec<Machine>,
     /// The clock of each machine when it was last started.
     pub(super) clocks: BTreeMap<String, ClockOffset>,

@@ -29,9 +29,9 @@ pub(super) struct Share {
     ip: IpAddr,
     program: PathBuf,
     runtime: Handle,
-    /// The network that starts peers, from its first configuration until it is stopped.
+    /// The network that starts nodes, from its first configuration until it is stopped.
     running: tokio::sync::Mutex<Option<Network>>,
-    /// The same network for questions, which must not wait while hundreds of peers start.
+    /// The same network for questions, which must not wait while hundreds of nodes start.
     observed: Mutex<Option<Arc<Network>>>,
     /// Keeps a second supervisor away.
     _lock: NetworkLock,
@@ -72,7 +72,7 @@ impl Share {
             observed: Mutex::default(),
             _lock: lock,
         };
-        // Paused peers outlive a supervisor that was killed.
+        // Paused nodes outlive a supervisor that was killed.
         share.stop().await?;
         Ok(share)
     }
@@ -136,18 +136,18 @@ impl Share {
         }
     }
 
-    /// Collects the exit status of peers that have ended.
+    /// Collects the exit status of nodes that have ended.
     pub(super) fn reap(&self) {
         if let Ok(Some(network)) = self.running.try_lock().as_deref_mut() {
             network.reap();
         }
     }
 
-    /// Stops the peers. If the machine sees the network's directory, it returns their files,
+    /// Stops the nodes. If the machine sees the network's directory, it returns their files,
     /// because the next job may run on other machines.
     pub(super) async fn close(&self, assignment: &Assignment) -> Result<(), LocalnetError> {
         self.stop().await?;
-        // Another network may have taken the directory, with machines and peers of the same names.
+        // Another network may have taken the directory, with machines and nodes of the same names.
         let is_ours = |home: &&Path| {
             Roster::load(home).ok().flatten().is_some_and(|it| it.id == assignment.network)
         };
@@ -158,7 +158,7 @@ impl Share {
         if returned.into_iter().collect::<Result<Vec<bool>, _>>()?.contains(&false) {
             return Ok(());
         }
-        // A command may still be downloading. It must not take an empty folder for a peer's files.
+        // A command may still be downloading. It must not take an empty folder for a node's files.
         let removed = self.dir.with_file_name(format!(".removed-{}", std::process::id()));
         let renamed = fs::rename(&self.dir, &removed);
         renamed
@@ -166,7 +166,7 @@ impl Share {
             .map_err(|it| LocalnetError::io(&removed, it))
     }
 
-    /// Writes a peer's archive to the network's directory. Returns whether that has taken it.
+    /// Writes a node's archive to the network's directory. Returns whether that has taken it.
     fn give_back(&self, peer: &str, home: Option<&Path>) -> Result<bool, LocalnetError> {
         let folder = home.map(|home| home.join(peer));
         let Some(folder) = folder.filter(|it| archive::is_held_by(it, &self.machine)) else {
@@ -189,7 +189,7 @@ impl Share {
         Ok(stopped)
     }
 
-    /// The names of the peers that have data here.
+    /// The names of the nodes that have data here.
     fn held(&self) -> Vec<String> {
         (0..NODES_MAX).map(peer_name).filter(|peer| self.holds(peer)).collect()
     }
@@ -203,7 +203,7 @@ impl Share {
         network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect()
     }
 
-    /// The network, if these peers are here.
+    /// The network, if these nodes are here.
     fn with(&self, peers: &[usize]) -> Result<Arc<Network>, LocalnetError> {
         let network = lock(&self.observed).clone().ok_or_else(not_running)?;
         match peers.iter().find(|peer| network.own(&[**peer]).is_empty()) {

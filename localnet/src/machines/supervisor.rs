@@ -51,7 +51,7 @@ pub async fn run(
     let assignment = job.map_or_else(read_assignment, slurm::assignment)?;
     let started = Supervisor::start(&assignment, program).await;
     if job.is_some_and(|dir| slurm::has_greeted(dir, &assignment.machine)) {
-        // The machine's first supervisor has failed, and this one only returns the peers' files.
+        // The machine's first supervisor has failed, and this one only returns the nodes' files.
         return started?.share.close(&assignment).await;
     }
     let greeting: Greeting = started.as_ref().map(|it| it.address).map_err(LocalnetError::reason);

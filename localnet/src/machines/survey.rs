@@ -1,6 +1,6 @@
 //! Which machines answer, and the states of their peers.
 //!
-//! Callers ask for one peer after the other, so all machines are asked at once, and their answers
+//! Callers ask for one node after the other, so all machines are asked at once, and their answers
 //! are kept for a moment. A machine that has failed is tried again in the background, and delays a
 //! command only once.
 
@@ -54,7 +54,7 @@ struct Failure {
 }
 
 impl Network {
-    /// The state of a peer on another machine. If that does not answer, the peer counts as stopped.
+    /// The state of a node on another machine. If that does not answer, the node counts as stopped.
     pub(crate) fn state_on(&self, machine: &str, index: usize) -> PeerState {
         let mut survey = lock(&self.machines.survey);
         let states = survey.fresh(self.dir()).answers.get(machine).and_then(|it| it.as_ref().ok());
@@ -70,13 +70,13 @@ impl Network {
             .is_some_and(Result::is_ok)
     }
 
-    /// Those of these peers whose machine has not failed or stopped.
+    /// Those of these nodes whose machine has not failed or stopped.
     pub(crate) fn within_reach(&self, indices: &[usize]) -> Vec<usize> {
         let is_reached = |index: &usize| self.machine_of(*index).is_none_or(|it| self.answers(it));
         indices.iter().copied().filter(is_reached).collect()
     }
 
-    /// Fails with the reason if the machine of a peer does not answer.
+    /// Fails with the reason if the machine of a node does not answer.
     pub fn check_machine(&self, index: usize) -> Result<(), LocalnetError> {
         match self.machine_of(index) {
             Some(machine) if !self.answers(machine) => self.machines.session(machine).map(drop),

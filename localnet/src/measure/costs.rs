@@ -1,5 +1,5 @@
 //! The traffic in a span of a real or simulated run, and the number of messages per block and
-//! payment.
+//! transaction.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use synod_scenario::ScenarioPlan;
 use synod_scenario::measure::ProcessUsage;
 use synod_scenario::metrics::Figures;
 
-/// What peers have done.
+/// What nodes have done.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Counters {
     /// Messages sent, by kind.
@@ -24,7 +24,7 @@ pub(super) struct Counters {
     pub(super) cpu_seconds: f64,
     /// How long threads have waited for a core, where the system reports it.
     pub(super) core_wait_seconds: Option<f64>,
-    /// In the total of all peers, the mean of their memory peaks, where the system reports them.
+    /// In the total of all nodes, the mean of their memory peaks, where the system reports them.
     pub(super) memory_peak_bytes: Option<f64>,
 }
 
@@ -83,22 +83,22 @@ pub(super) struct Extent {
     pub(super) seconds: f64,
     /// The number of blocks found.
     pub(super) blocks: u64,
-    /// The number of payments acknowledged.
+    /// The number of transactions acknowledged.
     pub(super) payments: u64,
 }
 
 /// The measurements of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct MeasuredSpan {
-    /// The number of peers.
+    /// The number of nodes.
     pub peers: u32,
-    /// The gossip protocol of real peers; `simulated` in virtual time.
+    /// The gossip protocol of real nodes; `simulated` in virtual time.
     pub gossip: &'static str,
-    /// The length of the span in seconds: wall time of real peers, virtual time of simulated ones.
+    /// The length of the span in seconds: wall time of real nodes, virtual time of simulated ones.
     pub seconds: f64,
     /// The number of blocks found, including stale ones.
     pub blocks: u64,
-    /// The number of payments acknowledged.
+    /// The number of transactions acknowledged.
     pub payments: u64,
     /// The messages sent, by kind.
     pub messages: Vec<SentMessages>,
@@ -106,7 +106,7 @@ pub struct MeasuredSpan {
     /// `None` in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wire_bytes: Option<u64>,
-    /// The number of messages per block and payment.
+    /// The number of messages per block and transaction.
     pub costs: MessageCosts,
     /// The figures that experiments have.
     #[serde(flatten)]
@@ -116,7 +116,7 @@ pub struct MeasuredSpan {
     pub failed: Option<String>,
 }
 
-/// The messages of one kind that all peers sent.
+/// The messages of one kind that all nodes sent.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SentMessages {
     /// The kind.
@@ -127,25 +127,26 @@ pub struct SentMessages {
     pub bytes: u64,
 }
 
-/// The number of messages of all peers per block and payment.
+/// The number of messages of all nodes per block and transaction.
 ///
-/// Each push belongs to a block or a payment. Lists of ids (`ihave`, `iwant`) are sent with
-/// heartbeats for all recent blocks and payments, so they are given as a rate.
+/// Each push belongs to a block or a transaction. Lists of ids (`ihave`, `iwant`) are sent with
+/// heartbeats for all recent blocks and transactions, so they are given as a rate.
 ///
 /// `per_block` and `per_payment` are the sums of pushes and lists. They use the scenario's target
-/// block time and payment rate, because the number of blocks in a span of proof of work is random.
+/// block time and transaction rate, because the number of blocks in a span of proof of work is
+/// random.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct MessageCosts {
     /// Pushes of blocks, per block found.
     pub pushes_per_block: f64,
-    /// Pushes of payments, per payment acknowledged.
+    /// Pushes of transactions, per transaction acknowledged.
     pub pushes_per_payment: f64,
     /// Lists of offered and requested ids, per second; `None` if they are not counted.
     pub lists_per_second: Option<f64>,
     /// The pushes and lists during one target block time.
     pub per_block: f64,
-    /// `per_block` divided by the number of payments in one target block time; `None` without
-    /// payments.
+    /// `per_block` divided by the number of transactions in one target block time; `None` without
+    /// transactions.
     pub per_payment: Option<f64>,
 }
 
@@ -182,7 +183,8 @@ impl MeasuredSpan {
 }
 
 impl MessageCosts {
-    /// `block_time` is the chain's target in seconds, and `rate` the scheduled payments per second.
+    /// `block_time` is the chain's target in seconds, and `rate` the scheduled transactions per
+    /// second.
     fn of(messages: &[SentMessages], extent: Extent, block_time: f64, rate: f64) -> Self {
         let Extent { seconds, blocks, payments } = extent;
         let count = |kinds: &[&str]| {
@@ -207,11 +209,11 @@ impl MessageCosts {
 
 /// The kind of a pushed block in the crate `peer`.
 pub(super) const PUSH_BLOCK: &str = "push_block";
-/// The kind of a pushed payment.
+/// The kind of a pushed transaction.
 pub(super) const PUSH_PAYMENT: &str = "push_payment";
 /// The kind of a gossipsub message with a block, which libp2p's metrics count.
 pub(super) const GOSSIPSUB_BLOCK: &str = "gossipsub_block";
-/// The kind of a gossipsub message with a payment.
+/// The kind of a gossipsub message with a transaction.
 pub(super) const GOSSIPSUB_PAYMENT: &str = "gossipsub_payment";
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ use crate::scenario::RealScenario;
 /// Runs cells with real processes, one at a time.
 #[derive(Clone, Debug)]
 pub struct RealPeers {
-    /// The `synod` program that runs the peers.
+    /// The `synod` program that runs the nodes.
     pub program: PathBuf,
     /// The directory for each run's temporary folder with keys, stores and logs.
     pub dir: PathBuf,
@@ -124,7 +124,7 @@ impl RealPeers {
             let measuring = async {
                 match &cell.workload {
                     Workload::Attack(_) => {
-                        Err(LocalnetError::unreal("attack", "`synod attack` attacks real peers"))
+                        Err(LocalnetError::unreal("attack", "`synod attack` attacks real nodes"))
                     }
                     Workload::Chain(_) => {
                         let scenario = cell
@@ -159,12 +159,12 @@ impl RealPeers {
         let _ = fs::remove_dir_all(&dir);
         let _ = fs::remove_dir(&self.dir);
         let measured = measured.map_err(|error| error.to_string())?;
-        logs_copied.map_err(|error| format!("keeping the peers' logs: {error}"))?;
+        logs_copied.map_err(|error| format!("keeping the nodes' logs: {error}"))?;
         Ok(measured)
     }
 }
 
-/// Copies the peers' logs from a network's directory.
+/// Copies the nodes' logs from a network's directory.
 fn keep_logs(network: &Path, logs: &Path) -> io::Result<()> {
     fs::create_dir_all(logs)?;
     // A network that could not be created has no directory. The caller reports why.

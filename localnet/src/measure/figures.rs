@@ -20,13 +20,13 @@ pub(super) struct Measured {
     pub(super) figures: Figures,
 }
 
-/// A payment on the main chain.
+/// A transaction on the main chain.
 pub(super) struct Commit {
     id: TxId,
     pub(super) payment: Payment,
-    /// When half of the peers had committed it.
+    /// When half of the nodes had committed it.
     pub(super) at_half: Option<Time>,
-    /// When the peer that had accepted it had.
+    /// When the node that had accepted it had.
     pub(super) at_own_peer: Option<Time>,
 }
 
@@ -40,7 +40,7 @@ pub(super) fn commits(seen: &Sightings) -> impl Iterator<Item = Commit> {
     })
 }
 
-/// Measures a window, in which the peers have done what `counters` says.
+/// Measures a window, in which the nodes have done what `counters` says.
 pub(super) fn of_chain(
     plan: &ScenarioPlan,
     seen: &Sightings,

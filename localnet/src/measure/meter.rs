@@ -1,4 +1,4 @@
-//! Sums the counters of peers, which begin anew with each of their processes.
+//! Sums the counters of nodes, which begin anew with each of their processes.
 
 use std::collections::BTreeMap;
 
@@ -20,9 +20,9 @@ pub(crate) enum Traffic {
 #[derive(Debug)]
 pub(crate) struct Meter {
     traffic: Traffic,
-    /// By the peer's index and the process id, which other machines may use as well.
+    /// By the node's index and the process id, which other machines may use as well.
     by_process: BTreeMap<(usize, u32), Counters>,
-    /// The highest memory peak of each peer, in bytes.
+    /// The highest memory peak of each node, in bytes.
     memory_peaks: BTreeMap<usize, u64>,
 }
 
@@ -31,7 +31,7 @@ impl Meter {
         Self { traffic, by_process: BTreeMap::new(), memory_peaks: BTreeMap::new() }
     }
 
-    /// Reads those of these peers that answer.
+    /// Reads those of these nodes that answer.
     pub(crate) async fn read(&mut self, network: &Network, indices: &[usize]) {
         let traffic = self.traffic;
         let readings = indices.iter().map(async |&index| {
@@ -63,7 +63,7 @@ impl Meter {
         }
     }
 
-    /// Reads all peers, and returns the sum of what they have done since the network started.
+    /// Reads all nodes, and returns the sum of what they have done since the network started.
     pub(super) async fn total(&mut self, network: &Network) -> Counters {
         self.read(network, &network.indices()).await;
         let mut total = Counters { memory_peak_bytes: self.memory_peak(), ..Counters::default() };
@@ -71,7 +71,7 @@ impl Meter {
         total
     }
 
-    /// The mean of the peers' memory peaks, in bytes, where the system reports them.
+    /// The mean of the nodes' memory peaks, in bytes, where the system reports them.
     fn memory_peak(&self) -> Option<f64> {
         let count = self.memory_peaks.len() as f64;
         (count > 0.0).then(|| self.memory_peaks.values().sum::<u64>() as f64 / count)

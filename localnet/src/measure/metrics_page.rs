@@ -1,4 +1,4 @@
-//! Parses the counters of a peer's `/metrics` page.
+//! Parses the counters of a node's `/metrics` page.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use synod_scenario::measure::RunLog;
 
 use super::costs::{Counters, GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
 
-/// Adds a peer's counters to a sample.
+/// Adds a node's counters to a sample.
 pub(super) fn add(page: &str, sample: &mut Counters) {
     for Counter { name, labels, value } in page.lines().filter_map(parse_counter) {
         let label = |key: &str| labels.get(key).copied().unwrap_or_default();
@@ -41,7 +41,7 @@ pub(super) fn add(page: &str, sample: &mut Counters) {
     }
 }
 
-/// The number and size of the messages that a peer has sent, according to its `/metrics` page.
+/// The number and size of the messages that a node has sent, according to its `/metrics` page.
 pub(crate) fn sent(page: &str) -> MessageCount {
     let mut sample = Counters::default();
     add(page, &mut sample);

@@ -1,4 +1,4 @@
-//! Measures searches among real peers that share items. The items and the queries are those that
+//! Measures searches among real nodes that share items. The items and the queries are those that
 //! the simulator draws for the same seed.
 //!
 //! Queries are sent at a constant rate, whether or not earlier ones are answered, and latencies are
@@ -71,7 +71,7 @@ const fn find_mode(overlay: Mode) -> FindMode {
     }
 }
 
-/// Starts the peers, and lets them share their items until all can be found.
+/// Starts the nodes, and lets them share their items until all can be found.
 async fn prepare(
     network: &mut Network,
     mode: FindMode,
@@ -258,7 +258,7 @@ async fn wait_found(mode: FindMode, clients: &[Client], workload: &Workload) {
 }
 
 /// Sends all queries. Returns each answer with the latency since its due time, or `None` if the
-/// peer did not answer.
+/// node did not answer.
 async fn send_queries(
     mode: FindMode,
     clients: &[Client],
@@ -284,7 +284,7 @@ struct SuccessfulQuery {
     latency: Duration,
 }
 
-/// Returns the query if it was successful: its answer must name a peer that shares the item with
+/// Returns the query if it was successful: its answer must name a node that shares the item with
 /// this rank.
 fn successful_query(
     rank: u32,
@@ -332,7 +332,7 @@ fn set_superpeer_figures(figures: &mut Figures, leaves: &[usize]) {
     figures.set(SearchMetric::LeavesMax, most.map(|most| *most as f64));
 }
 
-/// What all peers have done, after the traffic of earlier queries has ended: a flood continues
+/// What all nodes have done, after the traffic of earlier queries has ended: a flood continues
 /// after its first hit.
 async fn total_when_idle(mode: FindMode, meter: &mut Meter, network: &Network) -> Counters {
     let search_messages = |counters: &Counters| -> u64 {
@@ -352,9 +352,9 @@ async fn total_when_idle(mode: FindMode, meter: &mut Meter, network: &Network) -
     }
 }
 
-/// The queries that are drawn for each that is sent. Those of peers that are down are left out.
+/// The queries that are drawn for each that is sent. Those of nodes that are down are left out.
 const DRAWS_PER_QUERY: u32 = 8;
-/// Queries per second of all peers together, low enough that they do not delay each other.
+/// Queries per second of all nodes together, low enough that they do not delay each other.
 const RATE: u32 = 20;
 /// The duration of the measurement of background traffic.
 const IDLE_TIME: Duration = Duration::from_secs(10);

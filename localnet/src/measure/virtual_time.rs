@@ -1,4 +1,4 @@
-//! Measures a scenario in the simulator, to compare it with real peers.
+//! Measures a scenario in the simulator, to compare it with real nodes.
 
 use std::time::Duration;
 

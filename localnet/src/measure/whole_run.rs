@@ -1,4 +1,4 @@
-//! Runs a scenario on real peers from its beginning to its end, with its checks.
+//! Runs a scenario on real nodes from its beginning to its end, with its checks.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,11 +28,11 @@ pub async fn run(
     let plan = real_scenario.plan();
     let on_start = |progress| {
         if let StartProgress::Starting { ready } = progress {
-            on_stage(format!("{ready} of {} peers are connected", plan.graph.peer_count()));
+            on_stage(format!("{ready} of {} nodes are connected", plan.graph.peer_count()));
         }
     };
     on_network(real_scenario, options, on_start, async |network| {
-        // Peers make blocks while the others start.
+        // Nodes make blocks while the others start.
         let first_height = network.status().await.height_max.map_or(0, |height| height.0);
         let mut run = RunningScenario::begin(network, plan)?;
         let before = run.runner.meter.total(run.network).await;
@@ -75,8 +75,9 @@ pub async fn run(
     .await
 }
 
-/// Why the run has not reached its height with all honest peers on one tip, if it has not. At that
-/// height the payments end. Where blocks are made for payments only, the last get theirs first.
+/// Why the run has not reached its height with all honest nodes on one tip, if it has not. At that
+/// height the transactions end. Where blocks are made for transactions only, the last get theirs
+/// first.
 async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
     let expected = run.plan.stop.blocks;
     if height < expected {
@@ -93,7 +94,7 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
         && run.now() < run.plan.stop.time
         && full().flatten().any(|status| status.mempool.payments > 0);
     (tips.len() > 1 || has_work)
-        .then(|| format!("no agreement: peers have several tips, the highest at height {height}"))
+        .then(|| format!("no agreement: nodes have several tips, the highest at height {height}"))
 }
 
 async fn violation(run: &RunningScenario<'_>) -> Option<String> {

@@ -1,4 +1,4 @@
-//! Measures a chain of real peers within a window of a scenario's time.
+//! Measures a chain of real nodes within a window of a scenario's time.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::scenario::{RealScenario, RunningScenario, Sightings};
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs a scenario, with the rate and the window of `attempt` if one is given. It ends early if all
-/// payments are committed after the window. Its processes end when this function returns or the
+/// transactions are committed after the window. Its processes end when this function returns or the
 /// calling thread ends.
 pub(super) async fn measure(
     real_scenario: &RealScenario,
@@ -54,7 +54,8 @@ pub(super) async fn measure(
     .await
 }
 
-/// Whether all payments from before a time are committed, also at their own peers if these are up.
+/// Whether all transactions from before a time are committed, also at their own nodes if these are
+/// up.
 fn are_committed(seen: &Sightings, before: Time) -> bool {
     let done = commits(seen).filter(|commit| {
         let is_waited_for =

@@ -1,4 +1,4 @@
-//! Reads the logs of peers, and what they use of their machines, wherever they run.
+//! Reads the logs of nodes, and what they use of their machines, wherever they run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,7 +14,7 @@ use crate::machines::{Request, Session};
 use crate::process::ResourceUsage;
 
 impl Network {
-    /// The last lines of a peer's log, with one that is not complete yet.
+    /// The last lines of a node's log, with one that is not complete yet.
     pub fn log_lines(&self, peer: usize, lines_max: usize) -> Result<Vec<String>, LocalnetError> {
         self.unpack_returned(peer)?;
         if let Some(machine) = self.holder_of(peer) {
@@ -25,7 +25,7 @@ impl Network {
         Ok(logs::tail(&path, 0, lines_max))
     }
 
-    /// Follows a peer's log from its last lines on.
+    /// Follows a node's log from its last lines on.
     pub fn follow_log(&self, peer: usize, lines_max: usize) -> Result<FollowedLog, LocalnetError> {
         self.unpack_returned(peer)?;
         if let Some(machine) = self.holder_of(peer) {
@@ -39,8 +39,8 @@ impl Network {
         Ok(FollowedLog { unread, source: Source::File(path, follower) })
     }
 
-    /// The lines of a peer's log that an error shows. If this process or a supervisor has started
-    /// the peer, earlier lines are left out.
+    /// The lines of a node's log that an error shows. If this process or a supervisor has started
+    /// the node, earlier lines are left out.
     pub fn log_tail(&self, index: usize) -> Vec<String> {
         if let Some(machine) = self.holder_of(index) {
             return self.machines.ask(machine, &Request::LogTail(index)).unwrap_or_default();
@@ -49,7 +49,7 @@ impl Network {
         logs::tail(&self.log_path(index), start, LOG_TAIL_LINES)
     }
 
-    /// The error for a peer that has stopped by itself, or with its machine.
+    /// The error for a node that has stopped by itself, or with its machine.
     pub(crate) fn stopped_error(&self, index: usize) -> LocalnetError {
         if let Err(error) = self.check_machine(index) {
             return error;
@@ -65,7 +65,7 @@ impl Network {
         }
     }
 
-    /// What a peer has said about its damaged store.
+    /// What a node has said about its damaged store.
     pub(crate) fn damage_report(&self, index: usize) -> Option<String> {
         match self.holder_of(index) {
             Some(machine) => self.machines.ask(machine, &Request::Damage(index)).ok()?,
@@ -73,7 +73,7 @@ impl Network {
         }
     }
 
-    /// The size of a peer's store.
+    /// The size of a node's store.
     pub fn store_bytes(&self, index: usize) -> Option<u64> {
         match self.holder_of(index) {
             Some(machine) => self.machines.ask(machine, &Request::StoreBytes(index)).ok()?,
@@ -81,12 +81,12 @@ impl Network {
         }
     }
 
-    /// The resource usage of the running peers.
+    /// The resource usage of the running nodes.
     pub fn resource_usage(&self) -> Vec<ResourceUsage> {
         self.usage_of(&self.indices()).into_values().collect()
     }
 
-    /// The resource usage of those of these peers that run, by their indices.
+    /// The resource usage of those of these nodes that run, by their indices.
     pub(crate) fn usage_of(&self, indices: &[usize]) -> BTreeMap<usize, ResourceUsage> {
         let usage = |index| Some((index, ResourceUsage::of(self.state(index).pid()?)?));
         let others = self.ask_each::<BTreeMap<_, _>>(&self.within_reach(indices), Request::Usage);
@@ -95,7 +95,7 @@ impl Network {
     }
 }
 
-/// A peer's log that is read while it grows.
+/// A node's log that is read while it grows.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct FollowedLog {

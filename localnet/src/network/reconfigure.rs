@@ -1,8 +1,8 @@
 //! Changes the settings and the ports of an existing network.
 //!
-//! `net.toml` and the peers' configurations cannot be replaced at once. The new manifest is
+//! `net.toml` and the nodes' configurations cannot be replaced at once. The new manifest is
 //! therefore first written to [`PENDING`], which replaces `net.toml` at the end. The next command
-//! that starts peers completes an interrupted change.
+//! that starts nodes completes an interrupted change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -19,14 +19,14 @@ use crate::manifest::{MANIFEST, Manifest};
 use crate::ports;
 use crate::settings::{Settings, Transport};
 
-/// The time for killed peers to release their ports.
+/// The time for killed nodes to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
 
 /// The manifest of a change that is not complete yet.
 const PENDING: &str = "net.toml.new";
 
 impl Network {
-    /// Replaces the settings and updates the peers' configurations. Running peers use the new
+    /// Replaces the settings and updates the nodes' configurations. Running nodes use the new
     /// settings after a restart. The settings that determine the chain must stay the same; see
     /// [`Settings::check_change`].
     pub fn reconfigure(&mut self, settings: Settings) -> Result<(), LocalnetError> {
@@ -46,15 +46,15 @@ impl Network {
         Ok(settings)
     }
 
-    /// Like [`reconfigure`](Self::reconfigure), but the next command that starts peers restores the
-    /// present settings. This process must hold the lock, and may restart peers meanwhile.
+    /// Like [`reconfigure`](Self::reconfigure), but the next command that starts nodes restores the
+    /// present settings. This process must hold the lock, and may restart nodes meanwhile.
     pub(crate) fn reconfigure_for_now(&mut self, settings: Settings) -> Result<(), LocalnetError> {
         let present = self.manifest.clone();
         self.reconfigure(settings)?;
         present.save(&self.dir.join(PENDING))
     }
 
-    /// Waits until the ports of these peers are free, at most for a short time. A process that was
+    /// Waits until the ports of these nodes are free, at most for a short time. A process that was
     /// killed keeps its ports until the system has released its memory, and on a busy machine it is
     /// gone from the list of processes long before.
     pub(crate) async fn wait_for_ports(&self, indices: &[usize]) {
@@ -71,8 +71,8 @@ impl Network {
         }
     }
 
-    /// Replaces ports that other programs use, so that all peers can start. Returns the names of
-    /// the peers with new ports. No peer may be running.
+    /// Replaces ports that other programs use, so that all nodes can start. Returns the names of
+    /// the nodes with new ports. No node may be running.
     pub(crate) fn replace_used_ports(&mut self) -> Result<Vec<String>, LocalnetError> {
         let mut manifest = self.manifest.clone();
         let mut reserved: BTreeSet<u16> = manifest.ports().collect();
@@ -96,7 +96,7 @@ impl Network {
         Ok(changed)
     }
 
-    /// Makes the peers use the ports in `net.toml`, where people may have changed them. What they
+    /// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
     /// have added to `node.toml` stays, such as further addresses.
     pub(crate) fn follow_ports(&self) -> Result<(), LocalnetError> {
         let transport = self.manifest.settings.transport;
@@ -113,7 +113,7 @@ impl Network {
             replace_port(&mut config.listen, entry.port);
             replace_old(&mut config.bootstrap, &addresses);
             replace_old(&mut config.overlays.index, &addresses);
-            // In networks of earlier releases, no peer takes over the first one's blocks.
+            // In networks of earlier releases, no node takes over the first one's blocks.
             let usual = node_config(&self.manifest, index);
             if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
                 config.mine = usual.mine;
@@ -159,7 +159,7 @@ impl Network {
     }
 }
 
-/// Unless the peer listens at `port`, replaces the port of its first address in all addresses.
+/// Unless the node listens at `port`, replaces the port of its first address in all addresses.
 fn replace_port(listen: &mut [Multiaddr], port: u16) {
     let port = port.to_string();
     let Some(old) = listen
@@ -175,7 +175,7 @@ fn replace_port(listen: &mut [Multiaddr], port: u16) {
     }
 }
 
-/// Replaces the addresses on this machine at which a peer of the network no longer listens.
+/// Replaces the addresses on this machine at which a node of the network no longer listens.
 /// `addresses` has the present ones by peer id.
 fn replace_old(list: &mut Vec<Multiaddr>, addresses: &BTreeMap<String, Vec<Multiaddr>>) {
     let mut new: Vec<Multiaddr> = Vec::new();
@@ -274,7 +274,7 @@ mod tests {
         let (_base, mut network) = network();
         let settings = Settings { gossip: Gossip::Mesh, ..network.manifest.settings.clone() };
         let new = Manifest { settings, ..network.manifest.clone() };
-        // The change is interrupted after the first of three peers.
+        // The change is interrupted after the first of three nodes.
         new.save(&network.dir.join(PENDING)).expect("a writable directory");
         save_config(&network.config_path(0), &node_config(&new, 0)).expect("a writable directory");
         let mut reopened =

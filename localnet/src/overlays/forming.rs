@@ -17,9 +17,9 @@ use crate::reach::ReachablePeer;
 use crate::witness::connected_groups;
 
 impl Network {
-    /// Waits until the peers that run have formed their overlays and published their records, on
-    /// each side of a partition. Gives up after `limit`, or when no peer is new any more, because
-    /// faults may keep peers apart for good. Returns the names of the overlays that it gave up on.
+    /// Waits until the nodes that run have formed their overlays and published their records, on
+    /// each side of a partition. Gives up after `limit`, or when no node is new any more, because
+    /// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
     pub async fn wait_formed(&self, limit: Duration) -> BTreeSet<&'static str> {
         let config =
             overlays_config(self.manifest()).with_table_of(self.manifest().settings.gossip);
@@ -46,12 +46,12 @@ const FORMING_ROUNDS: u32 = 20;
 /// first nodes get their neighbours after five seconds.
 const FIRST_TABLE_TIME: Duration = Duration::from_secs(8);
 
-/// `age` is the uptime of the youngest peer.
+/// `age` is the uptime of the youngest node.
 async fn wait_side(peers: &[ReachablePeer], age: Duration, limit: Duration) -> Vec<FindMode> {
     let deadline = Instant::now() + limit;
     let tables_due = Instant::now() + FIRST_TABLE_TIME.saturating_sub(age);
     let mut lacking = Vec::new();
-    // New blocks bring new records, so the peers need not be done at the same moment.
+    // New blocks bring new records, so the nodes need not be done at the same moment.
     let mut published = BTreeSet::new();
     while Instant::now() < deadline {
         let answers = join_all(peers.iter().map(|peer| peer.client.overlays())).await;
@@ -61,7 +61,7 @@ async fn wait_side(peers: &[ReachablePeer], age: Duration, limit: Duration) -> V
             lacking = without_records(peers, &members).await;
         }
         if lacking.is_empty() {
-            // A lone peer has nobody to store its records.
+            // A lone node has nobody to store its records.
             let done = members.iter().filter(|it| it.unpublished == 0 || members.len() == 1);
             published.extend(done.map(|member| member.own.id));
             if members.iter().all(|member| published.contains(&member.own.id)) {
@@ -73,7 +73,7 @@ async fn wait_side(peers: &[ReachablePeer], age: Duration, limit: Duration) -> V
     lacking
 }
 
-/// The added DHTs in which a peer does not find the first item of the next. They do not tell
+/// The added DHTs in which a node does not find the first item of the next. They do not tell
 /// whether their records are in place.
 async fn without_records(peers: &[ReachablePeer], members: &[OverlaysInfo]) -> Vec<FindMode> {
     let has_table =
@@ -106,7 +106,7 @@ async fn finds_item(mode: FindMode, asker: &ReachablePeer, holder: &ReachablePee
     true
 }
 
-/// The overlays in which a search from one of these peers could miss another.
+/// The overlays in which a search from one of these nodes could miss another.
 fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<FindMode> {
     let mut modes = FindMode::all();
     modes.retain(|mode| {
@@ -135,7 +135,7 @@ fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bo
             !indices().any(|index| index.server)
                 || indices().all(|index| index.server || index.registrations > 0)
         }
-        // libp2p's routing table has the peers that are connected.
+        // libp2p's routing table has the nodes that are connected.
         FindMode::Kademlia => true,
         FindMode::KademliaLab => {
             members.iter().filter_map(|it| it.kademlia_lab.as_ref()).all(|it| it.member)
@@ -156,7 +156,7 @@ fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bo
     }
 }
 
-/// Whether a peer is a superpeer, or the leaf of one that knows so.
+/// Whether a node is a superpeer, or the leaf of one that knows so.
 fn has_superpeer(peer: &OverlaysInfo, members: &[&OverlaysInfo]) -> bool {
     let Some(role) = &peer.superpeer else { return false };
     role.superpeer
@@ -168,7 +168,7 @@ fn has_superpeer(peer: &OverlaysInfo, members: &[&OverlaysInfo]) -> bool {
         })
 }
 
-/// Whether the routing tables of an overlay connect all of these peers that forward queries.
+/// Whether the routing tables of an overlay connect all of these nodes that forward queries.
 fn is_connected(mode: FindMode, members: &[&OverlaysInfo]) -> bool {
     let is_leaf = |member: &OverlaysInfo| {
         mode == FindMode::Superpeer && member.superpeer.as_ref().is_some_and(|it| !it.superpeer)
@@ -199,7 +199,7 @@ mod tests {
         numbers.iter().copied().map(node).collect()
     }
 
-    /// What has not formed among the peers 1, 2 and 3, with these states of an overlay.
+    /// What has not formed among the nodes 1, 2 and 3, with these states of an overlay.
     fn lacking(field: &str, states: [Value; 3]) -> Vec<&'static str> {
         let member = |(number, state): (u8, Value)| {
             let mut member = json!({

@@ -17,14 +17,14 @@ pub struct Reorganised {
     pub blocks: Vec<MinedBlock>,
     /// The blocks that they have replaced, the lowest first.
     pub replaced: Vec<MinedBlock>,
-    /// The payment that took the place of another one.
+    /// The transaction that took the place of another one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub double_spend: Option<TxId>,
 }
 
-/// Replaces the last `depth` blocks by a longer branch without their payments, which wait for a
-/// block again. With `replaced`, the branch has a payment that spends the same coins and returns
-/// them to their owner.
+/// Replaces the last `depth` blocks by a longer branch without their transactions, which wait for a
+/// block again. With `replaced`, the branch has a transaction that spends the same UTXOs and
+/// returns them to their owner.
 pub async fn reorganise(
     side: &Side,
     wallets: &Wallets,
@@ -80,7 +80,7 @@ pub async fn reorganise(
     Ok(Reorganised { blocks, replaced: old, double_spend: double_spend.map(|tx| tx.id()) })
 }
 
-/// Finds a payment, and checks that the block after `fork` can spend its coins.
+/// Finds a transaction, and checks that the block after `fork` can spend its UTXOs.
 async fn replaceable(
     peer: &ReachablePeer,
     beginning: &IdBeginning,
@@ -90,14 +90,15 @@ async fn replaceable(
     let id = peer.transaction_id(beginning).await?;
     let info = find(id).await?;
     if let Some(height) = info.height.filter(|height| *height <= fork) {
-        let what = format!("payment {id} is in block {height}, below the blocks that are replaced");
+        let what =
+            format!("transaction {id} is in block {height}, below the blocks that are replaced");
         return Err(LocalnetError::Check { what });
     }
     for input in info.payment.iter().flat_map(|payment| &payment.inputs) {
         if find(input.coin.tx).await?.height.is_none_or(|height| height > fork) {
             let what = format!(
-                "payment {id} spends a coin that the replaced blocks have created; choose a lower \
-                 --depth"
+                "transaction {id} spends a UTXO that the replaced blocks have created; choose a \
+                 lower --depth"
             );
             return Err(LocalnetError::Check { what });
         }
@@ -105,7 +106,7 @@ async fn replaceable(
     Ok(info)
 }
 
-/// Makes a block at the first peer that can: with proof of stake, one whose wallet has signed no
+/// Makes a block at the first node that can: with proof of stake, one whose wallet has signed no
 /// other block of this height.
 async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock, LocalnetError> {
     let mut refusal = LocalnetError::Check { what: "no block was made".to_owned() };
@@ -125,14 +126,14 @@ async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock,
     Err(refusal)
 }
 
-/// Another payment of the same coins, to their owner.
+/// Another transaction of the same UTXOs, to their owner.
 fn spend_again(
     peer: &ReachablePeer,
     wallets: &Wallets,
     info: &TransactionInfo,
 ) -> Result<Tx, LocalnetError> {
     let not_possible = |what: &str| LocalnetError::Check {
-        what: format!("payment {} cannot be replaced: {what}", info.id),
+        what: format!("transaction {} cannot be replaced: {what}", info.id),
     };
     let payment =
         info.payment.as_ref().ok_or_else(|| not_possible("it is the reward of a block"))?;
@@ -141,12 +142,12 @@ fn spend_again(
     for input in &payment.inputs {
         let address = input.key.address();
         let amount =
-            input.amount.ok_or_else(|| not_possible("the amounts of its coins are unknown"))?;
+            input.amount.ok_or_else(|| not_possible("the amounts of its UTXOs are unknown"))?;
         let name =
             names.iter().find(|name| wallets.load(name).is_ok_and(|file| file.address == address));
         let wallet = name.map(|name| wallets.unlock_test(name)).transpose()?.flatten();
         let wallet =
-            wallet.ok_or_else(|| not_possible("its payer is no test wallet of this network"))?;
+            wallet.ok_or_else(|| not_possible("its sender is no test wallet of this network"))?;
         let output = Output::plain(amount, address);
         coins.push((OutPoint { tx: input.coin.tx, index: input.coin.index }, output, wallet));
     }
@@ -161,6 +162,6 @@ fn spend_again(
     };
     let fee_min = peer.status.chain.fee_min;
     let tx = build(fee_min)?;
-    // If the payment returns the coins to their owner itself, the fee makes the difference.
+    // If the transaction returns the UTXOs to their owner itself, the fee makes the difference.
     Ok(if tx.id() == info.id { build(Amount(fee_min.0 + 1))? } else { tx })
 }

@@ -1,4 +1,4 @@
-//! The peers on which a command acts, and how they are brought in step.
+//! The nodes on which a command acts, and how they are brought in step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use crate::faults;
 use crate::network::{Network, POLL, PeerState};
 use crate::reach::{ReachablePeer, UnreachablePeer};
 
-/// Peers that answer, and that no partition separates.
+/// Nodes that answer, and that no partition separates.
 #[derive(Debug)]
 pub struct Side {
     /// At least one, in the network's order.
@@ -25,13 +25,13 @@ pub struct Side {
     slow: Vec<String>,
     /// The validators among them.
     validators: Vec<ValidatorId>,
-    /// The network's other peers, each with the reason.
+    /// The network's other nodes, each with the reason.
     left_out: Vec<UnreachablePeer>,
 }
 
 impl Network {
     /// The side on which commands act, in step: the one with a quorum of validators, or else that
-    /// of the first peer that answers.
+    /// of the first node that answers.
     pub async fn side(&self) -> Result<Side, LocalnetError> {
         let mut sides = self.sides().await?;
         let with_quorum = sides.iter().position(|side| side.check_quorum(self).is_ok());
@@ -40,7 +40,7 @@ impl Network {
         Ok(side)
     }
 
-    /// All sides, that of the first peer first. It is an error if no peer answers.
+    /// All sides, that of the first node first. It is an error if no node answers.
     pub(crate) async fn sides(&self) -> Result<Vec<Side>, LocalnetError> {
         self.check_play()?;
         let answers = self.reach_all().await?;
@@ -82,17 +82,17 @@ impl Network {
 }
 
 impl Side {
-    /// Its first peer.
+    /// Its first node.
     pub fn first(&self) -> &ReachablePeer {
         &self.peers[0]
     }
 
-    /// The network's other peers, each with the reason.
+    /// The network's other nodes, each with the reason.
     pub fn left_out(&self) -> &[UnreachablePeer] {
         &self.left_out
     }
 
-    /// Whether the peer called `name` is on it.
+    /// Whether the node called `name` is on it.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.peers.iter().any(|peer| peer.name == name)
     }
@@ -124,7 +124,7 @@ impl Side {
         Err(LocalnetError::Check { what })
     }
 
-    /// Waits until all peers have a chain as heavy as the heaviest that one of them has now. Their
+    /// Waits until all nodes have a chain as heavy as the heaviest that one of them has now. Their
     /// tips can still differ, because only the next block breaks a tie.
     pub(crate) async fn wait_in_step(&self) -> Result<(), LocalnetError> {
         // The weights are hexadecimal numbers without leading zeros.
@@ -135,11 +135,11 @@ impl Side {
             let status = peer.status_now().await?;
             Ok(status.settled && Some(weight(status)) >= heaviest)
         };
-        self.wait_all("the last blocks of the other peers", is_in_step).await
+        self.wait_all("the last blocks of the other nodes", is_in_step).await
     }
 
-    /// Submits to `target` the payments that it lacks: those that wait at other peers, and those in
-    /// blocks that tie with its own. Of two that conflict, it keeps the one that it has.
+    /// Submits to `target` the transactions that it lacks: those that wait at other nodes, and
+    /// those in blocks that tie with its own. Of two that conflict, it keeps the one that it has.
     pub(crate) async fn gather(&self, target: &ReachablePeer) -> Result<(), LocalnetError> {
         let own = mempool(target).await?;
         let mut known: BTreeSet<TxId> = own.entries.iter().map(|entry| entry.id).collect();
@@ -158,11 +158,11 @@ impl Side {
         submit(target, missing).await?;
         // What the API does not list has to come by gossip.
         let has_all = async || Ok(target.status_now().await?.mempool.payments >= count_max);
-        self.wait(target, "the pending payments of the other peers", has_all).await
+        self.wait(target, "the pending transactions of the other nodes", has_all).await
     }
 
-    /// Has a peer store each pending payment that none has on its disk: one whose first peer is no
-    /// longer on this side.
+    /// Has a node store each pending transaction that none has on its disk: one whose first node is
+    /// no longer on this side.
     pub(crate) async fn store_pending(&self) -> Result<(), LocalnetError> {
         let mempools = try_join_all(self.peers.iter().map(mempool)).await?;
         let entries = mempools.iter().flat_map(|mempool| &mempool.entries);
@@ -175,7 +175,7 @@ impl Side {
         Ok(())
     }
 
-    /// Waits until `has` holds for all peers.
+    /// Waits until `has` holds for all nodes.
     pub(super) async fn wait_all(
         &self,
         what: &str,
@@ -211,7 +211,7 @@ impl Side {
     }
 }
 
-/// How long a block may take to reach the other peers.
+/// How long a block may take to reach the other nodes.
 const FOLLOW_TIME_MAX: Duration = Duration::from_secs(30);
 
 fn is_slow(faults: &Faults) -> bool {
@@ -223,7 +223,7 @@ async fn mempool(peer: &ReachablePeer) -> Result<MempoolInfo, LocalnetError> {
     peer.client.mempool(query).await.map_err(|error| peer.error(error))
 }
 
-/// Those of the payments that a peer still has.
+/// Those of the transactions that a node still has.
 async fn fetch(
     peer: &ReachablePeer,
     ids: impl Iterator<Item = TxId>,
@@ -242,10 +242,10 @@ async fn fetch(
     Ok(payments)
 }
 
-/// The number of requests that a peer gets at once.
+/// The number of requests that a node gets at once.
 const REQUESTS_MAX: usize = 8;
 
-/// The payments in the blocks of `peer`'s main chain that are neither on `target`'s nor `seen`.
+/// The transactions in the blocks of `peer`'s main chain that are neither on `target`'s nor `seen`.
 async fn branch_payments(
     peer: &ReachablePeer,
     target: &ReachablePeer,
@@ -261,7 +261,7 @@ async fn branch_payments(
     Ok(payments)
 }
 
-/// Submits payments, each after those whose outputs it spends. Those that contradict the peer's
+/// Submits transactions, each after those whose outputs it spends. Those that contradict the node's
 /// chain or mempool are left out.
 async fn submit(peer: &ReachablePeer, mut payments: Vec<Tx>) -> Result<(), LocalnetError> {
     while !payments.is_empty() {
@@ -273,7 +273,7 @@ async fn submit(peer: &ReachablePeer, mut payments: Vec<Tx>) -> Result<(), Local
             let contradictions =
                 [ErrorCode::TxConflict, ErrorCode::TxImmature, ErrorCode::TxMissingCoin];
             for error in results.into_iter().filter_map(Result::err) {
-                // A payment with too many unconfirmed ancestors has to wait for a later block.
+                // A transaction with too many unconfirmed ancestors has to wait for a later block.
                 if !error.is(ErrorCode::TooMany) && !contradictions.iter().any(|it| error.is(*it)) {
                     return Err(peer.error(error.into()));
                 }
@@ -284,5 +284,5 @@ async fn submit(peer: &ReachablePeer, mut payments: Vec<Tx>) -> Result<(), Local
     Ok(())
 }
 
-/// So many of the largest payments fit into a request.
+/// So many of the largest transactions fit into a request.
 const BATCH_MAX: usize = (4 << 20) / synod_ledger::TX_BYTES_MAX - 1;

@@ -42,7 +42,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
     Ok(emulation)
 }
 
-/// The routes from one peer to all others, as the simulator has them for this seed.
+/// The routes from one node to all others, as the simulator has them for this seed.
 fn routes(
     manifest: &Manifest,
     own: usize,

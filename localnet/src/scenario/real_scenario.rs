@@ -13,7 +13,7 @@ use crate::error::LocalnetError;
 use crate::files;
 use crate::settings::{Gossip, Transport, WalletSettings};
 
-/// The mean hashes per second of a peer. A hundred such peers use a sixth of a core.
+/// The mean hashes per second of a node. A hundred such nodes use a sixth of a core.
 const HASH_RATE: u64 = 20_000;
 
 /// A scenario that real nodes can run, for one seed.
@@ -61,7 +61,7 @@ impl RealScenario {
     /// other protocol must be the scenario's.
     pub fn with_gossip(mut self, gossip: Gossip) -> Result<Self, LocalnetError> {
         if gossip != self.deployment.gossip && gossip != Gossip::Gossipsub {
-            let reason = "`--gossip` names another; `--set gossip.kind=…` changes both hosts";
+            let reason = "`--gossip` names another; `--set gossip.kind=…` changes both backends";
             return Err(LocalnetError::unreal("gossip", reason));
         }
         self.deployment.gossip = gossip;
@@ -81,7 +81,7 @@ impl RealScenario {
         approximations
     }
 
-    /// The region of each peer, if the scenario has regions.
+    /// The region of each node, if the scenario has regions.
     pub fn locations(&self) -> Vec<String> {
         let links = &self.plan.links;
         let Some(known) = links.regions() else { return Vec::new() };
@@ -136,7 +136,7 @@ fn deployment_of(scenario: &Scenario) -> Deployment {
     Deployment {
         transport: Transport::Tcp,
         gossip: gossip_of(scenario),
-        // The miners divide it among themselves, so light peers count too.
+        // The miners divide it among themselves, so light clients count too.
         hash_rate: HASH_RATE * u64::from(scenario.peers),
         wallets: (0..PEOPLE).map(wallet).collect(),
         devnet: None,

@@ -29,7 +29,7 @@ const PLAYER_LOG: &str = "scenario.log";
 /// The interval at which it looks whether the network is still there.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The actions and the payments of a plan, under way.
+/// The actions and the transactions of a plan, under way.
 pub(crate) struct RunningScenario<'a> {
     pub(crate) network: &'a mut Network,
     pub(crate) plan: &'a ScenarioPlan,
@@ -99,7 +99,7 @@ impl<'a> RunningScenario<'a> {
         self.load.abort();
     }
 
-    /// Fails if a full peer has ended without an action.
+    /// Fails if a full node has ended without an action.
     pub(crate) fn check_running(&mut self) -> Result<(), LocalnetError> {
         let is_silent = |index: &usize| self.seen().tips.get(*index) == Some(&None);
         let silent: Vec<usize> = self.runner.started.iter().copied().filter(is_silent).collect();
@@ -111,7 +111,7 @@ impl<'a> RunningScenario<'a> {
 }
 
 /// Plays the scenario of a network that was just started, for as long as the network runs. An
-/// action that fails, such as for a peer that was removed by hand, goes to `on_error`.
+/// action that fails, such as for a node that was removed by hand, goes to `on_error`.
 pub async fn play(
     network: &mut Network,
     mut on_error: impl FnMut(LocalnetError),

@@ -12,7 +12,7 @@ use synod_sim::model::{ChurnEvent, Span};
 pub(crate) struct Schedule {
     actions: VecDeque<Action>,
     churn: Vec<(PeerId, Peekable<ChurnSchedule>)>,
-    /// The peers that an action has stopped. Churn does not start them.
+    /// The nodes that an action has stopped. Churn does not start them.
     kept_down: BTreeSet<PeerId>,
 }
 
@@ -21,7 +21,7 @@ pub(crate) struct Schedule {
 pub(super) enum Due {
     /// An action of the plan. It may name roles.
     Action(Action),
-    /// A peer leaves or returns.
+    /// A node leaves or returns.
     Churn(Action),
 }
 
@@ -57,7 +57,7 @@ impl Schedule {
         }
     }
 
-    /// Takes note of an action of the plan, whose roles were replaced by peers.
+    /// Takes note of an action of the plan, whose roles were replaced by nodes.
     pub(super) fn on_action(&mut self, action: &Action) {
         match action {
             Action::Crash { .. } | Action::Wipe { .. } => self.kept_down.extend(action.peers()),

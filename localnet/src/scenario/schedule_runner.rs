@@ -43,18 +43,18 @@ impl Clock {
 /// A schedule that is being executed.
 pub(crate) struct ScheduleRunner {
     pub(crate) clock: Clock,
-    /// It is read before peers are stopped, so that nothing that they have done is missed.
+    /// It is read before nodes are stopped, so that nothing that they have done is missed.
     pub(crate) meter: Meter,
-    /// The peers whose behaviour an action has changed.
+    /// The nodes whose behaviour an action has changed.
     pub(crate) turned: BTreeSet<usize>,
-    /// The peers that were started, and that no action has stopped.
+    /// The nodes that were started, and that no action has stopped.
     pub(crate) started: BTreeSet<usize>,
     schedule: Schedule,
     roles: Roles,
 }
 
 impl ScheduleRunner {
-    /// `started` are the peers that run.
+    /// `started` are the nodes that run.
     pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[usize]) -> Self {
         let started = started.iter().copied().collect();
         Self { clock, meter, turned: BTreeSet::new(), started, schedule, roles: Roles::default() }
@@ -101,7 +101,7 @@ impl ScheduleRunner {
     }
 }
 
-/// The full peers that answer, with their stakes in the genesis and the leaders that they name.
+/// The full nodes that answer, with their stakes in the genesis and the leaders that they name.
 async fn standings(network: &Network, plan: &ScenarioPlan) -> Vec<(PeerId, Standing)> {
     let standings = network.ready(&network.indices()).into_iter().map(async |index| {
         let status = network.client(index).status().await.ok().filter(|status| !status.light)?;

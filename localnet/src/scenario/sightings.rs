@@ -1,4 +1,4 @@
-//! Follows the tips of all full peers, to know when each has committed which payments.
+//! Follows the tips of all full nodes, to know when each has committed which transactions.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,25 +12,25 @@ use tokio::sync::oneshot;
 
 use super::Clock;
 
-/// The wait before a peer that does not answer is asked again.
+/// The wait before a node that does not answer is asked again.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// What the peers and the users have shown of a run.
+/// What the nodes and the users have shown of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Sightings {
     /// As [`ScenarioPlan::blocks_above`](synod_scenario::ScenarioPlan::blocks_above).
     blocks_above: Option<usize>,
-    /// The tip of each full peer, while it answers.
+    /// The tip of each full node, while it answers.
     pub(crate) tips: Vec<Option<BlockId>>,
-    /// All blocks that have been on a peer's chain.
+    /// All blocks that have been on a node's chain.
     pub(crate) blocks: HashMap<BlockId, SeenBlock>,
-    /// The payments that a peer has accepted.
+    /// The transactions that a node has accepted.
     pub(crate) payments: HashMap<TxId, Payment>,
-    /// The number of payments that a peer has refused.
+    /// The number of transactions that a node has refused.
     pub(crate) refused: u64,
     /// The depth of the deepest reorganisation.
     pub(crate) reorganisation_depth: u64,
-    /// The clients that wait until half of the peers have committed their payments.
+    /// The clients that wait until half of the nodes have committed their transactions.
     pub(super) waiting: HashMap<TxId, oneshot::Sender<()>>,
 }
 
@@ -39,17 +39,17 @@ pub(crate) struct SeenBlock {
     parent: BlockId,
     pub(crate) height: u64,
     pub(crate) payments: Vec<TxId>,
-    /// When the first peer had it.
+    /// When the first node had it.
     pub(crate) found_at: Time,
-    /// When each peer had it final, or with all its confirmations.
+    /// When each node had it final, or with all its confirmations.
     pub(crate) committed_at: BTreeMap<usize, Time>,
-    /// When half of the full peers had.
+    /// When half of the full nodes had.
     pub(crate) half_at: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Payment {
-    /// The peer that has accepted it.
+    /// The node that has accepted it.
     pub(crate) peer: usize,
     pub(crate) due_at: Time,
     pub(crate) accepted_at: Time,
@@ -69,7 +69,7 @@ impl Sightings {
         self.tips.iter().flatten().map(|tip| self.blocks[tip].height).max().unwrap_or(0)
     }
 
-    /// The chain of the highest tip that most peers have, from there down.
+    /// The chain of the highest tip that most nodes have, from there down.
     pub(crate) fn main_chain(&self) -> impl Iterator<Item = (BlockId, &SeenBlock)> {
         let holders = |tip: &BlockId| self.tips.iter().filter(|it| **it == Some(*tip)).count();
         let tip =
@@ -82,7 +82,7 @@ impl Sightings {
         std::iter::successors(tip.and_then(entry), move |(_, block)| entry(block.parent))
     }
 
-    /// Notes a peer's tip and its last final block. The blocks up to them are known.
+    /// Notes a node's tip and its last final block. The blocks up to them are known.
     fn on_tip(&mut self, peer: usize, tip: BlockId, last_final: Option<BlockId>, at: Time) {
         self.tips[peer] = Some(tip);
         let mut next = match self.blocks_above {
@@ -104,11 +104,11 @@ impl Sightings {
     }
 }
 
-/// Follows a peer through its restarts, until the task is aborted.
+/// Follows a node through its restarts, until the task is aborted.
 pub(super) async fn follow(seen: Arc<Mutex<Sightings>>, peer: usize, client: Client, clock: Clock) {
     let follower = Follower { seen, peer, client, clock };
     loop {
-        // An error means that the peer is down.
+        // An error means that the node is down.
         let _ = follower.follow_events().await;
         lock(&follower.seen).tips[peer] = None;
         tokio::time::sleep(RETRY).await;

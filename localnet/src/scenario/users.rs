@@ -1,5 +1,5 @@
-//! Submits a scenario's payments to real peers. The payments and their times come from the same
-//! models as in the simulator.
+//! Submits a scenario's transactions to real nodes. The transactions and their times come from the
+//! same models as in the simulator.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -22,10 +22,10 @@ use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::wallets::Wallets;
 
-/// The payments that wait for an answer at most, each on a connection of its own. Further ones are
-/// late, which counts as their latency.
+/// The transactions that wait for an answer at most, each on a connection of its own. Further ones
+/// are late, which counts as their latency.
 const UNANSWERED_MAX: usize = 4_096;
-/// A paused peer answers when it goes on.
+/// A paused node answers when it goes on.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
 pub(super) struct Users {
@@ -34,7 +34,7 @@ pub(super) struct Users {
     chain: Arc<Chain>,
     payer: Mutex<Payer>,
     rng: Mutex<Rng>,
-    /// The clients of the peers' APIs.
+    /// The clients of the nodes' APIs.
     apis: Vec<Client>,
     seen: Arc<Mutex<Sightings>>,
     clock: Clock,
@@ -129,7 +129,8 @@ impl Users {
         }
     }
 
-    /// Submits a payment to a random full peer that is online, and returns whether it was accepted.
+    /// Submits a transaction to a random full node that is online, and returns whether it was
+    /// accepted.
     async fn submit(&self, tx: Tx, due_at: Time) -> bool {
         if due_at > self.clock.now() {
             self.clock.sleep_until(due_at).await;
@@ -145,7 +146,7 @@ impl Users {
                 lock(&self.seen).payments.entry(tx.id()).or_insert(payment);
                 lock(&self.payer).on_accepted(&tx);
             }
-            // It may be confirmed, so its coins stay reserved.
+            // It may be confirmed, so its UTXOs stay reserved.
             Err(error) if error.leaves_result_unknown() => {}
             Err(_) => {
                 lock(&self.seen).refused += 1;

@@ -13,12 +13,12 @@ use crate::error::LocalnetError;
 pub enum Consensus {
     /// An engine that the program has added.
     Other(&'static EngineType),
-    /// Practical Byzantine fault tolerance: validators vote, and decided blocks are final.
+    /// Practical Byzantine fault tolerance (BFT): validators vote, and decided blocks are final.
     Pbft,
     /// Proof of stake: each staker has one attempt per second, with a chance proportional to its
     /// stake.
     Pos,
-    /// Proof of work with SHA-256 and a limited hash rate per peer.
+    /// Proof of work with SHA-256 and a limited hash rate per node.
     #[default]
     Pow,
 }
@@ -32,7 +32,7 @@ impl Consensus {
         built_in.map_or_else(|| EngineType::named(name).map(Self::Other), Ok)
     }
 
-    /// The engine of a peer's chain, if this program has it.
+    /// The engine of a node's chain, if this program has it.
     pub(crate) fn of(chain: &ChainInfo) -> Option<Self> {
         Self::named(&chain.engine).ok()
     }
@@ -68,15 +68,15 @@ impl Settings {
         match self.consensus {
             Consensus::Other(_) if !has_room => setting(
                 "validators",
-                "there can be at most 128 validators, and each must be a full peer; change \
+                "there can be at most 128 validators, and each must be a full node; change \
                  `--validators` or `--nodes`",
             ),
             Consensus::Other(engine) if self.play.is_some() && !engine.about().is_final() => {
                 setting(
                     "consensus",
-                    "this engine's validators make blocks by the clock, so a network to play with \
-                 (`--mine`, `--seed` or `--api-port`) cannot ask for them; use pow, pos, or an \
-                 engine whose blocks are final at once",
+                    "this engine's validators make blocks by the clock, so it cannot make them on \
+                     demand (`--mine`, `--seed` or `--api-port`); use pow, pos, or an engine whose \
+                     blocks are final at once",
                 )
             }
             Consensus::Other(engine) => engine
@@ -84,13 +84,13 @@ impl Settings {
                 .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
             Consensus::Pbft if !has_room || validators < VALIDATORS_MIN => setting(
                 "validators",
-                "pbft needs from 4 to 128 validators, and each must be a full peer; change \
+                "pbft needs from 4 to 128 validators, and each must be a full node; change \
                  `--validators` or `--nodes`",
             ),
             Consensus::Pos if self.light > 0 => setting(
                 "light",
-                "light peers do not work with proof of stake, because they cannot verify a header \
-                 without the stakes; use another engine",
+                "light clients do not work with proof of stake, because they cannot verify a \
+                 header without the stakes; use another engine",
             ),
             Consensus::Pos if self.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS) => {
                 setting(

@@ -62,7 +62,7 @@ impl Settings {
         settings
     }
 
-    /// Lets all peers join an overlay of the simulator. Kademlia is synod's own.
+    /// Lets all nodes join an overlay of the simulator. Kademlia is synod's own.
     pub(crate) fn join(&mut self, overlay: Overlay) {
         match overlay {
             Overlay::Chord => self.dht.push(DhtKind::Chord),

@@ -60,8 +60,8 @@ impl Network {
         create::create_with(&absolute, |draft| origin.fill_copy(state.path(), draft))
     }
 
-    /// Creates a network in `dir` from the present state of this one, which need not be one to play
-    /// with. `scratch` is a folder that may be overwritten.
+    /// Creates a network in `dir` from the present state of this one, which need not be a devnet.
+    /// `scratch` is a folder that may be overwritten.
     pub(crate) async fn copy_running(
         &self,
         scratch: &Path,
@@ -86,7 +86,7 @@ impl Network {
         Self::open(dir, self.program())
     }
 
-    /// Copies a peer's key and store into a new data folder.
+    /// Copies a node's key and store into a new data folder.
     pub(crate) async fn copy_peer(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
         files::create_dir(data)?;
         let [from, to] = [&self.data_path(index), data].map(|data| {
@@ -97,7 +97,7 @@ impl Network {
         self.while_suspended(&[index], || files.try_for_each(|(from, to)| copy(&from, &to))).await
     }
 
-    /// Copies the files that belong to no single peer, but for the manifest.
+    /// Copies the files that belong to no single node, but for the manifest.
     fn copy_common_files(&self, draft: &Path) -> Result<(), LocalnetError> {
         copy(&self.genesis_path(), &draft.join(GENESIS))?;
         copy(&self.dir().join(wallets::FOLDER), &draft.join(wallets::FOLDER))?;
@@ -137,7 +137,7 @@ impl Network {
         let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
         for (index, entry) in manifest.peers.iter().enumerate() {
             let mut config = node_config(&manifest, index);
-            // The usual first peers may all be on other sides of a partition.
+            // The usual first nodes may all be on other sides of a partition.
             let linked = faults::linked(&manifest.peers, &cuts, index).filter(|_| has_cuts);
             for other in linked.take(CONNECTIONS_MIN) {
                 let mut addresses = manifest.peers[other].addresses(manifest.settings.transport);

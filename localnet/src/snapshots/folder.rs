@@ -40,9 +40,9 @@ pub(super) struct About {
 pub(super) struct Contents {
     /// The SHA-256 of each file, by its name.
     pub(super) files: BTreeMap<String, Bytes<32>>,
-    /// The names of the peers that were paused.
+    /// The names of the nodes that were paused.
     pub(super) paused: Vec<String>,
-    /// The names of the peers that were not running.
+    /// The names of the nodes that were not running.
     pub(super) stopped: Vec<String>,
 }
 
@@ -101,7 +101,7 @@ impl Network {
             if !stores.iter().all(|name| files.contains_key(name))
                 || !files.keys().all(|name| stores.contains(name) || faults.contains(name))
             {
-                let what = "it belongs to a network with other peers".to_owned();
+                let what = "it belongs to a network with other nodes".to_owned();
                 return Err(LocalnetError::Check { what });
             }
             for (name, digest) in files {
@@ -122,12 +122,12 @@ impl Network {
     }
 }
 
-/// The name of a peer's store in the folder of a snapshot.
+/// The name of a node's store in the folder of a snapshot.
 pub(super) fn store_name(peer: &PeerEntry) -> String {
     format!("{}.redb", peer.name)
 }
 
-/// The name of a peer's faults in the folder of a snapshot.
+/// The name of a node's faults in the folder of a snapshot.
 pub(super) fn faults_name(peer: &PeerEntry) -> String {
     format!("{}.faults.json", peer.name)
 }

@@ -1,8 +1,8 @@
 //! Brings a network back to a snapshot.
 //!
-//! The snapshot is copied, checked and synced while the peers still run. Once they are killed, the
-//! copy gets the name [`REVERTING`], and its stores move to the peers. If that is interrupted, the
-//! next command that starts a peer completes it, whatever has become of the snapshot.
+//! The snapshot is copied, checked and synced while the nodes still run. Once they are killed, the
+//! copy gets the name [`REVERTING`], and its stores move to the nodes. If that is interrupted, the
+//! next command that starts a node completes it, whatever has become of the snapshot.
 
 use std::fs;
 use std::io;
@@ -34,13 +34,13 @@ pub struct Returned {
     /// The state to which the network has returned.
     #[serde(flatten)]
     pub snapshot: Snapshot,
-    /// The payments that peers had accepted since, and that no longer exist.
+    /// The transactions that nodes had accepted since, and that no longer exist.
     pub dropped: Vec<TxId>,
 }
 
 impl Network {
-    /// Brings all peers back to a saved state, with the chain's time and the faults. Accepted
-    /// payments may be lost, and are listed. A network that is stopped stays so.
+    /// Brings all nodes back to a saved state, with the chain's time and the faults. Accepted
+    /// transactions may be lost, and are listed. A network that is stopped stays so.
     pub async fn return_to(
         &mut self,
         name: &str,
@@ -60,7 +60,7 @@ impl Network {
         let dropped = match self.record_dropped(draft.path()) {
             Ok(dropped) => dropped,
             Err(error) => {
-                // The peers go on as they were. The first error is the one to report.
+                // The nodes go on as they were. The first error is the one to report.
                 let _ = self.start_again(&running, &[], limit).await;
                 return Err(error);
             }
@@ -92,14 +92,14 @@ impl Network {
         Ok(Returned { snapshot, dropped })
     }
 
-    /// Completes the return to a snapshot, if one has begun. No peer runs then.
+    /// Completes the return to a snapshot, if one has begun. No node runs then.
     pub(crate) fn complete_return(&self) -> Result<(), LocalnetError> {
         let folder = self.dir().join(REVERTING);
         let marker = self.dir().join(FOLDER).join(RETURNING);
         if marker.exists() {
             let draft = self.draft()?;
             let snapshot = marker.with_file_name(files::read(&marker)?);
-            // Without a whole snapshot, the peers keep the stores that they have.
+            // Without a whole snapshot, the nodes keep the stores that they have.
             if self.copy_checked(&snapshot, draft.path()).is_ok() {
                 remove(&folder)?;
                 draft.rename(&folder)?;
@@ -112,13 +112,13 @@ impl Network {
         for (index, entry) in self.peers().iter().enumerate() {
             install(&folder, entry, &self.data_path(index))?;
         }
-        // Coins that were being spent are free again.
+        // UTXOs that were being spent are free again.
         remove(Reservations::of(self.dir()).path())?;
         remove(&folder)?;
         sync(self.dir())
     }
 
-    /// Starts peers with the faults of their snapshot.
+    /// Starts nodes with the faults of their snapshot.
     async fn start_again(
         &mut self,
         running: &[usize],
@@ -138,7 +138,7 @@ impl Network {
         self.wait_connected(running, limit, |_| {}).await
     }
 
-    /// Has another command start a peer. A child of this process could not stay paused: when its
+    /// Has another command start a node. A child of this process could not stay paused: when its
     /// parent ends, the system sends SIGHUP to a stopped process group.
     fn start_by_command(&self, index: usize) -> Result<(), LocalnetError> {
         let peer = self.peers()[index].name.clone();
@@ -152,7 +152,7 @@ impl Network {
     }
 }
 
-/// Moves a peer's store from `folder` to its data folder, and has it start with the faults in
+/// Moves a node's store from `folder` to its data folder, and has it start with the faults in
 /// `folder`. This can be repeated.
 pub(super) fn install(folder: &Path, peer: &PeerEntry, data: &Path) -> Result<(), LocalnetError> {
     let store = folder.join(store_name(peer));

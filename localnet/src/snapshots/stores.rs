@@ -1,4 +1,4 @@
-//! What snapshots need from the stores of stopped peers: whether they are whole, what a return
+//! What snapshots need from the stores of stopped nodes: whether they are whole, what a return
 //! drops, and copies that know no addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,7 @@ use crate::manifest::MANIFEST;
 use crate::network::{Network, POLL};
 
 impl Network {
-    /// Checks that `folder` has a store of each peer, with every page as it was written. Returns
+    /// Checks that `folder` has a store of each node, with every page as it was written. Returns
     /// the blocks that they have.
     pub(super) fn verify_stores(
         &self,
@@ -51,9 +51,9 @@ impl Network {
         })
     }
 
-    /// Returns the payments that peers have and that the snapshot in `folder` lacks. Writes the
-    /// blocks that a peer will lack to the folder [`DROPPED`] of all peers, for readers of events.
-    /// No peer may run.
+    /// Returns the transactions that nodes have and that the snapshot in `folder` lacks. Writes the
+    /// blocks that a node will lack to the folder [`DROPPED`] of all nodes, for readers of events.
+    /// No node may run.
     pub(super) fn record_dropped(&self, folder: &Path) -> Result<Vec<TxId>, LocalnetError> {
         let mut saved = Vec::new();
         for (index, entry) in self.peers().iter().enumerate() {
@@ -91,15 +91,15 @@ impl Network {
             .try_fold(payments.into_iter().collect(), |payments, saved| saved.unknown(payments))
     }
 
-    /// Removes the addresses of other peers from a copy of a peer's store. They lead to the
-    /// original network, whose peers have the same keys as those that the copy looks for.
+    /// Removes the addresses of other nodes from a copy of a node's store. They lead to the
+    /// original network, whose nodes have the same keys as those that the copy looks for.
     pub(crate) fn forget_contacts(&self, index: usize, copy: PathBuf) -> Result<(), LocalnetError> {
         let copy = self.open_store(index, copy, Store::open)?;
         let writes: Vec<Write> = copy.contacts.iter().map(|&key| Write::Delete { key }).collect();
         copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))
     }
 
-    /// Opens a store of a peer.
+    /// Opens a store of a node.
     fn open_store(
         &self,
         index: usize,
@@ -132,7 +132,7 @@ const UNLOCK_TIME_MAX: Duration = Duration::from_secs(10);
 struct PeerStore {
     store: Store,
     path: PathBuf,
-    /// The payments that the peer's user has submitted.
+    /// The transactions that the node's user has submitted.
     acknowledged: BTreeSet<TxId>,
     /// The blocks whose headers it has.
     blocks: BTreeMap<BlockId, Height>,
@@ -159,13 +159,13 @@ impl PeerStore {
         Ok(Self { store, path: path.to_owned(), acknowledged, blocks, contacts })
     }
 
-    /// A block, if it can be read. Of some branches, a peer has the headers only.
+    /// A block, if it can be read. Of some branches, a node has the headers only.
     fn block(&self, id: BlockId) -> Option<Block> {
         let record = self.store.record(&ReplicaRecord::body_key(id)).ok()??;
         if let Record::Replica(ReplicaRecord::Body(block)) = record { Some(block) } else { None }
     }
 
-    /// Those of the `payments` that were neither submitted to this peer nor are in one of its
+    /// Those of the `payments` that were neither submitted to this node nor are in one of its
     /// blocks.
     fn unknown(&self, payments: Vec<TxId>) -> Result<Vec<TxId>, LocalnetError> {
         let mut unknown = Vec::new();

@@ -1,11 +1,11 @@
-//! The confirmed coins of an address: those in memory, and those on disk.
+//! The confirmed UTXOs of an address: those in memory, and those on disk.
 
 use synod_ledger::{Address, Coin, OutPoint, State};
 
 use crate::handle::Archive;
 use crate::store::StoreError;
 
-/// The coins of `owner` in `state`, sorted by outpoint. Returns `None` if the disk has the coins of
+/// The UTXOs of `owner` in `state`, sorted by outpoint. Returns `None` if the disk has the UTXOs of
 /// another moment: the replica writes them from time to time, and its state may be a little older
 /// or newer.
 pub(super) fn coins_of(

@@ -6,7 +6,7 @@
 //! The id of each event is the chain's last block after it. So a reader that was interrupted can go
 //! on from there, also if the node has restarted, and at another peer that has this block.
 //!
-//! A network to play with can return to a snapshot, which its reader does not notice: the peer then
+//! A devnet can return to a snapshot, which its reader does not notice: the peer then
 //! knows the later blocks only from files in its data folder, and takes them back first
 //! ([`DROPPED`]).
 
@@ -77,7 +77,7 @@ pub(super) async fn stream(
         && let Some(Step { block, .. }) = reader.steps.front().cloned()
     {
         let archive = reader.api.handle.archive();
-        // Of a branch that was never its own, a peer may only have the headers.
+        // Of a branch that was never its own, a node may only have the headers.
         let missing = |block: &BlockPosition| match block.confirmations {
             0 => Failure::unknown_block(BlockRef::Id(block.id)),
             _ => block.missing(Failure::unsettled),
@@ -181,7 +181,7 @@ impl Reader {
     }
 }
 
-/// The blocks from `after` down to one that the peer knows, if a return to a snapshot has dropped
+/// The blocks from `after` down to one that the node knows, if a return to a snapshot has dropped
 /// them.
 async fn find_dropped(api: &Api, after: Option<BlockRef>) -> Result<VecDeque<Block>, Failure> {
     let mut dropped = VecDeque::new();
@@ -238,7 +238,7 @@ fn steps(view: &View<'_>, last: BlockId) -> VecDeque<Step> {
     steps
 }
 
-/// The folder in a peer's data folder with the blocks that returns to snapshots have dropped, each
+/// The folder in a node's data folder with the blocks that returns to snapshots have dropped, each
 /// under its id.
 pub const DROPPED: &str = "dropped";
 /// The number of steps that are looked up at once.

@@ -197,7 +197,7 @@ impl Client {
         self.read(&format!("/v1/transactions/{id}"), &()).await
     }
 
-    /// `GET /v1/addresses/{address}`, with the largest coins.
+    /// `GET /v1/addresses/{address}`, with the largest UTXOs.
     pub async fn address(
         &self,
         address: Address,
@@ -206,7 +206,7 @@ impl Client {
         self.coins(address, query.into()).await
     }
 
-    /// `GET /v1/addresses/{address}`, with any coins.
+    /// `GET /v1/addresses/{address}`, with any UTXOs.
     pub async fn coins(
         &self,
         address: Address,
@@ -220,15 +220,15 @@ impl Client {
         self.read("/v1/mempool", &query).await
     }
 
-    /// `POST /v1/transactions`. `Ok` means that the payment is on the node's disk.
+    /// `POST /v1/transactions`. `Ok` means that the transaction is on the node's disk.
     pub async fn submit(&self, tx: &Tx) -> Result<Submitted, ClientError> {
         let request = SubmitRequest { transaction: hex::encode(&wire::encode(tx)) };
         self.write(Method::POST, "/v1/transactions", &request).await
     }
 
-    /// `POST /v1/transactions/batch`: one result per payment, in order. An `Err` in the list says
-    /// why the node refused that payment; its `status` is 0, because only the whole request has an
-    /// HTTP status.
+    /// `POST /v1/transactions/batch`: one result per transaction, in order. An `Err` in the list
+    /// says why the node refused that transaction; its `status` is 0, because only the whole
+    /// request has an HTTP status.
     pub async fn submit_batch(
         &self,
         txs: &[Tx],
@@ -239,7 +239,7 @@ impl Client {
         let path = "/v1/transactions/batch";
         let outcomes: Vec<BatchOutcome> = self.write(Method::POST, path, &request).await?;
         if outcomes.len() != txs.len() {
-            let reason = format!("{} results for {} payments", outcomes.len(), txs.len());
+            let reason = format!("{} results for {} transactions", outcomes.len(), txs.len());
             return Err(ClientError::Protocol { url: self.url(path), reason });
         }
         let results = outcomes.into_iter().map(|outcome| match outcome {
@@ -249,18 +249,18 @@ impl Client {
         Ok(results.collect())
     }
 
-    /// `POST /v1/transactions/check`: whether the node would accept a payment.
+    /// `POST /v1/transactions/check`: whether the node would accept a transaction.
     pub async fn check(&self, tx: &Tx) -> Result<CheckedPayment, ClientError> {
         let request = SubmitRequest { transaction: hex::encode(&wire::encode(tx)) };
         self.write(Method::POST, "/v1/transactions/check", &request).await
     }
 
-    /// `POST /v1/mine`: makes blocks on a network to play with.
+    /// `POST /v1/mine`: makes blocks on a devnet.
     pub async fn mine(&self, request: &MineRequest) -> Result<Mined, ClientError> {
         self.write(Method::POST, "/v1/mine", request).await
     }
 
-    /// `GET /v1/time`: the time of the next block, on a network to play with.
+    /// `GET /v1/time`: the time of the next block, on a devnet.
     pub async fn chain_time(&self) -> Result<ChainTime, ClientError> {
         self.read("/v1/time", &()).await
     }
@@ -294,7 +294,7 @@ impl Client {
         self.stream("/v1/events").await
     }
 
-    /// The same without the payments that enter the mempool.
+    /// The same without the transactions that enter the mempool.
     pub async fn events_without_transactions(&self) -> Result<Events, ClientError> {
         self.stream("/v1/events?without_transactions=true").await
     }

@@ -47,24 +47,24 @@ impl Failure {
         ErrorBody { error: self.detail }
     }
 
-    /// The error of a light peer for data that needs blocks or coins.
+    /// The error of a light client for data that needs blocks or UTXOs.
     pub(crate) fn light(what: &str) -> Self {
-        let message = format!("this peer stores headers only and does not know {what}");
-        Self::new(StatusCode::CONFLICT, "light", message).hint("ask a full peer")
+        let message = format!("this node stores headers only and does not know {what}");
+        Self::new(StatusCode::CONFLICT, "light", message).hint("ask a full node")
     }
 
     /// The error for a block that this node does not have.
     pub(crate) fn unknown_block(block: BlockRef) -> Self {
-        Self::new(StatusCode::NOT_FOUND, "unknown_block", format!("this peer has no block {block}"))
-            .hint("it may be above this peer's chain, or this peer may only know its header")
+        Self::new(StatusCode::NOT_FOUND, "unknown_block", format!("this node has no block {block}"))
+            .hint("it may be above this node's chain, or this node may only know its header")
     }
 
     /// The error for an old block that this node has deleted.
     pub(crate) fn pruned(height: Height) -> Self {
         let message =
-            format!("this peer has pruned block {height}: it keeps only the headers of old blocks");
+            format!("this node has pruned block {height}: it keeps only the headers of old blocks");
         Self::new(StatusCode::GONE, ErrorCode::Pruned.name(), message)
-            .hint("ask a peer that runs without `prune`")
+            .hint("ask a node that runs without `prune`")
     }
 
     /// The error while the node loads its chain or reorganises.
@@ -101,7 +101,8 @@ impl From<SubmitError> for Failure {
                 error.to_string(),
             )
             .hint(
-                "look the transaction up when the node is back, or submit the same payment again",
+                "look the transaction up when the node is back, or submit the same transaction \
+                 again",
             ),
         }
     }
@@ -129,34 +130,34 @@ impl From<synod_consensus::SubmitError> for Failure {
 
 impl From<TxError> for Failure {
     fn from(error: TxError) -> Self {
-        // A payment that contradicts this peer's current state may be valid later or elsewhere
+        // A transaction that contradicts this node's current state may be valid later or elsewhere
         // (409). One that breaks a rule is never valid (422).
         let (status, hint) = match error {
             TxError::Ancestors { .. } => (
                 StatusCode::CONFLICT,
-                Some("wait until the payments whose outputs it spends are confirmed"),
+                Some("wait until the transactions whose outputs it spends are confirmed"),
             ),
             TxError::Conflict { .. } => (
                 StatusCode::CONFLICT,
-                Some("an earlier payment spends the coin; pay with another coin"),
+                Some("an earlier transaction spends the UTXO; spend another one"),
             ),
             TxError::Full { .. } => {
                 (StatusCode::CONFLICT, Some("the mempool is full; pay a higher fee or wait"))
             }
             TxError::Immature { .. } => (
                 StatusCode::CONFLICT,
-                Some("wait until the coinbase is mature, or pay with another coin"),
+                Some("wait until the coinbase is mature, or spend another UTXO"),
             ),
             TxError::MissingCoin { .. } => (
                 StatusCode::CONFLICT,
-                Some("the coin may be spent already, or this peer may not know it yet"),
+                Some("the output may be spent already, or this node may not know it yet"),
             ),
             TxError::FeeTooLow { .. } => {
                 (StatusCode::UNPROCESSABLE_ENTITY, Some("pay at least the chain's `fee_min`"))
             }
             TxError::ForeignChain { .. } => (
                 StatusCode::UNPROCESSABLE_ENTITY,
-                Some("the payment was signed for another network"),
+                Some("the transaction was signed for another network"),
             ),
             TxError::AmountOverflow
             | TxError::InputCount { .. }
@@ -185,7 +186,7 @@ impl From<WireError> for Failure {
     fn from(error: WireError) -> Self {
         match error {
             WireError::Malformed => {
-                let message = "the bytes are not the canonical encoding of a payment";
+                let message = "the bytes are not the canonical encoding of a transaction";
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, Reject::Malformed.name(), message)
             }
             WireError::Oversized { .. } => Self::new(

@@ -5,33 +5,33 @@ use synod_machine::Reject;
 /// An error code on which programs act. The API has further codes, which they only report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorCode {
-    /// This peer's wallet would lose its stake by signing the block.
+    /// This node's wallet would lose its stake by signing the block.
     AlreadySigned,
-    /// The node has halted and takes no payments.
+    /// The node has halted and takes no transactions.
     Halted,
-    /// No payment waits for the validators.
+    /// No transaction waits for the validators.
     NoPayments,
-    /// The peer has deleted the old block.
+    /// The node has deleted the old block.
     Pruned,
     /// The node is stopping.
     Stopping,
-    /// The payment has too many unconfirmed ancestors.
+    /// The transaction has too many unconfirmed ancestors.
     TooMany,
-    /// Too many submitted payments wait for their result.
+    /// Too many submitted transactions wait for their result.
     TooManyPending,
-    /// An earlier payment spends one of the coins.
+    /// An earlier transaction spends one of the UTXOs.
     TxConflict,
     /// The fee is below the minimum.
     TxFeeTooLow,
-    /// The payment spends a coinbase that is not mature yet.
+    /// The transaction spends a coinbase that is not mature yet.
     TxImmature,
-    /// One of the coins is spent, or the peer does not know it yet.
+    /// One of the UTXOs is spent, or the node does not know it yet.
     TxMissingCoin,
     /// The mempool is full.
     TxPoolFull,
     /// The node does not know whether it has accepted the submitted transaction.
     UnknownResult,
-    /// The peer does not know the transaction.
+    /// The node does not know the transaction.
     UnknownTransaction,
     /// The node is loading its chain or reorganising.
     Unsettled,

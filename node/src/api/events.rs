@@ -41,10 +41,10 @@ use super::{Api, chain_events, observations};
         ),
         (status = 400, description = "Invalid query", body = ErrorBody),
         (status = 404, description = "No such block: `unknown_block`", body = ErrorBody),
-        (status = 409, description = "A light peer: `light`", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
         (
             status = 410,
-            description = "This peer has deleted the next block: `pruned`",
+            description = "This node has deleted the next block: `pruned`",
             body = ErrorBody
         )
     )

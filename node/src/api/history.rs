@@ -1,7 +1,7 @@
 //! The transactions of each address, newest first.
 //!
 //! The index is a file of its own beside the store. It is brought up to date when somebody asks:
-//! peers whose users never ask pay nothing for it, and stores of earlier releases need no
+//! nodes whose users never ask pay nothing for it, and stores of earlier releases need no
 //! migration. The file can be deleted at any time, and a damaged one is replaced.
 
 mod index;
@@ -23,7 +23,7 @@ use super::lookup::BlockPosition;
 use crate::handle::{Archive, ChainView, View};
 use crate::store::{StoreError, catch_damage};
 
-/// The name of the index in a peer's data folder.
+/// The name of the index in a node's data folder.
 pub const FILE: &str = "history.redb";
 
 /// The index, which is opened by the first request.
@@ -109,7 +109,7 @@ pub(super) async fn page(
 }
 
 impl History {
-    /// The index in a peer's data folder, or in memory.
+    /// The index in a node's data folder, or in memory.
     pub(super) fn new(folder: Option<PathBuf>) -> Self {
         Self { path: folder.map(|folder| folder.join(FILE)), state: Mutex::default() }
     }
@@ -174,7 +174,7 @@ impl NextBlocks {
         for position in &self.blocks {
             let transfers = self.transfers(position, archive)?;
             if transfers.is_none() && position.confirmations <= STAKE_HISTORY_BLOCKS as u64 {
-                break; // No peer prunes so new a block.
+                break; // No node prunes so new a block.
             }
             count += transfers.as_ref().map_or(0, Vec::len);
             blocks.push(IndexedBlock { id: position.id, height: position.height, transfers });

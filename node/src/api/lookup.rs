@@ -115,19 +115,19 @@ enum FoundTx {
     Pending { tx: Tx, fee: Option<Amount>, amounts: Vec<Amount> },
 }
 
-/// What the driver of a full peer knows of a transaction.
+/// What the driver of a full node knows of a transaction.
 #[derive(Default)]
 struct TxState {
     found: Option<FoundTx>,
     status: Option<TxStatus>,
-    /// False while the peer loads its chain or reorganises.
+    /// False while the node loads its chain or reorganises.
     settled: bool,
     decided: bool,
     replies: Option<RepliesInfo>,
     taken_back: Vec<AbandonedBlock>,
 }
 
-/// Looks a transaction up. Returns `Ok(None)` if this peer does not know it.
+/// Looks a transaction up. Returns `Ok(None)` if this node does not know it.
 pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
     for _ in 0..ATTEMPTS_MAX {
         let archive = api.handle.archive();
@@ -157,7 +157,7 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
         else {
             return remote::transaction(api, id).await.map(Some);
         };
-        // A transaction that this peer acknowledged is never unknown.
+        // A transaction that this node acknowledged is never unknown.
         let found = found.or_else(|| match (status?, acknowledged?) {
             (TxStatus::Conflicted(_), tx) => Some(FoundTx::Conflicted(tx)),
             (TxStatus::Open, tx) => Some(FoundTx::Pending { tx, fee: None, amounts: Vec::new() }),
@@ -196,7 +196,7 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
     Err(Failure::unsettled())
 }
 
-/// Whether a block on this peer's disk confirms the transaction.
+/// Whether a block on this node's disk confirms the transaction.
 pub(super) async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
     for _ in 0..ATTEMPTS_MAX {
         let found = match transaction(api, id).await {
@@ -250,7 +250,7 @@ fn find(
     on_other_branch.or_else(|| conflicting.map(|tx| FoundTx::Conflicted(tx.clone())))
 }
 
-/// The blocks among `indexed` that this peer's main chain has left. A block is valid only once it
+/// The blocks among `indexed` that this node's main chain has left. A block is valid only once it
 /// was connected.
 fn abandoned_blocks(view: &View<'_>, indexed: &[(BlockId, u32)]) -> Vec<AbandonedBlock> {
     if !view.settled {
@@ -283,7 +283,7 @@ fn pending(tx: &Tx, amounts: &[Amount]) -> TransactionInfo {
 }
 
 impl TransactionInfo {
-    /// Adds what follows from the amounts that the payment spends. They are empty if they are
+    /// Adds what follows from the amounts that the transaction spends. They are empty if they are
     /// unknown.
     fn with_amounts(self, tx: &Tx, amounts: &[Amount]) -> Self {
         let fee = views::fee(tx, amounts);
@@ -291,8 +291,8 @@ impl TransactionInfo {
     }
 }
 
-/// Describes a transaction that is in no block of the main chain because another payment spends its
-/// coins. For other transactions, callers replace the fields that differ.
+/// Describes a transaction that is in no block of the main chain because another transaction spends
+/// its UTXOs. For other transactions, callers replace the fields that differ.
 pub(super) fn conflicted(tx: &Tx) -> TransactionInfo {
     TransactionInfo {
         id: tx.id(),
@@ -339,7 +339,7 @@ fn in_block(
         },
     };
     if position.confirmations == 0 {
-        // The transaction is only on a losing branch and not in the mempool, so its coins are spent
+        // The transaction is only on a losing branch and not in the mempool, so its UTXOs are spent
         // or missing on the main chain.
         return Ok(Some(info));
     }

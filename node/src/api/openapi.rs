@@ -25,7 +25,7 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
 #[openapi(
     info(
         title = "synod node",
-        description = "A peer of a synod network. Amounts are base units (100,000,000 are one \
+        description = "A node of a synod network. Amounts are base units (100,000,000 are one \
                        coin), hashes and keys lower-case hexadecimal, addresses bech32m text, \
                        times milliseconds since the Unix epoch. Every error is `{\"error\": \
                        {\"code\", \"message\", \"hint\"?}}`. Every route can answer 401 \

@@ -1,5 +1,5 @@
-//! How a light peer reads blocks and payments: it finds them by id in the overlays, fetches them
-//! from other peers and checks them against its headers (Nakamoto 2008, section 8).
+//! How a light client reads blocks and transactions: it finds them by id in the overlays, fetches
+//! them from other nodes and checks them against its headers (Nakamoto 2008, section 8).
 
 use std::time::Duration;
 
@@ -24,13 +24,13 @@ use crate::net::PeerId;
 /// The time limit of a read. It is shorter than the clients' timeouts, so that they learn why a
 /// read failed.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
-/// The maximum number of items to fetch per search. There can be several, because any peer can
+/// The maximum number of items to fetch per search. There can be several, because any node can
 /// publish a false item under the same name.
 const ITEMS_MAX: usize = 8;
 /// The number of different hits that end a search. One is not enough, because hits can be false.
 const HITS_MAX: u16 = 4;
 
-/// Reads a block of the main chain from other peers.
+/// Reads a block of the main chain from other nodes.
 pub(super) async fn block(api: &Api, id: BlockId) -> Result<(Block, Inclusion), Failure> {
     let check = move |light: &Light, block: &Block| match block.id() == id {
         true => light.check_block(block).map_err(|error| error.to_string()),
@@ -39,14 +39,14 @@ pub(super) async fn block(api: &Api, id: BlockId) -> Result<(Block, Inclusion), 
     fetch_from_peers(api, &format!("block {id}"), &id.0, check).await
 }
 
-/// Reads a payment of the main chain from other peers.
+/// Reads a transaction of the main chain from other nodes.
 pub(super) async fn transaction(api: &Api, id: TxId) -> Result<TransactionInfo, Failure> {
     let check = move |light: &Light, shared: &SharedPayment| match shared.tx.id() == id {
         true => {
             let inclusion = light.check_payment(&shared.block, &shared.tx, &shared.proof);
             inclusion.map_err(|error| error.to_string())
         }
-        false => Err(format!("received payment {} instead", shared.tx.id())),
+        false => Err(format!("received transaction {} instead", shared.tx.id())),
     };
     let (shared, inclusion) =
         fetch_from_peers(api, &format!("transaction {id}"), &id.0, check).await?;
@@ -71,7 +71,7 @@ fn info(shared: SharedPayment, inclusion: Inclusion, is_final: bool) -> Transact
     }
 }
 
-/// Finds the items called `name` and fetches them from other peers until `check` accepts one. Tries
+/// Finds the items called `name` and fetches them from other nodes until `check` accepts one. Tries
 /// one overlay after the other.
 async fn fetch_from_peers<T: Wire + Send + 'static>(
     api: &Api,
@@ -88,7 +88,7 @@ async fn fetch_from_peers<T: Wire + Send + 'static>(
     }
     let message = format!("no peer has sent {what}: {}", reasons.join("; "));
     let failure = Failure::new(StatusCode::NOT_FOUND, "unread", message);
-    Err(failure.hint("it may be too new or in no block; try again in a moment, or ask a full peer"))
+    Err(failure.hint("it may be too new or in no block; try again in a moment, or ask a full node"))
 }
 
 async fn search<T: Wire + Send + 'static>(
@@ -101,11 +101,11 @@ async fn search<T: Wire + Send + 'static>(
     let search_backends = api.handle.query(search_backends).await?;
     if search_backends.is_empty() {
         let message = format!(
-            "this peer stores headers only and takes part in no overlay in which to find {what}"
+            "this node stores headers only and takes part in no overlay in which to find {what}"
         );
         let failure = Failure::new(StatusCode::CONFLICT, "no_overlay", message);
         return Err(
-            failure.hint("start the network with `synod up --dht kademlia`, or ask a full peer")
+            failure.hint("start the network with `synod up --dht kademlia`, or ask a full node")
         );
     }
     let question = Question::Name(Name::new(&name.to_string())?);
@@ -134,7 +134,7 @@ async fn search<T: Wire + Send + 'static>(
     Ok(None)
 }
 
-/// The overlays that this peer can search, with their names.
+/// The overlays that this node can search, with their names.
 fn search_backends(view: &View<'_>) -> Vec<(&'static str, SearchBackend)> {
     let Some(overlays) = &view.overlays else { return Vec::new() };
     let single_read =
@@ -152,7 +152,7 @@ fn search_backends(view: &View<'_>) -> Vec<(&'static str, SearchBackend)> {
         .collect()
 }
 
-/// Groups hits by item, with all peers that have it.
+/// Groups hits by item, with all nodes that have it.
 fn by_item(hits: Vec<FindHit>) -> Vec<(Item, Vec<PeerId>)> {
     let mut items: Vec<(Item, Vec<PeerId>)> = Vec::new();
     for hit in hits {
@@ -192,7 +192,7 @@ async fn fetch<T: Wire + Send + 'static>(
     };
     let checked = api.handle.query(move |view| match &view.chain_view {
         ChainView::Light(light) => check(light, &value).map(|inclusion| (value, inclusion)),
-        ChainView::Full(_) => Err("this is a full peer".to_owned()),
+        ChainView::Full(_) => Err("this is a full node".to_owned()),
     });
     Ok(checked.await?)
 }

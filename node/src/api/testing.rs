@@ -34,7 +34,7 @@ use crate::handle::{
 use crate::net::Faults;
 use crate::store::{StoreError, StoreSizes};
 
-/// Alice and Bob each own 1,000 units in ten coins; blocks pay 50 to the miner.
+/// Alice and Bob each own 1,000 units in ten UTXOs; blocks pay 50 to the miner.
 pub(crate) const ALICE: u8 = 1;
 pub(crate) const BOB: u8 = 2;
 pub(super) const MINER: u8 = 3;
@@ -81,12 +81,12 @@ pub(crate) fn chain() -> Arc<Chain> {
     .expect("a valid genesis")
 }
 
-/// A coin of `user` in the genesis.
+/// A UTXO of `user` in the genesis.
 pub(super) fn coin(user: u8, index: usize) -> (OutPoint, Coin) {
     chain().state().coins_of(&address(user))[index]
 }
 
-/// A payment that spends one coin of `user`: `amount` goes to Bob, 5 are the fee, and the rest
+/// A transaction that spends one UTXO of `user`: `amount` goes to Bob, 5 are the fee, and the rest
 /// returns to `user`.
 pub(super) fn pay(user: u8, (outpoint, coin): (OutPoint, Coin), amount: u64) -> Tx {
     let owner = key(user);
@@ -202,7 +202,7 @@ struct TestDriver {
     job: u64,
     /// The number of blocks mined so far, which gives each block a different draw.
     draws: u64,
-    /// Where to send the results of submitted payments, by ticket.
+    /// Where to send the results of submitted transactions, by ticket.
     submits:
         BTreeMap<u64, (oneshot::Sender<Result<Acknowledged, synod_consensus::SubmitError>>, bool)>,
 }
@@ -264,7 +264,7 @@ impl TestDriver {
                 reply.send(()).expect("the caller waits");
             }
             DriverRequest::Submit { tx, reply } => {
-                // The time is a unique ticket, because it advances with each payment.
+                // The time is a unique ticket, because it advances with each transaction.
                 let ticket = self.now.0;
                 self.now.0 += 1;
                 let replica = self.host.as_ref().expect("`run` has started the host").protocol();
@@ -442,7 +442,7 @@ impl Node {
         (status, body)
     }
 
-    /// Submits a payment.
+    /// Submits a transaction.
     pub(super) async fn submit(&self, tx: &Tx) -> (StatusCode, Value) {
         self.send("POST", "/v1/transactions", &submit_body(tx)).await
     }

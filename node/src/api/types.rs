@@ -95,7 +95,7 @@ pub enum ApiEvent {
         /// The number of disconnected blocks, or 0 if the chain only grew.
         reorg_depth: u64,
     },
-    /// A payment entered the mempool.
+    /// A transaction entered the mempool.
     Transaction {
         /// Its id.
         #[schema(value_type = String)]

@@ -267,8 +267,8 @@ pub(super) fn coinbase(coinbase: &Coinbase) -> CoinbaseInfo {
     }
 }
 
-/// Describes a payment. `amounts` has the amounts of the coins that it spends, or nothing if they
-/// are unknown.
+/// Describes a transaction. `amounts` has the amounts of the UTXOs that it spends, or nothing if
+/// they are unknown.
 pub(super) fn payment(tx: &Tx, mut amounts: impl Iterator<Item = Amount>) -> PaymentInfo {
     let inputs = tx.inputs.iter().map(|input| InputInfo {
         coin: coin_ref(&input.coin),
@@ -296,8 +296,8 @@ pub(super) fn proof(block: &Block, index: u32) -> Option<ProofInfo> {
     Some(ProofInfo { index, leaves, siblings, leaf })
 }
 
-/// The amounts that the payment at leaf `index` spends. The block's undo data has the coins of all
-/// inputs, in order.
+/// The amounts that the transaction at leaf `index` spends. The block's undo data has the UTXOs of
+/// all inputs, in order.
 pub(super) fn spent_amounts(block: &Block, undo: &Undo, index: u32) -> Option<Vec<Amount>> {
     let position = (index as usize).checked_sub(1)?;
     let tx = block.payments().get(position)?;
@@ -306,7 +306,7 @@ pub(super) fn spent_amounts(block: &Block, undo: &Undo, index: u32) -> Option<Ve
     Some(spent.iter().map(|(_, coin)| coin.output.amount).collect())
 }
 
-/// The amounts that a pending payment spends.
+/// The amounts that a pending transaction spends.
 pub(super) fn pending_amounts(full: &FullChainView<'_>, tx: &Tx) -> Option<Vec<Amount>> {
     let amount = |TxInput { coin, .. }: &TxInput| match full.mempool.get(&coin.tx) {
         Some(parent) => Some(parent.outputs.get(coin.index as usize)?.amount),
@@ -315,14 +315,14 @@ pub(super) fn pending_amounts(full: &FullChainView<'_>, tx: &Tx) -> Option<Vec<A
     tx.inputs.iter().map(amount).collect()
 }
 
-/// The fee of a payment that spends these amounts.
+/// The fee of a transaction that spends these amounts.
 pub(super) fn fee(tx: &Tx, spent: &[Amount]) -> Option<Amount> {
     let outputs_total = Amount::checked_sum(tx.outputs.iter().map(|output| output.amount))?;
     Amount::checked_sum(spent.iter().copied())?.checked_sub(outputs_total)
 }
 
-/// The balance of `address` in `state`, where it owns the coins `confirmed`, and after the
-/// unconfirmed payments `pending`.
+/// The balance of `address` in `state`, where it owns the UTXOs `confirmed`, and after the
+/// unconfirmed transactions `pending`.
 pub(super) fn address(
     state: &State,
     rules: &Rules,
@@ -340,7 +340,7 @@ pub(super) fn address(
         amount: output.amount,
         height: coin.map(|coin| coin.height),
         coinbase: coin.is_some_and(|coin| coin.coinbase),
-        // Plain outputs of unconfirmed payments can be spent at once.
+        // Plain outputs of unconfirmed transactions can be spent at once.
         mature: match (output.kind, coin) {
             (OutputKind::Plain, None) => true,
             (OutputKind::Plain | OutputKind::Unbonding, Some(coin)) => {
@@ -397,7 +397,7 @@ pub(super) fn address(
 pub(super) fn mempool(mempool: &Mempool, chain: &Chain, limit: usize) -> MempoolInfo {
     let entry = |tx: &Tx| MempoolEntry {
         id: tx.id(),
-        fee: mempool.fee(&tx.id()).expect("payments in the mempool have a fee"),
+        fee: mempool.fee(&tx.id()).expect("transactions in the mempool have a fee"),
         bytes: tx.len() as u64,
         inputs: tx.inputs.len() as u64,
         outputs: tx.outputs.len() as u64,

@@ -10,7 +10,7 @@ use synod_dht::search::index::SERVERS_MAX;
 
 use super::GossipKind;
 
-/// A distributed hash table.
+/// A distributed hash table (DHT).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DhtKind {
@@ -111,10 +111,10 @@ pub struct OverlaysConfig {
     /// The addresses of the central index's servers, each with `/p2p/<peer id>`. A node that is
     /// listed is a server.
     pub index: Vec<Multiaddr>,
-    /// Whether it shares its part of the ledger's blocks and payments.
+    /// Whether it shares its part of the ledger's blocks and transactions.
     pub ledger: bool,
-    /// The interval of the overlays' upkeep, in milliseconds: Chord's rounds, half a heartbeat of
-    /// superpeers, and so on. All nodes of a network must have the same.
+    /// The interval of the overlays' maintenance, in milliseconds: Chord's rounds, half a heartbeat
+    /// of superpeers, and so on. All nodes of a network must have the same.
     pub round_ms: u64,
     /// The searches that it takes part in.
     pub search: Vec<SearchKind>,
@@ -126,7 +126,7 @@ impl Default for OverlaysConfig {
             capacity: 1_000, // A household's uplink of 8 Mbit/s.
             dht: Vec::new(),
             index: Vec::new(),
-            ledger: true, // Makes blocks and payments available to light peers.
+            ledger: true, // Makes blocks and transactions available to light clients.
             // In Chord's paper it is 30 s, but the user of a testbed waits for the repair.
             round_ms: 1_000,
             search: Vec::new(),
@@ -140,7 +140,7 @@ impl OverlaysConfig {
         !self.dht.is_empty() || !self.search.is_empty()
     }
 
-    /// These overlays, and the table that the gossip needs. If that is the only overlay, the ledger
+    /// These overlays, and the DHT that the gossip needs. If that is the only overlay, the ledger
     /// is not shared in it.
     pub fn with_table_of(mut self, gossip: GossipKind) -> Self {
         if let Some(table) = gossip.table().filter(|table| !self.dht.contains(table)) {
@@ -150,7 +150,7 @@ impl OverlaysConfig {
         self
     }
 
-    /// The interval of the overlays' upkeep.
+    /// The interval of the overlays' maintenance.
     pub const fn round(&self) -> Duration {
         Duration::from_millis(self.round_ms)
     }

@@ -117,13 +117,14 @@ impl Config {
         {
             return Some((
                 &["light"],
-                "a light peer stores no blocks, so it can neither mine nor be an adversary".into(),
+                "a light client stores no blocks, so it can neither mine nor be an adversary"
+                    .into(),
             ));
         }
         if *light && *prune {
             return Some((
                 &["prune"],
-                "a light peer stores no blocks, so it has none to prune".into(),
+                "a light client stores no blocks, so it has none to prune".into(),
             ));
         }
         if network.connections_max == 0 {
@@ -181,7 +182,7 @@ pub fn parse_genesis(text: &str, path: &Path) -> Result<VersionedGenesis, Config
 
 /// The maximum size of a configuration file.
 const CONFIG_BYTES_MAX: u64 = 16 << 20;
-/// The maximum size of a genesis file. It is enough for the maximum number of coins.
+/// The maximum size of a genesis file. It is enough for the maximum number of UTXOs.
 const GENESIS_BYTES_MAX: u64 = 1 << 30;
 
 fn read(path: &Path, bytes_max: u64) -> Result<String, ConfigError> {

@@ -285,7 +285,7 @@ impl Driver {
                 search.cost.add(cost);
                 let own = self.peer_table.own();
                 let failure = result.as_ref().err().copied().unwrap_or(Failure::NotFound);
-                // Each answer begins with this peer's own items.
+                // Each answer begins with this node's own items.
                 search.hits.extend(
                     result
                         .into_iter()

@@ -3,8 +3,8 @@
 //! replica requests more blocks only when it gets some, so a download in order stays within its
 //! cache and is not read from disk again.
 //!
-//! The driver never waits for the thread. A payment remembers that its signatures are valid, and
-//! the driver verifies those that the thread has not reached.
+//! The driver never waits for the thread. A transaction remembers that its signatures are valid,
+//! and the driver verifies those that the thread has not reached.
 
 use std::collections::VecDeque;
 use std::sync::mpsc;

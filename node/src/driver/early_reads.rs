@@ -1,8 +1,8 @@
-//! Reads of coins and blocks, which do not wait for the disk thread as other effects do. If they
+//! Reads of UTXOs and blocks, which do not wait for the disk thread as other effects do. If they
 //! did, a peer that catches up would connect one block for each commit.
 //!
-//! They find what they would find later. Only a new snapshot changes coins, and while one is being
-//! written, the reads of coins wait behind it. A block never changes, and if it is not on disk yet,
+//! They find what they would find later. Only a new snapshot changes UTXOs, and while one is being
+//! written, the reads of UTXOs wait behind it. A block never changes, and if it is not on disk yet,
 //! its read waits, too.
 
 use synod_consensus::{Command as ReplicaCommand, Event as ReplicaEvent, Record as ReplicaRecord};
@@ -54,7 +54,7 @@ impl EarlyReads {
 }
 
 impl Driver {
-    /// Reads the coins and blocks that the last steps have asked for.
+    /// Reads the UTXOs and blocks that the last steps have asked for.
     pub(super) fn read_early(&mut self) -> Result<(), DriverError> {
         let coins = std::mem::take(&mut self.early_reads.coins);
         self.load(coins)?;

@@ -1,6 +1,6 @@
-//! Chooses the blocks and payments that this peer shares through the overlays.
+//! Chooses the blocks and transactions that this node shares through the overlays.
 //!
-//! Every full peer has the whole ledger, but three holders of each item are enough. All peers
+//! Every full node has the whole ledger, but three holders of each item are enough. All peers
 //! choose the same holders by highest random weight (Thaler and Ravishankar 1998, "Using name-based
 //! mappings to increase hit rates"). Here the peers with the smallest hashes of their identifier
 //! and the item's id are the holders. A peer that knows few others shares more than its part. Under
@@ -30,28 +30,28 @@ const HOLDERS_TIMES_PEERS_MAX: usize = 150;
 const SHARED_ITEMS_MAX: usize = 1_024;
 /// The number of recent blocks that a peer considers when it starts.
 const PAST_BLOCKS: u64 = 256;
-/// The maximum number of payments of one block that a peer shares. To publish hundreds of payments
-/// a second would cost more than to make them. Payments that are not shared can be found in their
-/// block.
+/// The maximum number of transactions of one block that a peer shares. To publish hundreds of
+/// transactions a second would cost more than to make them. Transactions that are not shared can be
+/// found in their block.
 const PAYMENTS_MAX: usize = 8;
-/// Under load, a peer shares one block in this time on average, and one payment in twice that. Each
-/// item has three or four provider records in every table, and all peers publish as many.
+/// Under load, a peer shares one block in this time on average, and one transaction in twice that.
+/// Each item has three or four provider records in every table, and all peers publish as many.
 const SHARING_INTERVAL: Duration = Duration::from_secs(1);
-/// The number of blocks, and of payments, that a peer shares beyond that rate.
+/// The number of blocks, and of transactions, that a peer shares beyond that rate.
 const BURST: u32 = PAST_BLOCKS as u32;
 /// From this number of peers on, a peer is not connected to all others all the time …
 const LARGE_NETWORK: usize = 30;
 /// … and counts those as holders that were connected within this time.
 const PEER_MEMORY: Duration = Duration::from_secs(300);
 
-/// The items of the ledger that this peer shares.
+/// The items of the ledger that this node shares.
 #[derive(Default)]
 pub(super) struct LedgerSharing {
     /// The last block of the main chain that was considered.
     seen: Option<BlockId>,
     /// The hashes of shared items, oldest first.
     hashes: VecDeque<Bytes<32>>,
-    /// The other full peers, and when they were last connected.
+    /// The other full nodes, and when they were last connected.
     peers: BTreeMap<Id, Instant>,
     blocks: Backlog,
     payments: Backlog,
@@ -60,7 +60,7 @@ pub(super) struct LedgerSharing {
 /// Items that wait to be shared at a limited rate.
 #[derive(Default)]
 struct Backlog {
-    /// Each item with the id of its block or payment.
+    /// Each item with the id of its block or transaction.
     items: VecDeque<(Bytes<32>, Item)>,
     /// When the items so far would have been shared at the permitted rate.
     until: Option<Instant>,
@@ -84,7 +84,7 @@ impl Backlog {
 }
 
 impl LedgerSharing {
-    /// Whether `own` is one of the holders of the block or payment with this id.
+    /// Whether `own` is one of the holders of the block or transaction with this id.
     fn is_holder(&self, own: Id, id: &Bytes<32>) -> bool {
         let hash = |peer: Id| Id::of(&[Bytes::from(peer).0, id.0].concat());
         let own_hash = hash(own);
@@ -108,12 +108,12 @@ impl LedgerSharing {
 }
 
 impl Driver {
-    /// Shares this peer's part of the blocks that the new tip adds to the main chain.
+    /// Shares this node's part of the blocks that the new tip adds to the main chain.
     pub(super) fn share_ledger(&mut self, tip: BlockId, height: Height) -> Result<(), DriverError> {
         if !self.parts.overlays.ledger || self.host.protocol().content_routing().is_none() {
             return Ok(());
         }
-        // Light peers have no blocks.
+        // Light clients have no blocks.
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return Ok(()) };
         let tree = replica.tree();
         // A selfish miner must not share blocks that it withholds.
@@ -166,19 +166,19 @@ impl Driver {
         self.share_waiting(now);
     }
 
-    /// Shares as many of the waiting blocks and payments as the rate allows. Publishing opens
+    /// Shares as many of the waiting blocks and transactions as the rate allows. Publishing opens
     /// connections, which cost far more than messages, so it waits until the overlays have needed
     /// none for a round: in a large network, until they have formed.
     pub(super) fn share_waiting(&mut self, now: Instant) {
         if self.dialler.opened_at.is_some_and(|at| now < at + self.parts.overlays.round()) {
             return;
         }
-        // More than five peers together share no more payments than five.
+        // More than five peers together share no more transactions than five.
         let cost = 1 + self.ledger_sharing.peers.len() as u32 / 5;
         while let Some((id, item)) = (self.ledger_sharing.blocks.pop(now, SHARING_INTERVAL, 1))
             .or_else(|| self.ledger_sharing.payments.pop(now, 2 * SHARING_INTERVAL, cost))
         {
-            // This peer may have met better holders in the meantime.
+            // This node may have met better holders in the meantime.
             if self.ledger_sharing.is_holder(self.peer_table.own().id, &id) {
                 self.offer(item);
             }

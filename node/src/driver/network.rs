@@ -229,7 +229,7 @@ impl Driver {
         let chain_node = self.host.protocol().chain_node();
         let is_new = !chain_node.tree().contains(&block.id())
             && chain_node.tree().contains(&block.header().parent);
-        // The time of a chain to play with does not follow the clock.
+        // The time of a devnet does not follow the clock.
         if is_new && !chain_node.chain().genesis().is_play() {
             self.parts
                 .chain_metrics
@@ -258,7 +258,7 @@ impl Driver {
             tracing::warn!(
                 %peer,
                 %reason,
-                "rejected a message that no honest peer of this version sends"
+                "rejected a message that no honest node of this version sends"
             );
         } else {
             tracing::debug!(%peer, %reason, "rejected");

@@ -50,7 +50,7 @@ impl Driver {
             .take(BLOCKS_TOLD);
         let archive = self.parts.handle.archive();
         for id in chain.map(|block| block.id()).collect::<Vec<_>>().iter().rev() {
-            // A light peer has no blocks, and a damaged store is reported where it matters.
+            // A light client has no blocks, and a damaged store is reported where it matters.
             if let Ok(Some(block)) = archive.block(id) {
                 self.observe(|| Observation::Block((&block).into()));
             }
@@ -85,7 +85,7 @@ impl Driver {
         });
     }
 
-    /// Describes a block or payment that gossipsub has delivered, and remembers it until the
+    /// Describes a block or transaction that gossipsub has delivered, and remembers it until the
     /// replica's verdict.
     pub(super) fn observe_gossip(
         &mut self,

@@ -42,7 +42,7 @@ pub(super) fn setup(parts: &DriverParts, peer_table: &mut PeerTable) -> Option<S
         }
     }
     let own = peer_table.own();
-    let contact = peer_table.contact(own.peer).expect("the table contains this peer");
+    let contact = peer_table.contact(own.peer).expect("the table contains this node");
     let mut member = Member::new(own, contact, parts.seed);
     member.capacity = config.capacity;
     member.is_first = parts.is_first;
@@ -63,7 +63,7 @@ impl Driver {
         let message = message.map(&mut |node: Node| {
             let contact = self.peer_table.contact(node.peer);
             are_nodes_known &= contact.is_some();
-            contact.or_else(|| self.peer_table.contact(own)).expect("the table contains this peer")
+            contact.or_else(|| self.peer_table.contact(own)).expect("the table contains this node")
         });
         // If the table no longer knows a node in the message, the message is dropped. Protocols
         // tolerate losses.
@@ -156,7 +156,7 @@ impl Driver {
         }
     }
 
-    /// The peers that the overlays' tables name.
+    /// The peers that the overlays' routing tables name.
     fn handles_in_use(&self) -> BTreeSet<Handle> {
         let Some(routing) = self.host.protocol().content_routing() else { return BTreeSet::new() };
         let mut nodes: Vec<Node> =

@@ -15,7 +15,7 @@ use crate::net::{self, Faults, MessageAcceptance, MessageId, Multiaddr, NetComma
 /// The common handle of all gossip senders that do not run this program, such as clients written
 /// with js-libp2p.
 const UNKNOWN_PEER: Handle = Handle(0);
-/// The handle of this peer.
+/// The handle of this node.
 const SELF: Handle = Handle(1);
 /// The number of peers at which the table forgets half of them. The overlays of one node refer to
 /// fewer.
@@ -69,7 +69,7 @@ struct KnownPeer {
 }
 
 impl PeerTable {
-    /// A table that contains this peer only.
+    /// A table that contains this node only.
     pub(super) fn new(own: PeerId, listen: &[Multiaddr]) -> Self {
         let mut peer_table = Self {
             known: BTreeMap::new(),
@@ -84,7 +84,7 @@ impl PeerTable {
             verdicts: Vec::new(),
         };
         let handle = peer_table.handle_for(own);
-        assert!(handle == SELF, "this peer must get the first handle");
+        assert!(handle == SELF, "this node must get the first handle");
         peer_table.add_addresses(&own, listen);
         peer_table
     }
@@ -238,7 +238,7 @@ impl PeerTable {
 
     /// The overlay node of this peer.
     pub(super) fn own(&self) -> Node {
-        self.node(SELF).expect("this peer's key is an ed25519 key")
+        self.node(SELF).expect("this node's key is an ed25519 key")
     }
 
     /// Whether commands for the network are queued.

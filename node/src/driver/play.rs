@@ -1,4 +1,4 @@
-//! Makes blocks on demand, on a chain to play with.
+//! Makes blocks on demand, on a devnet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -17,28 +17,28 @@ use crate::play::{MineError, MineOrder, PlayRequest};
 
 type MineReply = oneshot::Sender<Result<Vec<BlockId>, MineError>>;
 
-/// What the driver keeps for a chain to play with.
+/// What the driver keeps for a devnet.
 pub(crate) struct Play {
     /// Who gets the rewards by default.
     reward_to: Option<Address>,
-    /// When this node makes blocks. `None` if the chain is not for play.
+    /// When this node makes blocks. `None` if the chain is not a devnet.
     mine: Option<MineWhen>,
-    /// The payments that get a block because they have arrived. Those that a reorganisation returns
-    /// get none.
+    /// The transactions that get a block because they have arrived. Those that a reorganisation
+    /// returns get none.
     arrived: BTreeSet<TxId>,
     /// Whether to try a block for them.
     wants_block: bool,
     /// Since when they have waited without a new tip.
     waiting_since: Option<Instant>,
-    /// Whether this peer makes their block.
+    /// Whether this node makes their block.
     turn: Turn,
     /// Whether the store comes from a snapshot, and is not loaded yet.
     is_restoring: bool,
-    /// The payments that were pending in that snapshot. They get no block of their own.
+    /// The transactions that were pending in that snapshot. They get no block of their own.
     restored: BTreeSet<TxId>,
     /// Callers by the last block that they wait for, with all of their blocks.
     made: BTreeMap<BlockId, (Vec<BlockId>, MineReply)>,
-    /// Callers that wait until the validators have decided these payments.
+    /// Callers that wait until the validators have decided these transactions.
     released: Vec<(Vec<TxId>, MineReply)>,
     time_replies: Vec<oneshot::Sender<Result<(), MineError>>>,
 }
@@ -49,7 +49,7 @@ const TIME_MAX: Time = Time::from_secs(200 * 365 * 86_400);
 /// How often a peer that stands by checks whether its turn has come.
 const TURN_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The payments of the next block.
+/// The transactions of the next block.
 fn selected(replica: &Replica) -> Vec<Tx> {
     replica.mempool().select(replica.chain().rules().payload_bytes_max())
 }
@@ -85,7 +85,7 @@ impl Play {
         }
     }
 
-    /// A payment has entered the mempool.
+    /// A transaction has entered the mempool.
     pub(super) fn on_pooled(&mut self, id: TxId) {
         if self.mine == Some(MineWhen::Payments) {
             self.arrived.insert(id);
@@ -93,7 +93,7 @@ impl Play {
         }
     }
 
-    /// The chain has a new tip, which may have had no room for all payments.
+    /// The chain has a new tip, which may have had no room for all transactions.
     pub(super) fn on_tip(&mut self) {
         self.wants_block |= !self.arrived.is_empty();
         self.waiting_since = None;
@@ -114,7 +114,7 @@ impl Play {
 }
 
 impl Driver {
-    /// Lets the payments of this peer's user go, unless they are to wait for a command.
+    /// Lets the transactions of this node's user go, unless they are to wait for a command.
     pub(super) fn start_play(&mut self) {
         if self.parts.play.mine == Some(MineWhen::Payments) {
             self.play_command(play::Command::HoldPayments(false));
@@ -159,7 +159,7 @@ impl Driver {
         if time > TIME_MAX { Err(MineError::Future) } else { Ok(()) }
     }
 
-    /// Whether payments have arrived for which this peer makes a block now.
+    /// Whether transactions have arrived for which this node makes a block now.
     pub(super) fn is_block_due(&mut self) -> bool {
         let play = &mut self.parts.play;
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return false };
@@ -190,18 +190,18 @@ impl Driver {
         self.parts.play.turn.has_come(waited, height, &self.parts.info)
     }
 
-    /// Makes a block for the payments that wait. More than one may be needed for them.
+    /// Makes a block for the transactions that wait. More than one may be needed for them.
     pub(super) fn make_wanted_block(&mut self) {
         self.parts.play.wants_block = false;
         let has_payments = self.replica().is_ok_and(|replica| !selected(replica).is_empty());
         if has_payments
             && let Err(error) = self.mine(MineOrder { blocks: 1, ..MineOrder::default() })
         {
-            tracing::warn!(%error, "no block can be made for a payment");
+            tracing::warn!(%error, "no block can be made for a transaction");
         }
     }
 
-    /// Answers those whose payments the validators have decided. Later payments wait again.
+    /// Answers those whose transactions the validators have decided. Later transactions wait again.
     pub(super) fn answer_released(&mut self) {
         if self.parts.play.released.is_empty() {
             return;
@@ -273,7 +273,7 @@ impl Driver {
         Ok(ids)
     }
 
-    /// Sends the payments of this peer's user to the validators.
+    /// Sends the transactions of this node's user to the validators.
     fn release_payments(&mut self, order: &MineOrder) -> Result<Vec<TxId>, MineError> {
         let replica = self.replica()?;
         if !replica.chain().genesis().is_play() {

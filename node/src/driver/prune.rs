@@ -1,8 +1,8 @@
 //! Pruning: a node may delete the bodies and undo data of old blocks. It keeps their headers, and
-//! the coins.
+//! the UTXOs.
 //!
 //! What is deleted lies deeper than any reorganisation that the other rules allow, and below the
-//! snapshot of the coins, from which a restart goes on.
+//! snapshot of the UTXOs, from which a restart goes on.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -76,8 +76,8 @@ impl Driver {
             tracing::warn!(
                 %peer,
                 height = next.0,
-                "a peer does not have the block that this node needs next. If all peers have \
-                 pruned it, this node cannot catch up: connect it to a peer that runs without \
+                "a peer does not have the block that this node needs next. If all its peers have \
+                 pruned it, this node cannot catch up: connect it to a node that runs without \
                  `prune`"
             );
         }

@@ -33,7 +33,7 @@ pub fn writes(effect: &Effect<Peer>) -> impl Iterator<Item = Write> {
     let change = match effect {
         Effect::Forget(key) => Some(Write::Delete { key: *key }),
         Effect::Persist { key, record } => {
-            // Most records are coins or payments, which fit.
+            // Most records are UTXOs or transactions, which fit.
             let mut bytes = Vec::with_capacity(256);
             wire::encode_into(record, &mut bytes);
             Some(Write::Put { key: *key, bytes })
@@ -145,7 +145,7 @@ impl Driver {
             ReplicaEvent::Publish(item) => self.on_publish(item).await?,
             ReplicaEvent::Replied { id, height, block } => {
                 let height = height.0;
-                tracing::debug!(%id, height, %block, "f + 1 validators have executed a payment");
+                tracing::debug!(%id, height, %block, "f + 1 validators executed a transaction");
             }
             ReplicaEvent::Stuck { height, reason } => self.on_stuck(height, reason),
             ReplicaEvent::Submitted { ticket, result } => self.submissions.answer(ticket, result),
@@ -177,7 +177,7 @@ impl Driver {
     }
 
     /// Blocks that voters decide are not gossiped, but other libp2p programs still read them on the
-    /// topic. They need none of those with which this peer catches up.
+    /// topic. They need none of those with which this node catches up.
     async fn show_to_strangers(&self, block: &Block) -> Result<(), DriverError> {
         let chain_node = self.host.protocol().chain_node();
         let best = chain_node.tree().best_header().height();
@@ -190,15 +190,15 @@ impl Driver {
         self.send(NetCommand::PublishForStrangers { topic: Topic::Blocks, messages }).await
     }
 
-    /// Payments in batches are not gossiped either, so other libp2p programs get those that have
-    /// entered the mempool.
+    /// Transactions in batches are not gossiped either, so other libp2p programs get those that
+    /// have entered the mempool.
     pub(super) async fn show_payments_to_strangers(&self, ids: &[TxId]) -> Result<(), DriverError> {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return Ok(()) };
         let is_heard = !ids.is_empty() && self.parts.network.may_have_strangers();
         if !is_heard || replica.chain().payment_route() != PaymentRoute::Batches {
             return Ok(());
         }
-        // A chain to play with may hold back the payments of this peer's user.
+        // A devnet may hold back the transactions of this node's user.
         let may_hold = replica.chain().genesis().is_play() && replica.chain().about().is_final();
         let shown = ids.iter().filter(|id| !may_hold || replica.tx_status(id).is_none());
         let payments = shown.filter_map(|id| replica.mempool().get(id));

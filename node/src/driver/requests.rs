@@ -1,4 +1,4 @@
-//! Handles the requests of the API: queries, payments and faults.
+//! Handles the requests of the API: queries, transactions and faults.
 
 use std::time::{Duration, Instant};
 

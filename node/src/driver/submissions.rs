@@ -1,7 +1,7 @@
-//! The callers that wait for the result of a submitted payment.
+//! The callers that wait for the result of a submitted transaction.
 //!
-//! Of several that submit the same payment, only one may hear that it is new. The replica cannot
-//! tell when they ask, because the first copy may still wait for its coins.
+//! Of several that submit the same transaction, only one may hear that it is new. The replica
+//! cannot tell when they ask, because the first copy may still wait for its UTXOs.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +16,13 @@ type Reply = oneshot::Sender<Result<Acknowledged, SubmitError>>;
 #[derive(Default)]
 pub(super) struct Submissions {
     payments: BTreeMap<u64, TxId>,
-    /// The callers by payment and ticket.
+    /// The callers by transaction and ticket.
     callers: BTreeMap<(TxId, u64), Caller>,
 }
 
 struct Caller {
     reply: Reply,
-    /// Whether the payment was known before this caller submitted it.
+    /// Whether the transaction was known before this caller submitted it.
     is_known: bool,
 }
 
@@ -41,7 +41,7 @@ impl Submissions {
                 .range_mut((id, 0)..=(id, u64::MAX))
                 .for_each(|(_, caller)| caller.is_known = true);
         }
-        // The caller may be gone. An accepted payment stays accepted.
+        // The caller may be gone. An accepted transaction stays accepted.
         let _ = reply.send(result.map(|id| Acknowledged { id, is_known }));
     }
 }

@@ -1,4 +1,4 @@
-//! Which peer of a chain to play with makes the block for a payment.
+//! Which peer of a devnet makes the block for a transaction.
 //!
 //! The first peer makes it at once. The others stand by in a fixed order, each longer than those
 //! before it, so that one block is made even if peers are killed, paused or cut off. A peer that
@@ -36,8 +36,8 @@ impl Turn {
         self.awake_at = now;
     }
 
-    /// Whether this peer, whose tip is at `height`, makes the block for payments that have waited
-    /// for so long.
+    /// Whether this node, whose tip is at `height`, makes the block for transactions that have
+    /// waited for so long.
     pub(super) fn has_come(&self, waited: Duration, height: Height, node: &NodeInfo) -> bool {
         self.is_alone || !self.may_be_behind(height, node) && waited >= self.standby(node)
     }
@@ -50,14 +50,14 @@ impl Turn {
         self.resumed_at.is_some_and(is_recent) || !is_level && is_recent(self.started_at)
     }
 
-    /// How long this peer leaves the block to those before it.
+    /// How long this node leaves the block to those before it.
     fn standby(&self, node: &NodeInfo) -> Duration {
         let shapes = node.faults.links.values().chain([&node.faults.default]);
         let injected = shapes.map(|shape| Duration::from_millis(shape.delay_ms + shape.jitter_ms));
         let measured = node.peers.iter().filter_map(|peer| peer.rtt).map(|rtt| rtt / 2);
         let delay = injected.chain(measured).max().unwrap_or_default();
         let connected = node.peers.iter().filter(|peer| self.earlier.contains(&peer.peer_id));
-        // The payment travels to an earlier peer and the block back, with one delay to spare.
+        // The transaction travels to an earlier peer and the block back, with one delay to spare.
         STANDBY_PER_PEER * self.earlier.len() as u32
             + (STANDBY_PER_NEIGHBOUR + 3 * delay) * connected.count() as u32
     }

@@ -34,7 +34,7 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
     let waiting = replica.waiting(host.now)?;
     let is_drawing = waiting.reason == Reason::Work || waiting.timer == Some(Timer::Mint);
     if is_drawing && host.mining_paused {
-        let message = "mining is paused at this peer, so it waits for blocks from other peers";
+        let message = "mining is paused at this node, so it waits for blocks from its peers";
         return Some(WaitingInfo::new(WaitingFor::Others, message.to_owned()));
     }
     let reason = match waiting.reason {

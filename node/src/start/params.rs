@@ -16,7 +16,7 @@ use super::{Emulation, StartError, public_key, seed_of, unix_ms};
 use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use crate::net::Identity;
 
-/// The parts of the peer but its overlays, which depend on the driver's table of peers.
+/// The parts of the node but its overlays, which depend on the driver's table of nodes.
 pub(super) fn params(
     config: &Config,
     chain: &Arc<Chain>,
@@ -60,7 +60,7 @@ fn chain_node_params(
     let key = PublicIdentity(Bytes(public_key(identity)));
     if config.light {
         if validators(chain).contains(&key) {
-            let why = "it is a validator of its chain, and a light peer cannot vote".to_owned();
+            let why = "it is a validator of its chain, and a light client cannot vote".to_owned();
             return Err(StartError::Light { why });
         }
         let params = light::Params::new(Arc::clone(chain), light::Limits::default());
@@ -76,12 +76,12 @@ fn chain_node_params(
         miner: mining.map(|mining| mining.address),
         signer: Some(SecretKey::from_bytes(*identity.secret())),
         behaviour: check_adversary(config, chain).expect("`serve` has checked the adversary"),
-        // Peers that mine for the same address must not build identical blocks.
+        // Nodes that mine for the same address must not build identical blocks.
         extra: seed_of(identity),
     }))
 }
 
-/// How much a replica keeps in memory. The limit on recent blocks also sets that on coins, which
+/// How much a replica keeps in memory. The limit on recent blocks also sets that on UTXOs, which
 /// take several times as much: each recent block keeps its own version of them, and a snapshot
 /// copies them on its way to the disk.
 fn limits(chain: &Chain, seed: u64) -> Limits {
@@ -91,8 +91,8 @@ fn limits(chain: &Chain, seed: u64) -> Limits {
     Limits { bodies_bytes_max: BLOCK_BYTES_MAX + spread, ..Limits::default() }
 }
 
-/// The chain's validators. Every peer stays connected to all of them, so that it can send a payment
-/// to all if the primary is faulty (Castro and Liskov 1999, section 4.1).
+/// The chain's validators. Every node stays connected to all of them, so that it can send a
+/// transaction to all if the primary is faulty (Castro and Liskov 1999, section 4.1).
 fn validators(chain: &Chain) -> BTreeSet<PublicIdentity> {
     chain
         .genesis()

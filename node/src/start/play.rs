@@ -1,4 +1,4 @@
-//! What is special about a peer of a chain to play with: it listens on this machine only, meets no
+//! What is special about a node of a devnet: it listens on this machine only, meets no
 //! copies of its network, and may return from a snapshot.
 
 use std::os::unix::ffi::OsStrExt as _;
@@ -12,14 +12,14 @@ use crate::config::Config;
 use crate::driver::{Play, Turn};
 use crate::net::Multiaddr;
 
-/// Returns what the driver needs. `is_restored` says whether the peer returns from a snapshot.
+/// Returns what the driver needs. `is_restored` says whether the node returns from a snapshot.
 pub(super) fn start(config: &Config, chain: &Chain, is_restored: bool) -> Play {
     let reward_to = config.mining.as_ref().map(|mining| mining.address);
     let turn = Turn::new(config.mine_after.clone(), config.bootstrap.is_empty(), Instant::now());
     Play::new(reward_to, chain.genesis().is_play().then_some(config.mine), turn, is_restored)
 }
 
-/// Checks that other machines cannot reach a peer of a chain to play with: its keys may be known to
+/// Checks that other machines cannot reach a node of a devnet: its keys may be known to
 /// everybody.
 pub(super) fn check(config: &Config, chain: &Chain) -> Result<(), StartError> {
     let is_loopback = |address: &Multiaddr| {
@@ -35,9 +35,9 @@ pub(super) fn check(config: &Config, chain: &Chain) -> Result<(), StartError> {
     }
 }
 
-/// A name for the network to which this peer belongs, if its chain is for play. Such chains are
+/// A name for the network to which this node belongs, if its chain is a devnet. Such chains are
 /// copied, and created again from the same seed, and then have the same keys and addresses. The
-/// peers of one network share a genesis file.
+/// nodes of one network share a genesis file.
 pub(super) fn instance(config: &Config) -> Result<String, StartError> {
     let failed = |source| StartError::Data { path: config.genesis.clone(), source };
     let path = config.genesis.canonicalize().map_err(failed)?;

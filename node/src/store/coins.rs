@@ -1,4 +1,4 @@
-//! The coins on disk: where they come from, and those of an address.
+//! The UTXOs on disk: where they come from, and those of an address.
 
 use std::collections::HashMap;
 
@@ -14,20 +14,20 @@ use super::runs::{self, MergeTree};
 use super::tables::{RECORDS, Tables, schema};
 use super::{Store, StoreError, Write, decode, storage};
 
-/// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so
+/// The UTXOs, each under the name of its [`Key`]. Only a merge of all runs drops spent outputs, so
 /// runs have no limit.
 pub(super) fn tree() -> MergeTree<32> {
     let summaries = Some(runs::Summaries::default());
     MergeTree { table: "coins", meta: "coin_runs", full_run_blocks: u64::MAX, summaries }
 }
 
-/// The version that had a record for each coin, and this copy of all coins.
+/// The version that had a record for each UTXO, and this copy of all UTXOs.
 const SCHEMA_WITH_COIN_RECORDS: u32 = 3;
 const COINS_BY_OWNER: TableDefinition<&[u8; 53], &[u8]> = TableDefinition::new("coins_by_owner");
 
 impl Store {
-    /// Moves the coins of a full peer to disk, if they are not there yet. The replica then connects
-    /// all blocks of the store once more, and stores the coins that these leave.
+    /// Moves the UTXOs of a full node to disk, if they are not there yet. The replica then connects
+    /// all blocks of the store once more, and stores the UTXOs that these leave.
     pub fn prepare_coins(&self, chain: &Chain) -> Result<(), StoreError> {
         if self.get(&ReplicaRecord::snapshot_key())?.is_some() {
             return Ok(());
@@ -38,8 +38,8 @@ impl Store {
         self.writer().write_through(&writes.collect::<Vec<_>>())
     }
 
-    /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
-    /// This reads all coins.
+    /// The UTXOs of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
+    /// This reads all UTXOs.
     pub fn coins_of(
         &self,
         snapshot: &Snapshot,
@@ -53,7 +53,7 @@ impl Store {
         snapshot: &Snapshot,
         owner: &Address,
     ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
-        // The snapshot and the coins are those of one moment.
+        // The snapshot and the UTXOs are those of one moment.
         let layers = self.tables.layers();
         let transaction = self.tables.database.begin_read().map_err(storage)?;
         let records = transaction.open_table(RECORDS).map_err(storage)?;
@@ -91,7 +91,7 @@ impl Store {
 }
 
 impl Tables {
-    /// Migrates a store that has a record for each coin.
+    /// Migrates a store that has a record for each UTXO.
     pub(super) fn merge_coin_records(&self) -> Result<(), StoreError> {
         if schema(&self.database)? != SCHEMA_WITH_COIN_RECORDS {
             return Ok(());
@@ -118,7 +118,7 @@ impl Tables {
     }
 }
 
-/// The key of the coin with this name.
+/// The key of the UTXO with this name.
 fn coin_key(name: [u8; 32]) -> Key {
     let any_coin = OutPoint { tx: TxId(Bytes::ZERO), index: 0 };
     Key::new(ReplicaRecord::coin_key(&any_coin).shelf, Bytes(name))
@@ -158,14 +158,14 @@ mod tests {
         for user in [ALICE, BOB, 77] {
             assert_eq!(coins(user), Some(chain.state().coins_of(&address(user))));
         }
-        // A coin that is spent later must not come back with the next start.
+        // A UTXO that is spent later must not come back with the next start.
         let spent = chain.state().coins_of(&address(ALICE))[0];
         store
             .commit(&[Write::Delete { key: ReplicaRecord::coin_key(&spent.0) }])
             .expect("the store is writable");
         store.prepare_coins(&chain).expect("the store is writable");
         assert_eq!(coins(ALICE).map(|coins| coins.len()), Some(9));
-        // The commit that returns a coin may also spend it.
+        // The commit that returns a UTXO may also spend it.
         let (key, record) = ReplicaRecord::coin(&spent.0, spent.1);
         let bytes = wire::encode(&Record::Replica(record));
         let [put, delete] = [Write::Put { key, bytes }, Write::Delete { key }];

@@ -69,10 +69,10 @@ pub enum StoreError {
         /// The store's network.
         got: String,
     },
-    /// The store belongs to another peer.
-    #[error("the store belongs to the peer with the public key {got}, not to {expected}")]
+    /// The store belongs to another node.
+    #[error("the store belongs to the node with the public key {got}, not to {expected}")]
     OtherPeer {
-        /// The configured peer's public key.
+        /// The configured node's public key.
         expected: Bytes<32>,
         /// The public key in the store.
         got: Bytes<32>,
@@ -113,7 +113,7 @@ impl StoreError {
                  chain from its peers"
             }
             Self::DiskFull => {
-                "free disk space and start the node again; no acknowledged payment is lost"
+                "free disk space and start the node again; no acknowledged transaction is lost"
             }
             Self::Locked => "stop the other node that uses this folder",
             Self::LogMissing { .. } => {
@@ -129,7 +129,7 @@ impl StoreError {
                 "this folder belongs to another network: use another `data` folder"
             }
             Self::OtherPeer { .. } => {
-                "this folder belongs to another peer: restore its identity.key"
+                "this folder belongs to another node: restore its identity.key"
             }
         }
     }

@@ -19,7 +19,7 @@ use super::{StoreError, StoreIdentity, storage};
 /// The name of the store in a node's data folder.
 pub const FILE: &str = "store.redb";
 
-/// The size of redb's page cache. With redb's default of 1 GiB, an idle peer could use more than
+/// The size of redb's page cache. With redb's default of 1 GiB, an idle node could use more than
 /// its 40 MB of memory (see `idle` in `docs/results.md`). A small cache suffices: blocks are
 /// read rarely, and other records only at the start.
 const CACHE_BYTES_MAX: usize = 16 << 20;
@@ -83,7 +83,7 @@ pub(super) fn check(
             Layout::Checked => open_tables(CheckedPages::new(file, damage.clone()))?,
             Layout::Plain => open_tables(file)?,
         };
-        // This comes first, because damage could make a plain file look like another peer's.
+        // This comes first, because damage could make a plain file look like another node's.
         if is_small || depth == Depth::Whole {
             database.check_integrity().map_err(storage)?;
         }

@@ -1,4 +1,4 @@
-//! The records that a peer reads when it starts.
+//! The records that a node reads when it starts.
 
 use std::collections::btree_map;
 use std::iter::Peekable;
@@ -41,7 +41,7 @@ impl<R: Wire> Iterator for Hot<R> {
     }
 }
 
-/// The encoded records of the table and of the payment log, merged in the order of their keys.
+/// The encoded records of the table and of the transaction log, merged in the order of their keys.
 pub(super) struct HotBytes {
     table: Peekable<OwnedRange<RecordKey, &'static [u8]>>,
     payments: Peekable<btree_map::IntoIter<[u8; 32], Vec<u8>>>,

@@ -26,7 +26,7 @@ pub struct StoreIdentity {
     pub chain: String,
     /// The digest of the chain's genesis.
     pub genesis: Bytes<32>,
-    /// The peer's public key. With the store of another peer, a peer could contradict its own
+    /// The node's public key. With the store of another node, a node could contradict its own
     /// earlier messages.
     pub peer: Bytes<32>,
 }

@@ -1,13 +1,13 @@
-//! The log of acknowledged payments.
+//! The log of acknowledged transactions.
 //!
-//! Each payment is written once and deleted soon after, in about the order of arrival. In a B-tree
-//! sorted by ids, both rewrite a page for each payment. So the payments of a commit are appended as
-//! *segments*, and a deletion rewrites or removes a segment. So a commit writes few pages, however
-//! many payments it has. An entry is a name, the length of its record in four bytes, and the
-//! record.
+//! Each transaction is written once and deleted soon after, in about the order of arrival. In a
+//! B-tree sorted by ids, both rewrite a page for each transaction. So the transactions of a commit
+//! are appended as *segments*, and a deletion rewrites or removes a segment. So a commit writes few
+//! pages, however many transactions it has. An entry is a name, the length of its record in four
+//! bytes, and the record.
 //!
-//! Stores up to schema 5 have their payments among the other records, where they stay until they
-//! are deleted.
+//! Stores up to schema 5 have their transactions among the other records, where they stay until
+//! they are deleted.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -24,22 +24,22 @@ const SEGMENTS: TableDefinition<u64, &[u8]> = TableDefinition::new("payment_log"
 /// The length of a segment, unless one entry is longer. Four pages have room for it.
 const SEGMENT_BYTES_MAX: usize = 16_000;
 
-/// The name of a payment's key.
+/// The name of a transaction's key.
 type Name = [u8; 32];
 
-/// The number of each payment's segment.
+/// The number of each transaction's segment.
 #[derive(Debug, Default)]
 pub(super) struct PaymentLog(Mutex<HashMap<Name, u64>>);
 
 impl PaymentLog {
-    /// Reads the whole log, to learn where its payments are.
+    /// Reads the whole log, to learn where its transactions are.
     pub(super) fn open(transaction: &ReadTransaction) -> Result<Self, StoreError> {
         let mut numbers = HashMap::new();
         scan(transaction, |number, name, _| _ = numbers.insert(*name, number))?;
         Ok(Self(Mutex::new(numbers)))
     }
 
-    /// The number of payments.
+    /// The number of transactions.
     pub(super) fn len(&self) -> usize {
         self.numbers().len()
     }
@@ -143,7 +143,7 @@ fn scan(
     Ok(())
 }
 
-/// The table, which exists from the first payment on.
+/// The table, which exists from the first transaction on.
 fn segments(
     transaction: &ReadTransaction,
 ) -> Result<Option<ReadOnlyTable<u64, &'static [u8]>>, StoreError> {

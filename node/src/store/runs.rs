@@ -1,4 +1,4 @@
-//! A log-structured merge tree (O'Neil et al. 1996) inside the store's file, for the coins and the
+//! A log-structured merge tree (O'Neil et al. 1996) inside the store's file, for the UTXOs and the
 //! index of transactions.
 //!
 //! Both are sorted by hashes, so a commit changes them all over. A B-tree would rewrite a page for

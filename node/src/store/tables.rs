@@ -90,7 +90,7 @@ impl Tables {
         changes: &[(Key, Option<&[u8]>)],
     ) -> Result<(), StoreError> {
         let mut records = transaction.open_table(RECORDS).map_err(storage)?;
-        // An older program may have written payments among the other records.
+        // An older program may have written transactions among the other records.
         let [first, last] =
             [0, u8::MAX].map(|byte| ReplicaRecord::payment_key(TxId(Bytes([byte; 32]))).to_bytes());
         let has_old_payments =
@@ -144,7 +144,7 @@ impl Tables {
         keys.iter().map(read).collect()
     }
 
-    /// The number of records without the coins. During a checkpoint, it may miscount payments.
+    /// The number of records without the UTXOs. During a checkpoint, it may miscount transactions.
     pub(super) fn record_count(
         &self,
         transaction: &ReadTransaction,

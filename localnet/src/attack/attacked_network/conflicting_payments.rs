@@ -1,4 +1,4 @@
-//! Makes pairs of payments that spend the same coins.
+//! Makes pairs of payments that spend the same UTXOs.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use crate::spending::{COINS_MAX, outpoint, take_until, to_coin};
 /// The amount that the merchant is paid in an attack.
 pub(in crate::attack) const PRICE: Amount = Amount(Amount::COIN);
 
-/// Two payments that spend the same coins.
+/// Two payments that spend the same UTXOs.
 #[derive(Clone, Debug)]
 pub struct ConflictingPayments {
     /// The payment to the merchant.
@@ -24,8 +24,8 @@ pub struct ConflictingPayments {
 }
 
 impl AttackedNetwork {
-    /// Creates two payments that spend the same confirmed coins, which no other payment spends. If
-    /// the wallet has enough coins, but they wait for a block, waits up to `limit`.
+    /// Creates two payments that spend the same confirmed UTXOs, which no other payment spends. If
+    /// the wallet has enough UTXOs, but they wait for a block, waits up to `limit`.
     pub async fn conflicting_payments(
         &self,
         limit: Duration,
@@ -57,7 +57,7 @@ impl AttackedNetwork {
                         builder.spend(outpoint(coin), to_coin(coin, owner), &wallet.secret)
                     })
                 };
-                // The conflicting payment has one output, so that attacks combine coins rather than
+                // The conflicting payment has one output, so that attacks combine UTXOs rather than
                 // divide them.
                 let pair = ConflictingPayments {
                     payment: spend().pay(self.roles.merchant, PRICE).build(owner)?,

@@ -12,11 +12,11 @@ use crate::error::LocalnetError;
 
 /// The time limit for peers to notice that a node has ended.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The time limit for peers that have just started to find each other.
+/// The time limit for nodes that have just started to find each other.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl AttackedNetwork {
-    /// Refuses a network in which a peer listens on or bootstraps from an address that is neither
+    /// Refuses a network in which a node listens on or bootstraps from an address that is neither
     /// loopback nor one of its machines.
     pub(super) fn check_addresses(&self) -> Result<(), LocalnetError> {
         let machines: BTreeSet<_> = self.network.peers().iter().map(|it| Some(it.ip())).collect();
@@ -73,7 +73,7 @@ impl AttackedNetwork {
         }
     }
 
-    /// Refuses a network with dishonest peers: their behaviour would distort the results.
+    /// Refuses a network with Byzantine nodes: their behaviour would distort the results.
     pub fn check_honest(&self) -> Result<(), LocalnetError> {
         let Some((peer, behaviour)) =
             self.network.manifest().settings.adversaries.first_key_value()
@@ -81,13 +81,13 @@ impl AttackedNetwork {
             return Ok(());
         };
         let message = format!(
-            "{peer} of this network is already dishonest ({behaviour}); attack a network with \
-             honest peers only"
+            "{peer} of this network is already Byzantine ({behaviour}); attack a network with \
+             honest nodes only"
         );
         Err(LocalnetError::InvalidRequest { message })
     }
 
-    /// Checks that these peers are still connected to each other when all other peers are cut off.
+    /// Checks that these nodes are still connected to each other when all other nodes are cut off.
     /// Waits for connections that are still being made.
     pub async fn check_connected(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let started_at = Instant::now();
@@ -95,7 +95,7 @@ impl AttackedNetwork {
             if started_at.elapsed() > CONNECT_TIMEOUT {
                 let names: Vec<&str> = indices.iter().map(|&index| self.name(index)).collect();
                 let message = format!(
-                    "{} are connected to each other only through other peers; attack a smaller \
+                    "{} are connected to each other only through other nodes; attack a smaller \
                      network",
                     names.join(", ")
                 );

@@ -13,7 +13,7 @@ use crate::error::LocalnetError;
 pub(in crate::attack) struct Played {
     pub(in crate::attack) rewards: Rewards,
     pub(in crate::attack) costs: AttackCosts,
-    /// The hashes that the honest peers have computed meanwhile.
+    /// The hashes that the honest nodes have computed meanwhile.
     pub(in crate::attack) honest_hashes: u64,
 }
 
@@ -27,7 +27,7 @@ impl Host<'_> {
         let Step::Rewarded(rewards) = self.play(stop, on_progress).await? else {
             unreachable!("`{}` must be an attack on the rewards", self.attack.strategy.name)
         };
-        // A staker's costs are not reported, so its report does not need its peer to be up.
+        // A staker's costs are not reported, so its report does not need its node to be up.
         let is_pool = self.attacker.as_ref().is_some_and(|it| it.own_node().is_some());
         Ok(Played {
             rewards: rewards.map_err(|timeout| self.timed_out(timeout))?,
@@ -47,7 +47,7 @@ impl Host<'_> {
         Ok(())
     }
 
-    /// The number of hashes that the honest full peers have computed since they started.
+    /// The number of hashes that the honest full nodes have computed since they started.
     pub(super) async fn honest_hashes(&self) -> Result<u64, LocalnetError> {
         let statuses = self.network.full_peers.iter().map(|peer| self.network.status(*peer));
         Ok(try_join_all(statuses).await?.iter().map(|status| status.hashes_total).sum())

@@ -20,7 +20,7 @@ pub struct RewardsReport {
     pub dir: String,
     /// The chain's id.
     pub chain_id: String,
-    /// The number of honest full peers.
+    /// The number of honest full nodes.
     pub peers: usize,
     /// The attacker's share of the hash rate as it was set, or of all stake before the attack.
     pub share: f64,
@@ -83,13 +83,13 @@ pub struct PoolFigures {
 /// The figures of an attacker with a stake.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct StakerFigures {
-    /// The name of its peer.
+    /// The name of its node.
     pub peer: String,
     /// From which seeds the chain's stakes draw.
     pub lottery: Lottery,
     /// Its stake before the attack.
     pub stake: Amount,
-    /// Whether all other full peers report that the stake was slashed.
+    /// Whether all other full nodes report that the stake was slashed.
     pub lost: bool,
     /// The height of the block that slashed the stake.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -99,7 +99,7 @@ pub struct StakerFigures {
 }
 
 impl RewardsReport {
-    /// `minter` is the attacker's peer, if it has a stake.
+    /// `minter` is the attacker's node, if it has a stake.
     pub(super) async fn new(
         network: &AttackedNetwork,
         attack: &Attack,

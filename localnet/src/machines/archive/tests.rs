@@ -149,7 +149,7 @@ fn an_archive_with_a_link_or_another_file_is_refused() {
         archive.append_data(&mut header, name, io::empty()).expect("a writable file");
         drop(archive);
         let error = unpack(&path, &folder, &folder).expect_err(name).to_string();
-        assert!(error.ends_with(&format!("\"{name}\" is not a file of a peer")), "{error}");
+        assert!(error.ends_with(&format!("\"{name}\" is not a file of a node")), "{error}");
         assert!(has(&folder, OLD));
     }
 }

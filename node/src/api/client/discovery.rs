@@ -20,7 +20,7 @@ impl Client {
         self.write(Method::POST, "/v1/find", request).await
     }
 
-    /// `POST /v1/lookup`: the peers that are closest to a key in an overlay.
+    /// `POST /v1/lookup`: the nodes that are closest to a key in an overlay.
     pub async fn lookup(&self, request: &LookupRequest) -> Result<LookupAnswer, ClientError> {
         self.write(Method::POST, "/v1/lookup", request).await
     }

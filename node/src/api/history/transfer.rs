@@ -9,11 +9,11 @@ use crate::api::types::HistoryEntry;
 use crate::api::views;
 use crate::handle::FullChainView;
 
-/// A payment or a coinbase, without its coins and signatures.
+/// A transaction or a coinbase, without its UTXOs and signatures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::api) struct Transfer {
     id: TxId,
-    /// The owners and amounts of the coins that it spends. A coinbase has none.
+    /// The owners and amounts of the UTXOs that it spends. A coinbase has none.
     inputs: Vec<(Address, Amount)>,
     outputs: Vec<(Address, Amount)>,
     /// The time of its block, unless it is pending.
@@ -21,7 +21,8 @@ pub(in crate::api) struct Transfer {
 }
 
 impl Transfer {
-    /// The coinbase and the payments of a block. `spent` has the amounts of all inputs, in order.
+    /// The coinbase and the transactions of a block. `spent` has the amounts of all inputs, in
+    /// order.
     pub(super) fn of_block(
         block: &Block,
         mut spent: impl Iterator<Item = Amount>,
@@ -36,9 +37,9 @@ impl Transfer {
         std::iter::once(reward).chain(payments).collect()
     }
 
-    /// A payment in the mempool.
+    /// A transaction in the mempool.
     pub(in crate::api) fn pending(full: &FullChainView<'_>, tx: &Tx) -> Self {
-        // If the coins are on disk only, their sum is still known. It counts for the first owner.
+        // If the UTXOs are on disk only, their sum is still known. It counts for the first owner.
         let total = || {
             let outputs = tx.outputs.iter().map(|output| output.amount);
             Vec::from_iter(Amount::checked_sum(outputs.chain(full.mempool.fee(&tx.id()))))

@@ -19,7 +19,7 @@ use crate::api::{Api, remote, views};
 use crate::handle::{ChainView, View};
 
 /// Lists blocks of the main chain, newest first. For the next page, set `before` to the height of
-/// the last block in the list. If the list ends early because the peer has pruned the next block,
+/// the last block in the list. If the list ends early because the node has pruned the next block,
 /// the header `synod-pruned-up-to` has that block's height.
 #[utoipa::path(
     get,
@@ -29,7 +29,7 @@ use crate::handle::{ChainView, View};
     responses(
         (status = 200, description = "Newest first", body = Vec<BlockSummary>),
         (status = 400, description = "Invalid query", body = ErrorBody),
-        (status = 409, description = "A light peer: `light`", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
         (status = 410, description = "All these blocks are deleted: `pruned`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
@@ -43,7 +43,7 @@ pub(in crate::api) async fn chain(
     let read_view = move |view: &View<'_>| match view.chain_view {
         ChainView::Full(_) => Ok((BlockPosition::newest(view, before, limit), view.chain.clone())),
         ChainView::Light(_) => Err(Failure::light("the contents of blocks").hint(
-            "ask a full peer; here /v1/tree lists headers, and /v1/blocks/ID fetches one block \
+            "ask a full node; here /v1/tree lists headers, and /v1/blocks/ID fetches one block \
              from others",
         )),
     };
@@ -104,17 +104,17 @@ pub(in crate::api) async fn tree(
         (
             status = 404,
             description = "No such block: `unknown_block`; or no peer has sent it to this light \
-                peer: `unread`",
+                           client: `unread`",
             body = ErrorBody
         ),
         (
             status = 409,
-            description = "A light peer without an overlay to find blocks: `no_overlay`",
+            description = "A light client without an overlay to find blocks: `no_overlay`",
             body = ErrorBody
         ),
         (
             status = 410,
-            description = "This peer has deleted the old block: `pruned`",
+            description = "This node has deleted the old block: `pruned`",
             body = ErrorBody
         ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
@@ -133,7 +133,7 @@ pub(in crate::api) async fn block(
     Ok(Json(info.await?))
 }
 
-/// Returns the ids of a block's payments, which takes far less time than the whole block.
+/// Returns the ids of a block's transactions, which takes far less time than the whole block.
 #[utoipa::path(
     get,
     path = "/v1/blocks/{block}/ids",
@@ -145,17 +145,17 @@ pub(in crate::api) async fn block(
         (
             status = 404,
             description = "No such block: `unknown_block`; or no peer has sent it to this light \
-                peer: `unread`",
+                           client: `unread`",
             body = ErrorBody
         ),
         (
             status = 409,
-            description = "A light peer without an overlay to find blocks: `no_overlay`",
+            description = "A light client without an overlay to find blocks: `no_overlay`",
             body = ErrorBody
         ),
         (
             status = 410,
-            description = "This peer has deleted the old block: `pruned`",
+            description = "This node has deleted the old block: `pruned`",
             body = ErrorBody
         ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
@@ -178,7 +178,7 @@ struct FoundBlock {
     block: Block,
     position: BlockPosition,
     chain: Arc<Chain>,
-    /// Whether this light peer has fetched it from another peer.
+    /// Whether this light client has fetched it from a peer.
     is_remote: bool,
 }
 

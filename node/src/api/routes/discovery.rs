@@ -29,7 +29,7 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(25);
 /// The response header that names the peer which sent a fetched item.
 const HOLDER: HeaderName = HeaderName::from_static("synod-holder");
 
-/// Returns this peer's routing tables.
+/// Returns this node's routing tables.
 #[utoipa::path(
     get,
     path = "/v1/overlays",
@@ -37,10 +37,10 @@ const HOLDER: HeaderName = HeaderName::from_static("synod-holder");
     responses(
         (
             status = 200,
-            description = "The overlays that the peer takes part in",
+            description = "The overlays that the node takes part in",
             body = OverlaysInfo
         ),
-        (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
+        (status = 409, description = "The node is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
@@ -58,7 +58,7 @@ pub(in crate::api) async fn overlays(
     request_body = FindRequest,
     responses(
         (status = 200, description = "The hits, or why there are none", body = FindAnswer),
-        (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
+        (status = 409, description = "The node is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 422, description = "Invalid question", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody),
         (
@@ -93,15 +93,15 @@ pub(in crate::api) async fn find(
     Ok(Json(FindAnswer { hits, failure, cost, latency_us }))
 }
 
-/// Looks up the closest peers to a key.
+/// Looks up the closest nodes to a key.
 #[utoipa::path(
     post,
     path = "/v1/lookup",
     tag = "overlays",
     request_body = LookupRequest,
     responses(
-        (status = 200, description = "The peers, or why there are none", body = LookupAnswer),
-        (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
+        (status = 200, description = "The nodes, or why there are none", body = LookupAnswer),
+        (status = 409, description = "The node is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 422, description = "The mode has no routing table", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody),
         (
@@ -158,7 +158,7 @@ pub(in crate::api) async fn lookup(
             description = "None of the holders has sent it: `unfetched`",
             body = ErrorBody
         ),
-        (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
+        (status = 409, description = "The node is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 422, description = "Invalid item or peer id", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
@@ -185,19 +185,19 @@ pub(in crate::api) async fn fetch(
             "unfetched",
             format!("no holder has sent the item: {failure}"),
         )
-        .hint("search again, because other peers may have it")
+        .hint("search again, because other nodes may have it")
     })?;
     Ok(([(header::CONTENT_TYPE, OCTET_STREAM.to_owned()), (HOLDER, holder.to_string())], content))
 }
 
-/// Lists the items that this peer shares.
+/// Lists the items that this node shares.
 #[utoipa::path(
     get,
     path = "/v1/items",
     tag = "overlays",
     responses(
         (status = 200, description = "Sorted by hash", body = Vec<ItemInfo>),
-        (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
+        (status = 409, description = "The node is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
@@ -208,7 +208,7 @@ pub(in crate::api) async fn items(State(api): State<Api>) -> Result<Json<Vec<Ite
     api.handle.query(items).await?.map(Json).ok_or_else(no_overlay)
 }
 
-/// Stores an item on this peer's disk and shares it.
+/// Stores an item on this node's disk and shares it.
 #[utoipa::path(
     post,
     path = "/v1/items",
@@ -219,7 +219,7 @@ pub(in crate::api) async fn items(State(api): State<Api>) -> Result<Json<Vec<Ite
         (status = 201, description = "The item is on disk and will be published", body = ItemInfo),
         (
             status = 409,
-            description = "The peer is in no overlay: `no_overlay`; or it shares the maximum \
+            description = "The node is in no overlay: `no_overlay`; or it shares the maximum \
                 number of items: `full`",
             body = ErrorBody
         ),
@@ -267,7 +267,7 @@ pub(in crate::api) async fn add_item(
         (status = 400, description = "Not a hash", body = ErrorBody),
         (
             status = 404,
-            description = "The peer does not share it: `unknown_item`",
+            description = "The node does not share it: `unknown_item`",
             body = ErrorBody
         ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
@@ -292,7 +292,7 @@ pub(in crate::api) async fn item(
         (status = 400, description = "Not a hash", body = ErrorBody),
         (
             status = 404,
-            description = "The peer does not share it: `unknown_item`",
+            description = "The node does not share it: `unknown_item`",
             body = ErrorBody
         ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
@@ -309,7 +309,7 @@ pub(in crate::api) async fn remove_item(
 
 const OCTET_STREAM: &str = "application/octet-stream";
 
-/// Reads the content of an item that this peer shares.
+/// Reads the content of an item that this node shares.
 async fn read_own_item(api: &Api, hash: Bytes<32>) -> Result<Option<Vec<u8>>, Failure> {
     let sources = api
         .handle
@@ -403,8 +403,8 @@ fn invalid(message: String) -> Failure {
 }
 
 fn unknown_item(hash: &Bytes<32>) -> Failure {
-    Failure::new(StatusCode::NOT_FOUND, "unknown_item", format!("this peer does not share {hash}"))
-        .hint("POST /v1/find finds peers that do")
+    Failure::new(StatusCode::NOT_FOUND, "unknown_item", format!("this node does not share {hash}"))
+        .hint("POST /v1/find finds nodes that do")
 }
 
 impl From<TextError> for Failure {

@@ -1,4 +1,4 @@
-//! Networks to play with: blocks on demand, and the chain's time.
+//! Devnets: blocks on demand, and the chain's time.
 
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ use crate::api::types::{ChainTime, ErrorBody, MineRequest, Mined, MinedBlock};
 use crate::handle::{ChainView, View};
 use crate::play::{MineError, MineOrder, PlayRequest};
 
-/// Makes blocks at once, on a network to play with. The answer comes when they are on this peer's
-/// disk and its chain has followed them.
+/// Makes blocks at once, on a devnet with blocks on demand. The answer comes when they are on this
+/// node's disk and its chain has followed them.
 #[utoipa::path(
     post,
     path = "/v1/mine",
@@ -29,14 +29,14 @@ use crate::play::{MineError, MineOrder, PlayRequest};
         (status = 400, description = "Invalid JSON", body = ErrorBody),
         (
             status = 409,
-            description = "Not a network to play with (`no_play`), no payment waits for the \
-                validators (`no_payments`), or this peer's wallet would lose its stake \
-                (`already_signed`)",
+            description = "Not a devnet with blocks on demand (`no_play`), no transaction waits \
+                           for the validators (`no_payments`), or this node's wallet would lose \
+                           its stake (`already_signed`)",
             body = ErrorBody
         ),
         (
             status = 422,
-            description = "Too many blocks, an unknown parent, or an invalid payment",
+            description = "Too many blocks, an unknown parent, or an invalid transaction",
             body = ErrorBody
         ),
         (
@@ -66,8 +66,8 @@ pub(in crate::api) async fn mine(
     };
     let mining = api.handle.play(|reply| PlayRequest::Mine { order, reply });
     let Ok(mined) = tokio::time::timeout(DECISION_TIME_MAX, mining).await else {
-        let message = "the validators have not decided the payments yet; they will be in a block \
-                       once they have";
+        let message = "the validators have not decided the transactions yet; they will be in a \
+                       block once they have";
         return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "undecided", message)
             .hint("`waiting` in `GET /v1/status` tells what the validators wait for"));
     };
@@ -89,14 +89,14 @@ pub(in crate::api) async fn mine(
     }
 }
 
-/// Returns the time of the next block, on a network to play with.
+/// Returns the time of the next block, on a devnet with blocks on demand.
 #[utoipa::path(
     get,
     path = "/v1/time",
     tag = "play",
     responses(
         (status = 200, description = "The time", body = ChainTime),
-        (status = 409, description = "Not a network to play with: `no_play`", body = ErrorBody),
+        (status = 409, description = "Blocks are not made on demand: `no_play`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
@@ -109,7 +109,8 @@ pub(in crate::api) async fn time(State(api): State<Api>) -> Result<Json<ChainTim
     Ok(Json(api.handle.query(read_view).await??))
 }
 
-/// Sets the time of the next block, on a network to play with. It cannot be before the last block.
+/// Sets the time of the next block, on a devnet with blocks on demand. It cannot be before the last
+/// block.
 #[utoipa::path(
     put,
     path = "/v1/time",
@@ -118,7 +119,7 @@ pub(in crate::api) async fn time(State(api): State<Api>) -> Result<Json<ChainTim
     responses(
         (status = 200, description = "The new time", body = ChainTime),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
-        (status = 409, description = "Not a network to play with: `no_play`", body = ErrorBody),
+        (status = 409, description = "Blocks are not made on demand: `no_play`", body = ErrorBody),
         (status = 422, description = "Before the last block: `time_past`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
@@ -147,10 +148,10 @@ impl From<MineError> for Failure {
             MineError::Draft(DraftError::Signed { .. }) => (
                 StatusCode::CONFLICT,
                 ErrorCode::AlreadySigned.name(),
-                "ask another peer for this block",
+                "ask another node for this block",
             ),
             MineError::Draft(DraftError::Stake) => {
-                (StatusCode::CONFLICT, "no_stake", "ask a peer with a stake")
+                (StatusCode::CONFLICT, "no_stake", "ask a node with a stake")
             }
             MineError::Draft(DraftError::Votes) => {
                 (StatusCode::CONFLICT, "votes", "ask for one block, without other fields")
@@ -158,7 +159,7 @@ impl From<MineError> for Failure {
             MineError::Draft(DraftError::Parent) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "unknown_block",
-                "it may not have reached this peer yet",
+                "it may not have reached this node yet",
             ),
             MineError::Draft(DraftError::Work) => (
                 StatusCode::CONFLICT,
@@ -168,17 +169,17 @@ impl From<MineError> for Failure {
             MineError::Invalid { .. } | MineError::Draft(DraftError::Invalid { .. }) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "block_invalid",
-                "`POST /v1/transactions/check` tells what is wrong with a payment",
+                "`POST /v1/transactions/check` tells what is wrong with a transaction",
             ),
             MineError::Future => {
                 (StatusCode::UNPROCESSABLE_ENTITY, "time_future", "choose an earlier time")
             }
-            MineError::Light => return Self::light("the coins that a block needs"),
+            MineError::Light => return Self::light("the UTXOs that a block needs"),
             MineError::Loading => return Self::unsettled(),
             MineError::NoPayments => (
                 StatusCode::CONFLICT,
                 ErrorCode::NoPayments.name(),
-                "submit a payment to this peer first",
+                "submit a transaction to this node first",
             ),
             MineError::Past => (
                 StatusCode::UNPROCESSABLE_ENTITY,
@@ -198,7 +199,7 @@ impl From<DraftError> for Failure {
 
 /// The maximum number of blocks in one request. The driver makes them in less than a second.
 const BLOCKS_MAX: u32 = 1_000;
-/// How long validators may take to decide the payments. Clients wait for 30 seconds.
+/// How long validators may take to decide the transactions. Clients wait for 30 seconds.
 const DECISION_TIME_MAX: Duration = Duration::from_secs(20);
 /// How often, and at which interval, the node is asked whether it has followed a new branch: about
 /// five seconds in all.

@@ -86,7 +86,7 @@ async fn every_route_reports_a_stopped_node() {
 async fn a_submission_without_an_answer_has_an_unknown_result() {
     let disk = std::sync::Arc::new(Disk::default());
     // The request is accepted but never answered, as if the driver stopped after writing the
-    // payment to disk.
+    // transaction to disk.
     let handle = crate::handle::NodeHandle::new(|_| Ok(()), disk);
     let (app, _stop) = app(handle);
     let body = submit_body(&pay(ALICE, coin(ALICE, 0), 10)).to_string();

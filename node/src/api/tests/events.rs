@@ -177,7 +177,7 @@ async fn metrics_describe_the_node_without_peer_or_transaction_ids() {
         "synod_hashes_total 99",
         "synod_hash_rate 12.5",
         "synod_peers 1",
-        // Two payments, a block, and a coin from disk for each payment.
+        // Two transactions, a block, and a UTXO from disk for each transaction.
         "synod_steps_total 5",
         "synod_store_file_bytes 4096",
         "synod_submits_total{result=\"accepted\"} 2",

@@ -151,7 +151,7 @@ async fn unknown_parameters_are_refused() {
 #[tokio::test]
 async fn a_reorganisation_moves_payments_and_shows_both_branches() {
     let node = Node::start();
-    // The other branch spends the coin of `lost`, but not that of `kept`.
+    // The other branch spends the UTXO of `lost`, but not that of `kept`.
     let kept = pay(ALICE, coin(ALICE, 0), 30);
     let lost = pay(ALICE, coin(ALICE, 1), 30);
     let conflicting = pay(ALICE, coin(ALICE, 1), 31);
@@ -236,7 +236,7 @@ async fn the_status_has_height_tip_and_peers() {
     assert!(peers[0].get("height").is_none(), "an unknown height must be left out: {peers}");
 }
 
-/// A full peer's recent blocks and payments when it has none in memory.
+/// A full node's recent blocks and transactions when it has none in memory.
 struct NoRecentBlocks;
 
 impl RecentBlocks for NoRecentBlocks {

@@ -1,4 +1,4 @@
-//! Blocks and payments that a light peer fetches from honest and dishonest peers.
+//! Blocks and transactions that a light client fetches from honest and Byzantine peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ impl PeerNames for NoPeers {
     }
 }
 
-/// A light peer that knows the headers of `blocks`.
+/// A light client that knows the headers of `blocks`.
 fn light(blocks: &[Block]) -> Host<Light> {
     let params = Params::new(chain(), Limits::default()).expect("the chain uses proof of work");
     let mut host =
@@ -73,7 +73,7 @@ fn overlays() -> ContentRouting {
     ContentRouting::restore(params, std::iter::empty())
 }
 
-/// Items that other peers share or claim to share.
+/// Items that other nodes share or claim to share.
 #[derive(Default)]
 struct Shared {
     items: Vec<Item>,
@@ -91,7 +91,7 @@ impl Shared {
     }
 }
 
-/// A handle of a light peer that finds the items of `shared`, or has no overlay if `shared` is
+/// A handle of a light client that finds the items of `shared`, or has no overlay if `shared` is
 /// `None`.
 fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
     let light = light(blocks);
@@ -141,8 +141,8 @@ async fn get(handle: NodeHandle, path: &str) -> (u16, Value) {
     (status.as_u16(), body)
 }
 
-/// Two blocks of the chain, the first with a payment, and a competing first block that spends the
-/// same coin.
+/// Two blocks of the chain, the first with a transaction, and a competing first block that spends
+/// the same UTXO.
 fn blocks() -> [Block; 3] {
     let first = block_by_bob(chain().id(), 1, vec![pay(ALICE, coin(ALICE, 0), 20)]);
     let second = block_by_bob(first.id(), 2, Vec::new());
@@ -158,7 +158,7 @@ async fn a_light_peer_fetches_blocks_and_ignores_false_ones() {
     for content in false_contents {
         shared.add_as(block_item(&first), content);
     }
-    // A block with the right header and other payments.
+    // A block with the right header and other transactions.
     let swapped =
         Block::new(first.header().clone(), first.coinbase().clone(), competing.payments().to_vec());
     shared.add_as(block_item(&first), wire::encode(&swapped));

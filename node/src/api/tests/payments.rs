@@ -1,4 +1,4 @@
-//! Payments through the API: submission, refusal, lookup and balances.
+//! Transactions through the API: submission, refusal, lookup and balances.
 
 use axum::http::StatusCode;
 use serde_json::json;
@@ -32,7 +32,7 @@ async fn a_payment_is_accepted_then_pending_then_confirmed_and_can_be_submitted_
 
     let first = node.mine().await;
     assert_eq!(node.submit(&tx).await, accepted(true));
-    // More blocks than the node keeps in memory, so that the payment's block is read from disk.
+    // More blocks than the node keeps in memory, so that the transaction's block is read from disk.
     for _ in 0..4 {
         node.mine().await;
     }
@@ -77,7 +77,7 @@ async fn a_coinbase_can_be_looked_up() {
 async fn each_refusal_has_its_own_code() {
     let node = Node::start();
     let rules = *chain().rules();
-    // All coins of Alice have the same amount, so `alices_coin` describes each of them.
+    // All UTXOs of Alice have the same amount, so `alices_coin` describes each of them.
     let (spent, alices_coin) = coin(ALICE, 0);
     assert_eq!(node.submit(&pay(ALICE, (spent, alices_coin), 30)).await.0, StatusCode::ACCEPTED);
     let alice = key(ALICE);

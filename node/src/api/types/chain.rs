@@ -37,7 +37,7 @@ pub struct BlockSummary {
     pub parent: BlockId,
     /// Its timestamp.
     pub time_unix_ms: u64,
-    /// The number of payments, without the coinbase.
+    /// The number of transactions, without the coinbase.
     pub payments: u64,
     /// Its encoded length.
     pub bytes: u64,
@@ -105,7 +105,8 @@ pub struct EventsQuery {
     #[param(value_type = Option<String>)]
     pub address: Option<Address>,
     /// Send observations of these kinds instead, separated by commas, or `all`: block, connection,
-    /// fault, message, payment, timer, tip, vote. The kind `engine` must be named besides `all`.
+    /// fault, message, transaction, timer, tip, vote. The kind `engine` must be named besides
+    /// `all`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kinds: Option<String>,
     /// Leave out the event `transaction`, of which a busy node has thousands a second.
@@ -145,7 +146,7 @@ pub struct ChangedBlock {
     /// The block below it.
     #[schema(value_type = String)]
     pub parent: BlockId,
-    /// Its coinbase and its payments, in order.
+    /// Its coinbase and its transactions, in order.
     #[schema(value_type = Vec<String>)]
     pub transactions: Vec<TxId>,
 }
@@ -160,7 +161,7 @@ pub struct TreeQuery {
     pub depth: Option<u32>,
 }
 
-/// How much of a block this peer has.
+/// How much of a block this node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum NodeStatus {
@@ -186,7 +187,7 @@ pub struct TreeNode {
     /// Its height.
     #[schema(value_type = u64)]
     pub height: Height,
-    /// How much of it this peer has.
+    /// How much of it this node has.
     pub status: NodeStatus,
     /// Whether it is on the main chain.
     pub active: bool,
@@ -244,7 +245,7 @@ pub struct BlockIds {
     /// Its height.
     #[schema(value_type = u64)]
     pub height: Height,
-    /// The ids of its payments, in the block's order.
+    /// The ids of its transactions, in the block's order.
     #[schema(value_type = Vec<String>)]
     pub transactions: Vec<TxId>,
 }
@@ -255,7 +256,7 @@ pub struct BlockInfo {
     /// The fields that `GET /v1/chain` has, too.
     #[serde(flatten)]
     pub summary: BlockSummary,
-    /// The Merkle root over the coinbase and the payments.
+    /// The Merkle root over the coinbase and the transactions.
     #[schema(value_type = String)]
     pub root: Bytes<32>,
     /// The number of blocks from this one to the tip, both included, or 0 if this one is not on the
@@ -265,7 +266,7 @@ pub struct BlockInfo {
     pub active: bool,
     /// The coinbase.
     pub coinbase: CoinbaseInfo,
-    /// The payments, in the block's order.
+    /// The transactions, in the block's order.
     pub transactions: Vec<BlockTransaction>,
     /// Evidence for which the block slashes stakes. Left out if there is none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -296,7 +297,7 @@ pub struct StakeHeader {
     pub parent: BlockId,
     /// Its timestamp.
     pub time_unix_ms: u64,
-    /// The Merkle root over the coinbase and the payments.
+    /// The Merkle root over the coinbase and the transactions.
     #[schema(value_type = String)]
     pub root: Bytes<32>,
     /// The owner's signature.
@@ -322,7 +323,7 @@ pub struct CoinbaseInfo {
     pub outputs: Vec<OutputInfo>,
 }
 
-/// A payment within a block.
+/// A transaction within a block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BlockTransaction {
     /// Its transaction id.

@@ -107,10 +107,10 @@ pub struct FindRequest {
 pub struct CostInfo {
     /// Hops to the answer; 0 for libp2p's Kademlia, which does not count them.
     pub hops: u32,
-    /// The number of messages that this peer sent, and of those that other peers are known to have
+    /// The number of messages that this node sent, and of those that other nodes are known to have
     /// sent.
     pub messages: u32,
-    /// The number of different peers that were queried.
+    /// The number of different nodes that were queried.
     pub asked: u32,
     /// The number of requests that timed out.
     pub timeouts: u32,
@@ -130,7 +130,7 @@ pub struct ItemInfo {
     pub bytes: u64,
 }
 
-/// An item and a peer that has it.
+/// An item and a node that has it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct HitInfo {
     /// The item.
@@ -177,7 +177,7 @@ pub struct LookupRequest {
 /// The answer of `POST /v1/lookup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LookupAnswer {
-    /// The closest peers, the closest first. With Chord only the key's owner.
+    /// The closest nodes, the closest first. With Chord only the key's owner.
     pub peers: Vec<String>,
     /// Why there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -210,19 +210,19 @@ pub struct NodeRef {
     pub peer_id: String,
 }
 
-/// The answer of `GET /v1/overlays`: this peer's routing tables. Overlays that it does not take
+/// The answer of `GET /v1/overlays`: this node's routing tables. Overlays that it does not take
 /// part in are left out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OverlaysInfo {
-    /// This peer.
+    /// This node.
     pub own: NodeRef,
     /// The number of shared items.
     pub items: u64,
     /// The number of provider records that must still be published.
     pub unpublished: u64,
-    /// The overlay messages that this peer sent, by kind.
+    /// The overlay messages that this node sent, by kind.
     pub traffic: BTreeMap<String, TrafficInfo>,
-    /// The steps of the lookups in Chord for this peer's searches, and their answers. In `traffic`,
+    /// The steps of the lookups in Chord for this node's searches, and their answers. In `traffic`,
     /// they cannot be told from maintenance.
     #[serde(default)]
     pub chord_search_steps: TrafficInfo,
@@ -263,7 +263,7 @@ pub struct TrafficInfo {
     pub bytes: u64,
 }
 
-/// A peer's state in Chord.
+/// A node's state in Chord.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChordInfo {
     /// Whether it has joined a ring.
@@ -279,7 +279,7 @@ pub struct ChordInfo {
     pub keys: u64,
 }
 
-/// A peer's state in this project's own Kademlia.
+/// A node's state in this project's own Kademlia.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct KademliaInfo {
     /// Whether it has joined.
@@ -299,7 +299,7 @@ pub struct BucketInfo {
     pub nodes: Vec<NodeRef>,
 }
 
-/// A peer's state in the superpeer search.
+/// A node's state in the superpeer search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SuperpeerInfo {
     /// Whether it is a superpeer.
@@ -310,12 +310,12 @@ pub struct SuperpeerInfo {
     pub leaves: Vec<NodeRef>,
 }
 
-/// A peer's state in the central index.
+/// A node's state in the central index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct IndexInfo {
-    /// Whether this peer is a server.
+    /// Whether this node is a server.
     pub server: bool,
-    /// The number of other servers that have all of this peer's items.
+    /// The number of other servers that have all of this node's items.
     pub registrations: u64,
     /// The number of items registered with this server, including its own; 0 for a client.
     pub items: u64,

@@ -52,17 +52,17 @@ impl FromStr for IdBeginning {
     }
 }
 
-/// The answer of `GET /v1/ids/{beginning}`: the ids that this peer knows and that begin so. Each
+/// The answer of `GET /v1/ids/{beginning}`: the ids that this node knows and that begin so. Each
 /// list has the lowest ten.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MatchingIds {
     /// Blocks of any branch.
     #[schema(value_type = Vec<String>)]
     pub blocks: Vec<BlockId>,
-    /// The hashes of items that this peer shares.
+    /// The hashes of items that this node shares.
     #[schema(value_type = Vec<String>)]
     pub items: Vec<Bytes<32>>,
-    /// Payments and coinbases.
+    /// Transactions, including coinbases.
     #[schema(value_type = Vec<String>)]
     pub transactions: Vec<TxId>,
 }

@@ -38,7 +38,7 @@ pub struct Status {
     /// The main chain's last final block. Left out if the engine makes no block final.
     #[serde(rename = "final", default, skip_serializing_if = "Option::is_none")]
     pub last_final: Option<FinalBlock>,
-    /// What its consensus engine is doing. Left out by light peers.
+    /// What its consensus engine is doing. Left out by light clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub engine: Option<EngineInfo>,
     /// False while the node loads its chain or reorganises.
@@ -50,7 +50,7 @@ pub struct Status {
     pub peers: u64,
     /// The size of the mempool.
     pub mempool: MempoolSize,
-    /// The sum of all coins, in base units. Left out by light peers.
+    /// The sum of all UTXOs, in base units. Left out by light clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub supply: Option<Amount>,
@@ -75,7 +75,7 @@ pub struct Status {
     /// The name of the configured adversary, if the node is not honest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adversary: Option<String>,
-    /// Whether it is a light peer.
+    /// Whether it is a light client.
     #[serde(default)]
     pub light: bool,
     /// Left out unless the newest block lies so far ahead of this node's clock that no block can
@@ -102,11 +102,11 @@ pub struct FinalBlock {
     pub height: Height,
 }
 
-/// What a peer's consensus engine is doing.
+/// What a node's consensus engine is doing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct EngineInfo {
-    /// The peer's part: `leader`, `voter`, `candidate`, `miner`, `staker` or `follower`. A
+    /// The node's part: `leader`, `voter`, `candidate`, `miner`, `staker` or `follower`. A
     /// validator that has lost its disk is `recovering`, or `retired` for good.
     pub role: String,
     /// The round. Left out if the engine has none.
@@ -115,7 +115,7 @@ pub struct EngineInfo {
     /// The name of the validator that makes the round's blocks. Left out while none is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
-    /// How payments reach those who make blocks: `gossip` or `leader`.
+    /// How transactions reach those who make blocks: `gossip` or `leader`.
     pub payments: String,
 }
 
@@ -129,7 +129,7 @@ pub struct RoundInfo {
     pub number: u64,
 }
 
-/// What a peer's next block waits for.
+/// What a node's next block waits for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct WaitingInfo {
     /// The reason.
@@ -163,15 +163,15 @@ pub enum WaitingFor {
     Disk,
     /// The leader is silent, or there is none.
     Leader,
-    /// This peer makes no blocks.
+    /// This node makes no blocks.
     Others,
-    /// Validators make blocks for payments only, and none is pending.
+    /// Validators make blocks for transactions only, and none is pending.
     Payments,
     /// Too few validators are connected.
     Quorum,
-    /// Somebody has to ask for a block, on a network to play with.
+    /// Somebody has to ask for a block, on a devnet.
     Request,
-    /// This peer's stake has not won yet, or it is another validator's turn.
+    /// This node's stake has not won yet, or it is another validator's turn.
     Stake,
     /// The miner has not found a block yet.
     Work,
@@ -196,7 +196,7 @@ pub struct ViolationInfo {
     /// The height.
     #[schema(value_type = u64)]
     pub height: Height,
-    /// The blocks with their certificates, in the order in which they arrived at this peer.
+    /// The blocks with their certificates, in the order in which they arrived at this node.
     pub blocks: Vec<CertifiedBlock>,
 }
 
@@ -229,7 +229,7 @@ pub struct VoteInfo {
     pub signature: Signature,
 }
 
-/// A peer's chain.
+/// A node's chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChainInfo {
     /// The name in the genesis file.
@@ -245,7 +245,7 @@ pub struct ChainInfo {
     pub genesis_block: BlockId,
     /// The consensus engine, such as `pow`, `pos` or `pbft`.
     pub engine: String,
-    /// The lowest fee of a payment, in base units.
+    /// The lowest fee of a transaction, in base units.
     #[schema(value_type = u64)]
     pub fee_min: Amount,
     /// The number of blocks after which a coinbase can be spent.
@@ -255,7 +255,7 @@ pub struct ChainInfo {
 /// The size of the mempool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MempoolSize {
-    /// The number of payments.
+    /// The number of transactions.
     pub payments: u64,
     /// Their encoded size in bytes.
     pub bytes: u64,
@@ -280,7 +280,7 @@ pub struct RefusedPeer {
 pub enum Direction {
     /// The other peer.
     Inbound,
-    /// This peer.
+    /// This node.
     Outbound,
 }
 
@@ -312,7 +312,7 @@ pub struct ConnectedPeer {
     pub dropped_frames: u64,
 }
 
-/// Faults of a link, which apply to what this peer sends. The default is a link without faults.
+/// Faults of a link, which apply to what this node sends. The default is a link without faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Shape {
@@ -326,7 +326,7 @@ pub struct Shape {
     pub bandwidth_bytes_per_s: u64,
 }
 
-/// The injected faults of a peer, for `GET` and `PUT /v1/faults`. A `PUT` replaces all of them.
+/// The injected faults of a node, for `GET` and `PUT /v1/faults`. A `PUT` replaces all of them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Faults {
@@ -355,15 +355,15 @@ pub struct Faults {
     /// The share of received messages that are lost, from 0 to 1.
     #[serde(skip_serializing_if = "is_zero")]
     pub omit_received: f64,
-    /// The error of the peer's clock.
+    /// The error of the node's clock.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock: Option<ClockError>,
-    /// How the peer misbehaves: a behaviour of a scenario's action `turn`, such as `mute`.
+    /// How the node misbehaves: a behaviour of a scenario's action `turn`, such as `mute`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behaviour: Option<String>,
 }
 
-/// How much a peer's clock differs from its machine's.
+/// How much a node's clock differs from its machine's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClockError {

@@ -1,4 +1,4 @@
-//! Networks to play with: blocks on demand, and the chain's time.
+//! Devnets: blocks on demand, and the chain's time.
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{Address, BlockId, Height, Tx};
@@ -7,14 +7,14 @@ use utoipa::ToSchema;
 
 use crate::api::hex;
 
-/// The body of `POST /v1/mine`. An empty object makes one block with the payments that wait.
+/// The body of `POST /v1/mine`. An empty object makes one block with the transactions that wait.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MineRequest {
     /// The number of blocks; 1 by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blocks: Option<u32>,
-    /// Who gets the rewards; this peer's wallet by default.
+    /// Who gets the rewards; this node's wallet by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub to: Option<Address>,
@@ -22,14 +22,14 @@ pub struct MineRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub parent: Option<BlockId>,
-    /// The first block's payments, as hexadecimal. By default those that wait, and none on another
-    /// branch.
+    /// The first block's transactions, as hexadecimal. By default those that wait, and none on
+    /// another branch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<Vec<String>>,
 }
 
 impl MineRequest {
-    /// One block with these payments only, on any parent.
+    /// One block with these transactions only, on any parent.
     pub fn branch(parent: BlockId, payments: &[Tx]) -> Self {
         let payments = payments.iter().map(|tx| hex::encode(&wire::encode(tx))).collect();
         Self { parent: Some(parent), payments: Some(payments), ..Self::default() }
@@ -54,7 +54,7 @@ pub struct MinedBlock {
     pub height: Height,
 }
 
-/// The time of a chain to play with.
+/// The time of a devnet with blocks on demand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChainTime {

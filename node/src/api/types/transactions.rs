@@ -1,4 +1,4 @@
-//! Payments and coins: transactions, balances, the mempool, submissions.
+//! Transactions and UTXOs: transactions, balances, the mempool, submissions.
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
@@ -11,7 +11,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::chain::CoinbaseInfo;
 use super::{ErrorBody, ErrorDetail};
 
-/// The inputs and outputs of a payment.
+/// The inputs and outputs of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PaymentInfo {
     /// The inputs.
@@ -21,7 +21,7 @@ pub struct PaymentInfo {
 }
 
 impl PaymentInfo {
-    /// Converts it to a payment, so that clients can compute its id and leaf themselves.
+    /// Converts it to a transaction, so that clients can compute its id and leaf themselves.
     pub fn to_tx(&self, chain: ChainId) -> Tx {
         let inputs = self.inputs.iter().map(|input| TxInput {
             coin: OutPoint { tx: input.coin.tx, index: input.coin.index },
@@ -40,7 +40,7 @@ pub(super) fn to_outputs(outputs: &[OutputInfo]) -> Vec<Output> {
         .collect()
 }
 
-/// A reference to a coin, which is an output of a transaction.
+/// A reference to an output of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct CoinRef {
     /// The transaction.
@@ -50,22 +50,22 @@ pub struct CoinRef {
     pub index: u32,
 }
 
-/// An input: a coin and the authorisation to spend it.
+/// An input: a UTXO and the authorisation to spend it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct InputInfo {
-    /// The coin.
+    /// The UTXO.
     pub coin: CoinRef,
-    /// The key whose address owns the coin.
+    /// The key whose address owns the UTXO.
     #[schema(value_type = String)]
     pub key: PublicKey,
     /// The signature of the transaction's id under `key`.
     #[schema(value_type = String)]
     pub signature: Signature,
-    /// The coin's owner.
+    /// The UTXO's owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub address: Option<Address>,
-    /// The coin's amount in base units, if this peer knows it.
+    /// The UTXO's amount in base units, if this node knows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub amount: Option<Amount>,
@@ -81,31 +81,31 @@ pub struct OutputInfo {
     #[schema(value_type = String)]
     pub to: Address,
     /// `stake` for locked stake, `unbonding` while it is being unlocked. Left out for ordinary
-    /// coins.
+    /// UTXOs.
     #[serde(default, skip_serializing_if = "is_plain")]
     #[schema(value_type = Option<String>)]
     pub kind: OutputKind,
 }
 
-/// Whether an output is an ordinary coin.
+/// Whether an output is an ordinary one.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn is_plain(kind: &OutputKind) -> bool {
     *kind == OutputKind::Plain
 }
 
-/// The status of a transaction, according to this peer.
+/// The status of a transaction, according to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TransactionStatus {
     /// It is in a block of the main chain.
     Confirmed,
-    /// Another transaction spends one of its coins, so it cannot be confirmed on this chain.
+    /// Another transaction spends one of its UTXOs, so it cannot be confirmed on this chain.
     Conflicted,
     /// It is in the mempool.
     Pending,
 }
 
-/// The answer of `GET /v1/transactions/{id}`: a payment or a coinbase.
+/// The answer of `GET /v1/transactions/{id}`: a transaction, which may be a coinbase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TransactionInfo {
     /// Its id.
@@ -123,7 +123,7 @@ pub struct TransactionInfo {
     /// for the certificate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub decided: bool,
-    /// Matching replies of f + 1 validators, if this peer submitted the payment. Its block may
+    /// Matching replies of f + 1 validators, if this node submitted the transaction. Its block may
     /// arrive later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replies: Option<RepliesInfo>,
@@ -141,24 +141,24 @@ pub struct TransactionInfo {
     /// The Merkle proof that it is in that block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<ProofInfo>,
-    /// Its content, if it is a payment.
+    /// Its content, unless it is a coinbase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payment: Option<PaymentInfo>,
     /// Its content, if it is a coinbase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coinbase: Option<CoinbaseInfo>,
-    /// The fee in base units, if this peer knows the spent coins.
+    /// The fee in base units, if this node knows the spent outputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub fee: Option<Amount>,
     /// Its encoded length.
     pub bytes: u64,
-    /// Blocks that confirmed it until this peer's chain left them, the highest last.
+    /// Blocks that confirmed it until this node's chain left them, the highest last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub taken_back: Vec<AbandonedBlock>,
 }
 
-/// A block that was on a peer's main chain and no longer is.
+/// A block that was on a node's main chain and no longer is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct AbandonedBlock {
     /// The height.
@@ -169,11 +169,11 @@ pub struct AbandonedBlock {
     pub block: BlockId,
 }
 
-/// Matching replies of f + 1 validators that they have executed a payment. At least one of them is
-/// honest.
+/// Matching replies of f + 1 validators that they have executed a transaction. At least one of them
+/// is honest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RepliesInfo {
-    /// The block that contains the payment.
+    /// The block that contains the transaction.
     #[schema(value_type = String)]
     pub block: BlockId,
     /// That block's height.
@@ -218,16 +218,16 @@ pub struct AddressQuery {
     pub coins: Option<u32>,
 }
 
-/// The query of `GET /v1/addresses/{address}`: which coins to list.
+/// The query of `GET /v1/addresses/{address}`: which UTXOs to list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct CoinPage {
-    /// The number of coins to list (default 100, at most 10,000).
+    /// The number of UTXOs to list (default 100, at most 10,000).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coins: Option<u32>,
-    /// The number of larger coins to leave out, which were on earlier pages. Pages with the same
-    /// `tip` fit together, apart from pending payments.
+    /// The number of larger UTXOs to leave out, which were on earlier pages. Pages with the same
+    /// `tip` fit together, apart from pending transactions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skip: Option<u64>,
 }
@@ -238,40 +238,40 @@ impl From<AddressQuery> for CoinPage {
     }
 }
 
-/// The answer of `GET /v1/addresses/{address}`: balance and coins.
+/// The answer of `GET /v1/addresses/{address}`: balance and UTXOs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AddressInfo {
     /// The address.
     #[schema(value_type = String)]
     pub address: Address,
-    /// The sum of its confirmed coins, including immature ones, in base units.
+    /// The sum of its confirmed UTXOs, including immature ones, in base units.
     #[schema(value_type = u64)]
     pub balance: Amount,
-    /// The part of `balance` that is mature and that no pending payment spends.
+    /// The part of `balance` that is mature and that no pending transaction spends.
     #[schema(value_type = u64)]
     pub spendable: Amount,
     /// The part of `balance` that is not yet mature.
     #[schema(value_type = u64)]
     pub immature: Amount,
-    /// The sum of the unspent outputs that pending payments pay to this address, including change.
-    /// When all pending payments are confirmed, the balance is
-    /// `balance - pending_out + pending_in`.
+    /// The sum of the unspent outputs that pending transactions pay to this address, including
+    /// change. When all pending transactions are confirmed, the balance is `balance - pending_out +
+    /// pending_in`.
     #[schema(value_type = u64)]
     pub pending_in: Amount,
-    /// The part of `balance` that pending payments spend.
+    /// The part of `balance` that pending transactions spend.
     #[schema(value_type = u64)]
     pub pending_out: Amount,
     /// The height of the block after which all this was so.
     #[serde(default)]
     #[schema(value_type = u64)]
     pub height: Height,
-    /// That block: the last one of the peer's main chain.
+    /// That block: the last one of the node's main chain.
     #[serde(default)]
     #[schema(value_type = String)]
     pub tip: BlockId,
-    /// Its coins, confirmed and pending, largest first.
+    /// Its UTXOs, confirmed and pending, largest first.
     pub coins: Vec<CoinInfo>,
-    /// The total number of its coins, of which `coins` may list a part.
+    /// The total number of its UTXOs, of which `coins` may list a part.
     pub coins_total: u64,
     /// Its stake. Left out on chains without proof of stake.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -299,7 +299,7 @@ pub struct StakeInfo {
     pub lost_at: Option<Height>,
 }
 
-/// A coin, which is an output of a transaction.
+/// An unspent transaction output (UTXO).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CoinInfo {
     /// The transaction that created it.
@@ -310,22 +310,22 @@ pub struct CoinInfo {
     /// The amount, in base units.
     #[schema(value_type = u64)]
     pub amount: Amount,
-    /// The height of its block. Left out for pending coins.
+    /// The height of its block. Left out for pending UTXOs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub height: Option<Height>,
     /// Whether it is an output of a coinbase.
     pub coinbase: bool,
-    /// Whether the next block may contain a payment that spends it. Never true for stake.
+    /// Whether the next block may contain a transaction that spends it. Never true for stake.
     pub mature: bool,
     /// `stake` for locked stake, `unbonding` while it is being unlocked. Left out for ordinary
-    /// coins.
+    /// UTXOs.
     #[serde(default, skip_serializing_if = "is_plain")]
     #[schema(value_type = Option<String>)]
     pub kind: OutputKind,
-    /// Whether it is the output of an unconfirmed payment.
+    /// Whether it is the output of an unconfirmed transaction.
     pub pending: bool,
-    /// Whether a pending payment spends it.
+    /// Whether a pending transaction spends it.
     pub spent_by_pending: bool,
 }
 
@@ -339,17 +339,17 @@ pub struct MempoolQuery {
     pub limit: Option<u32>,
 }
 
-/// The answer of `GET /v1/mempool`: the unconfirmed payments.
+/// The answer of `GET /v1/mempool`: the unconfirmed transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MempoolInfo {
-    /// The number of payments.
+    /// The number of transactions.
     pub payments: u64,
     /// Their encoded size in bytes.
     pub bytes: u64,
     /// The lowest accepted fee, in base units.
     #[schema(value_type = u64)]
     pub fee_min: Amount,
-    /// The payments with the highest fee rates, highest first.
+    /// The transactions with the highest fee rates, highest first.
     pub entries: Vec<MempoolEntry>,
     /// Observed double spends, up to the limit.
     pub conflicts: Vec<ConflictInfo>,
@@ -357,7 +357,7 @@ pub struct MempoolInfo {
     pub conflicts_total: u64,
 }
 
-/// An unconfirmed payment.
+/// An unconfirmed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MempoolEntry {
     /// Its id.
@@ -372,19 +372,19 @@ pub struct MempoolEntry {
     pub inputs: u64,
     /// The number of outputs.
     pub outputs: u64,
-    /// Whether this peer acknowledged it. Such payments are on disk and never evicted.
+    /// Whether this node acknowledged it. Such transactions are on disk and never evicted.
     pub pinned: bool,
 }
 
-/// A double spend: two payments that spend one coin.
+/// A double spend: two transactions that spend one UTXO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ConflictInfo {
-    /// The coin.
+    /// The UTXO.
     pub coin: CoinRef,
-    /// The earlier payment, which stays in the mempool.
+    /// The earlier transaction, which stays in the mempool.
     #[schema(value_type = String)]
     pub kept: TxId,
-    /// The payment that was refused.
+    /// The transaction that was refused.
     #[schema(value_type = String)]
     pub seen: TxId,
 }
@@ -393,18 +393,18 @@ pub struct ConflictInfo {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SubmitRequest {
-    /// The payment's wire encoding in hexadecimal.
+    /// The transaction's wire encoding in hexadecimal.
     pub transaction: String,
 }
 
-/// The answer for an acknowledged payment, which is on this peer's disk.
+/// The answer for an acknowledged transaction, which is on this node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Submitted {
-    /// The payment's id.
+    /// The transaction's id.
     #[schema(value_type = String)]
     pub id: TxId,
-    /// Whether this peer had the payment already. A caller that has just made a payment and reads
-    /// `true` has made the same one as another caller, and nothing more will be paid.
+    /// Whether this node had the transaction already. A caller that has just made a transaction and
+    /// reads `true` has made the same one as another caller, and nothing more will be paid.
     #[serde(default)]
     pub known: bool,
 }
@@ -412,19 +412,19 @@ pub struct Submitted {
 /// The answer of `POST /v1/transactions/check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CheckedPayment {
-    /// The payment's id.
+    /// The transaction's id.
     #[schema(value_type = String)]
     pub id: TxId,
-    /// Whether this peer would accept it.
+    /// Whether this node would accept it.
     pub accepted: bool,
     /// Its fee in base units, if it can be computed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub fee: Option<Amount>,
-    /// The lowest fee of a payment on this chain.
+    /// The lowest fee of a transaction on this chain.
     #[schema(value_type = u64)]
     pub fee_min: Amount,
-    /// Why this peer would not accept it, as in the error of `POST /v1/transactions`.
+    /// Why this node would not accept it, as in the error of `POST /v1/transactions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<ErrorDetail>,
 }
@@ -467,8 +467,8 @@ pub struct HistoryPage {
     /// Where the next page begins, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// Present if the list is partial: the peer has pruned blocks up to this height, and their
-    /// transactions are missing. Ask a peer that runs without `prune`.
+    /// Present if the list is partial: the node has pruned blocks up to this height, and their
+    /// transactions are missing. Ask a node that runs without `prune`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub pruned_up_to: Option<Height>,
@@ -501,15 +501,15 @@ pub struct HistoryEntry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BatchRequest {
-    /// The payments' wire encodings in hexadecimal, parents before children (at most 1,000).
+    /// The transactions' wire encodings in hexadecimal, parents before children (at most 1,000).
     pub transactions: Vec<String>,
 }
 
-/// The result of one payment of a batch.
+/// The result of one transaction of a batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
 pub enum BatchOutcome {
-    /// It is on this peer's disk.
+    /// It is on this node's disk.
     Accepted(Submitted),
     /// It was refused.
     Refused(ErrorBody),

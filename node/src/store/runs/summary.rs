@@ -12,7 +12,7 @@ use synod_machine::Bytes;
 
 /// Longer runs get no summary, which would take more than 6 MB. They are few, and searched last.
 pub(super) const BLOCKS_MAX: u64 = 1 << 16;
-/// A block of coins has 50 to 120 names, so that 1 to 14 % of all others pass its filter.
+/// A block of UTXOs has 50 to 120 names, so that 1 to 14 % of all others pass its filter.
 const FILTER_BITS: usize = 512;
 const BITS_PER_NAME: usize = 4;
 

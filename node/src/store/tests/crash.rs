@@ -26,8 +26,8 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    /// Three of four commits add pending payments. The fourth adds a block, which confirms some of
-    /// them and deletes their records. Every commit also writes its number under the key of the
+    /// Three of four commits add pending transactions. The fourth adds a block, which confirms some
+    /// of them and deletes their records. Every commit also writes its number under the key of the
     /// tip.
     pub(super) fn new(seed: u64, commit_count: usize) -> Self {
         let mut rng = rng(seed);
