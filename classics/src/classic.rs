@@ -19,7 +19,7 @@ pub struct Classic {
     /// What each run checks.
     pub claim: &'static str,
     /// The part of the claim that says what never happens. A judge's error violates it. Empty if
-    /// the claim is not about safety, or if it has no part about progress to tell it from.
+    /// the claim is not about safety, or if it has no separate part about liveness.
     pub(crate) safety: &'static str,
     /// What should happen in the end. A run in which it does not is stuck.
     pub(crate) progress: &'static str,
@@ -43,7 +43,7 @@ pub struct Classic {
     pub(crate) has_one_schedule: bool,
     /// Whether it is a logical clock.
     pub(crate) is_clock: bool,
-    /// Whether the process knows how to play a traitor.
+    /// Whether the process knows how to act as a Byzantine node.
     pub(crate) has_traitors: bool,
     /// Names what the model excludes among the parameters, if they have any such values.
     pub(crate) excluded: fn(&Setup) -> Option<&'static str>,

@@ -29,7 +29,7 @@ pub struct Diagram {
     pub omitted: usize,
     /// Whether the times are numbers from a user's example, and not milliseconds.
     has_plain_times: bool,
-    /// For the live page: the nodes that lie, and the zones of an overlay.
+    /// For the live page: the Byzantine nodes, and the zones of an overlay.
     pub(crate) traitors: Vec<usize>,
     pub(crate) zones: Vec<ZoneChange>,
 }

@@ -1,5 +1,5 @@
-//! [`Faults`]: what goes wrong in a run. The simulator carries it out, except for traitors, whom
-//! each protocol plays itself.
+//! [`Faults`]: what goes wrong in a run. The simulator carries it out, except for Byzantine
+//! behaviour, which each protocol implements itself.
 
 use std::time::Duration;
 

@@ -54,7 +54,7 @@ pub(crate) enum Links {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Failures {
-    /// Nodes are traitors. Each process plays that part itself.
+    /// Nodes are Byzantine. Each process plays that part itself.
     Lie(Tolerated),
     /// No node fails.
     None,
@@ -132,7 +132,7 @@ impl Model {
             Links::Reliable => "links lose nothing, but may reorder",
         };
         let failures = match self.failures {
-            Failures::Lie(tolerated) => format!("{} may be traitors", tolerated.words()),
+            Failures::Lie(tolerated) => format!("{} may be Byzantine", tolerated.words()),
             Failures::None => return format!("{timing}; {links}; no node fails"),
             Failures::Recover(tolerated) if !classic.promises_progress => {
                 format!("{} may crash, for good or to return with the disk", tolerated.words())

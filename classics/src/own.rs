@@ -96,7 +96,7 @@ impl Classic {
         Self { source, file, ..self }
     }
 
-    /// Tells the claim's safety from its progress. An error of the judge violates the first, and
+    /// Tells the claim's safety from its liveness. An error of the judge violates the first, and
     /// [`Seen::stuck`] the second.
     pub const fn parts(self, safety: &'static str, progress: &'static str) -> Self {
         Self { safety, progress, ..self }

@@ -108,7 +108,7 @@ pub(crate) fn safety_violation(finding: &Finding) -> Option<&str> {
     }
 }
 
-/// How a run lacks progress, if it does.
+/// How a run violates liveness, if it does.
 pub(crate) fn liveness_violation(finding: &Finding) -> Option<&str> {
     match finding {
         Ok(seen) if seen.is_stuck => Some(&seen.text),
@@ -171,7 +171,7 @@ impl<P: Process> Context<'_, P> {
         Duration::from_micros(self.rng.below(most.as_micros() as u64 + 1))
     }
 
-    /// Whether this node is to lie.
+    /// Whether this node is Byzantine.
     pub fn is_traitor(&self) -> bool {
         self.setup.is_traitor(self.me)
     }

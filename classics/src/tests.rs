@@ -152,7 +152,7 @@ fn wrong_options_say_what_is_expected() {
         (("loss", "3"), "expected a share such as 0.1 or 10%"),
         (("delay", "9ms..2ms"), "a range such as 5ms..80ms"),
         (("set", "m=1"), "a parameter of two-phase-commit, which has votes"),
-        (("traitors", "1"), "a classic that can play traitors: oral-messages, "),
+        (("traitors", "1"), "a classic with Byzantine nodes: oral-messages, "),
     ] {
         let error = Setup::new(find("two-phase-commit").expect("a classic"), 1, false, &[option])
             .expect_err(expected);

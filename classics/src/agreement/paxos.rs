@@ -192,7 +192,7 @@ impl Process for Node {
         }
     }
 
-    /// The three requirements of section 2.1, and then progress.
+    /// The three requirements of section 2.1, and then liveness.
     fn judge(run: &Run<Self>) -> Finding {
         let chosen = chosen(run);
         for Reported { by, fact, .. } in &run.facts {

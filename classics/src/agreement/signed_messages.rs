@@ -2,8 +2,8 @@
 //!
 //! A lieutenant that sees a new order signs it and passes it on. An order counts in round k only
 //! with k signatures, so one that counts in the last round has been signed by a loyal general, who
-//! has shown it to all. Any number of traitors can be borne, but each costs a round. Signatures are
-//! modelled (assumption A4): a loyal general's name gets under an order only through its own
+//! has shown it to all. Any number of traitors can be tolerated, but each costs a round. Signatures
+//! are modelled (assumption A4): a loyal general's name gets under an order only through its own
 //! handler, and traitors can sign for each other.
 
 use super::generals::{self, COMMANDER, GENERALS, LIES, ORDER, Order, ROUND};

@@ -3,7 +3,7 @@
 //! Each node asks a random sample for its colours, and takes the colour of a large majority. An
 //! even split is unstable: any small lead grows, until all agree. Nodes poll at random times, so
 //! that one random node acts in each step, as in the paper's analysis. Slush has no memory, and so
-//! no defence against traitors.
+//! no defence against Byzantine nodes.
 
 use statrs::distribution::{Binomial, DiscreteCDF};
 
@@ -24,7 +24,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     until: Duration::from_secs(40),
     quiet: &["query", "answer"],
     broken: "--nodes 6 --traitors 3",
-    broken_by: "traitors tell each node its own colour, so no majority against it arises",
+    broken_by: "Byzantine nodes tell each node its own colour, so no majority against it arises",
     costs: &[Cost {
         figure: "polls",
         formula: "the mean time to absorption of the birth-death chain, over n",

@@ -2,8 +2,9 @@
 //! run it. The rule is the code of the engine `snowman`, with its parameters.
 //!
 //! A node prefers the colour that has won more of its polls, and decides when one has won β in a
-//! row. The traitors follow Kniep et al. 2024, "An Analysis of Avalanche Consensus": they pool what
-//! they know, and all answer with the colour of the smaller camp. That keeps the split even.
+//! row. The Byzantine nodes follow Kniep et al. 2024, "An Analysis of Avalanche Consensus": they
+//! pool what they know, and all answer with the colour of the smaller camp. That keeps the split
+//! even.
 
 use synod_ordering::Ref;
 use synod_snowman::Snowball;
@@ -23,14 +24,15 @@ pub(crate) const CLASSIC: Classic = Classic {
     has_traitors: true,
     params: &[Param {
         name: "traitors-know",
-        about: "the colours in the `queries` that they get (the default), or those of `all` nodes",
+        about: "the colours that Byzantine nodes know: those in the `queries` that they get (the \
+                default), or those of `all` nodes",
         values: Values::Words(&["queries", "all"]),
     }],
     nodes: 5,
     sizes: 3..=3_000,
     quiet: &["query", "answer", "tip", "order"],
     broken: "--nodes 10 --traitors 2 --set traitors-know=all",
-    broken_by: "traitors keep the camps even; among 2,000 nodes, 2.8 % are enough",
+    broken_by: "Byzantine nodes keep the camps even; among 2,000 nodes, 2.8 % are enough",
     costs: &[Cost {
         figure: "messages of a poll",
         formula: "2k",
@@ -47,11 +49,11 @@ pub(crate) const CLASSIC: Classic = Classic {
 const K: u32 = 20;
 const ALPHA: u32 = 15;
 const BETA: u32 = 20;
-/// Three times what a decision takes without traitors.
+/// Three times what a decision takes without Byzantine nodes.
 const POLLS_MAX: usize = 100;
 /// Time for a query, a tip, an order and an answer.
 const ROUND: Duration = DELAY_MAX.saturating_mul(5);
-/// The traitors' leader has all tips of a round by then.
+/// The Byzantine leader has all tips of a round by then.
 const TIPS_DUE: Duration = DELAY_MAX.saturating_mul(2).saturating_add(ms(5));
 
 struct Node {
@@ -59,20 +61,20 @@ struct Node {
     colour: Colour,
     poll: Poll,
     rounds: usize,
-    /// A traitor's queries that wait for the leader's order.
+    /// A Byzantine node's queries that wait for the leader's order.
     waiting: Vec<Id>,
-    /// The colours of which the traitors' leader has learned in this round.
+    /// The colours of which the Byzantine leader has learned in this round.
     tips: BTreeMap<Id, Colour>,
 }
 
 #[derive(Clone, Debug)]
 enum Message {
     Answer(Colour),
-    /// To all traitors: the colour to answer with.
+    /// To all Byzantine nodes: the colour to answer with.
     Order(Colour),
     /// With the sender's own colour.
     Query(Colour),
-    /// To the traitors' leader: a node's colour.
+    /// To the Byzantine leader: a node's colour.
     Tip(Id, Colour),
 }
 
@@ -120,7 +122,7 @@ impl Process for Node {
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, Self>) {
         match timer {
-            Timer::Round if cx.is_traitor() => cx.say("is a traitor"),
+            Timer::Round if cx.is_traitor() => cx.say("is Byzantine"),
             Timer::Round => self.on_round(cx),
             Timer::TipsDue => {
                 let reds = self.tips.values().filter(|colour| **colour == Colour::Red).count();
@@ -177,7 +179,7 @@ impl Node {
     }
 }
 
-/// Lets the leader of the traitors, if there are any, know the colour of a node.
+/// Lets the leader of the Byzantine nodes, if there are any, know the colour of a node.
 fn tip(node: Id, colour: Colour, cx: &mut Context<'_, Node>) {
     if let Some(&leader) = cx.setup.faults.traitors.first() {
         cx.send(leader, Message::Tip(node, colour));

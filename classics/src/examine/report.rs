@@ -20,7 +20,7 @@ pub struct Report {
     pub seen: String,
     /// The other seeds.
     pub seeds: Sweep,
-    /// Whether what must never happen has happened, if the claim tells that from progress.
+    /// The result for safety, if the claim has separate parts for safety and liveness.
     pub safety: Option<Part>,
     /// Whether what should happen in the end has happened, if the judge looks at that.
     pub progress: Option<Part>,
@@ -61,7 +61,7 @@ pub enum Verdict {
     NotTried,
 }
 
-/// The result for the safety of a claim, or for its progress.
+/// The result for the safety of a claim, or for its liveness.
 #[derive(Debug, Serialize)]
 #[non_exhaustive]
 pub struct Part {

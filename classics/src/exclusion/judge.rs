@@ -1,4 +1,4 @@
-//! The judge of mutual exclusion: safety, fairness and progress.
+//! The judge of mutual exclusion: safety, fairness and liveness.
 
 use super::{Fact, Fairness, PER_ENTRY};
 use crate::prelude::*;

@@ -19,7 +19,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     source: "Cristian 1991; Lynch 1996, section 6.2",
     file: file!(),
     claim: "FloodSet agrees despite a crash (--crash), but not despite omissions (--omit), \
-            lateness (--pause) or lies (--traitors)",
+            lateness (--pause) or Byzantine nodes (--traitors)",
     safety: "no two correct nodes decide differently",
     progress: "every correct node decides",
     model: Model {
@@ -78,7 +78,7 @@ impl Process for Node {
     fn start(cx: &mut Context<'_, Self>) -> Self {
         let listed = values(cx.setup).expect("the list was checked");
         let value = listed.get(cx.me).copied().unwrap_or(10 + cx.me);
-        cx.say(if cx.is_traitor() { "is a traitor".into() } else { format!("proposes {value}") });
+        cx.say(if cx.is_traitor() { "is Byzantine".into() } else { format!("proposes {value}") });
         cx.set(Timer::Round(1), ms(0));
         Self(BTreeSet::from([value]))
     }

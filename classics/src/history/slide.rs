@@ -89,7 +89,7 @@ pub(super) fn read(text: &str) -> Result<(Vec<(u64, Operation)>, Times), History
 /// Reads `W(x)a`, `W(x)=a`, `W(x, a)`, `W(x=a)` or `R(x) -> a`, and returns the rest of the text.
 fn operation<'a>(process: &str, text: &'a str) -> Result<(Operation, &'a str), String> {
     let first_word = || text.split(' ').next().unwrap_or_default();
-    let wrong = || format!("`{:.40}` is no operation; {EXPECTED}", first_word());
+    let wrong = || format!("`{:.40}` is not an operation; {EXPECTED}", first_word());
     let (verb, rest) = text.split_once('(').ok_or_else(wrong)?;
     let is_write = is_write(verb.trim_end()).ok_or_else(wrong)?;
     let (inside, rest) =

@@ -287,10 +287,10 @@ fn the_notations_of_slides_read_alike() {
         assert_eq!(History::parse(text).expect(text).operations, plain.operations, "{text}");
     }
     for (text, expected) in [
-        ("P1: W(x)a\nP2: X(x)a", "line 2: `X(x)a` is no operation; expected a process"),
+        ("P1: W(x)a\nP2: X(x)a", "line 2: `X(x)a` is not an operation; expected a process"),
         ("P1: W(x)a\n\nR(x)a", "line 3: expected a process and its operations"),
         ("P1: W(x) R(x)a", "line 1: `W(x)` needs a key and a value"),
-        ("P1: W(x a R(x)a", "line 1: `W(x` is no operation"),
+        ("P1: W(x a R(x)a", "line 1: `W(x` is not an operation"),
         ("P1: W(x)a\nP2: W(x)a", "line 2: line 1 writes this value, too"),
     ] {
         let error = History::parse(text).expect_err(expected).to_string();

@@ -89,7 +89,7 @@ impl Environment {
     pub(super) fn broken_order(&self) -> Option<String> {
         let message = self.setup.arrival_text(self.arrival_order.awaited()?);
         let reason = if self.arrival_order.is_awaited_blocked() {
-            "would overtake a message on its link, which takes --reorder"
+            "would overtake a message on its link, which needs --reorder"
         } else {
             "does not come while the later ones wait"
         };
@@ -261,7 +261,7 @@ fn network(setup: &Setup) -> synod_sim::Setup {
         .compile(setup.seed, |_| unreachable!("no file is named"))
         .expect("the options were checked");
 
-    // The simulator keeps the order of messages on links. Peers without a link send datagrams.
+    // The simulator keeps the order of messages on links. Nodes without a link send datagrams.
     let nodes = setup.nodes as u32;
     let graph = if reorder {
         Graph::empty(nodes)

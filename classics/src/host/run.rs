@@ -47,7 +47,7 @@ impl<P: Process> Run<P> {
         Self { setup: setup.clone(), n: setup.nodes, facts, world }
     }
 
-    /// The nodes that are up at the end and are no traitors.
+    /// The nodes that are up at the end and are not Byzantine.
     pub fn alive(&self) -> impl Iterator<Item = Id> {
         let net = self.world.net();
         (0..self.n).filter(move |&node| net.is_up(peer(node)) && !self.setup.is_traitor(node))

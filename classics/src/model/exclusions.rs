@@ -36,7 +36,11 @@ impl Model {
         }
         let traitors_max = self.traitors_max(setup.nodes);
         if traitors.len() > traitors_max {
-            return Some(if traitors_max == 0 { "traitors" } else { "so many traitors" });
+            return Some(if traitors_max == 0 {
+                "Byzantine nodes"
+            } else {
+                "so many Byzantine nodes"
+            });
         }
         match self.failures {
             Failures::Lie(_) | Failures::None => None,
@@ -100,7 +104,7 @@ impl Model {
     }
 }
 
-/// Whether one of the episodes never ends although the claim promises progress. For safety, that
+/// Whether one of the episodes never ends although the claim promises liveness. For safety, that
 /// is no worse than one that lasts long.
 fn lasts_too_long(episodes: &[Episode], setup: &Setup) -> bool {
     setup.classic.promises_progress && !episodes.iter().all(Episode::ends)

@@ -3,9 +3,9 @@
 //!
 //! Every replica carries out every request, in the same order, and answers. Replicas that begin
 //! alike and are deterministic stay alike. There is no failover, because nothing has to be taken
-//! over. With 2t + 1 replicas, a client that waits for t + 1 equal answers bears t liars (section
-//! 2). That is fewer than the 3t + 1 of pBFT only because the order is given: here by a sequencer
-//! that never fails.
+//! over. With 2t + 1 replicas, a client that waits for t + 1 equal answers tolerates t Byzantine
+//! replicas (section 2). That is fewer than the 3t + 1 of pBFT only because the order is given:
+//! here by a sequencer that never fails.
 
 use super::service::{CLIENTS, Cx, LINEARIZABLE, Replica, Request, Service, Store, replicas};
 use crate::prelude::*;
@@ -15,7 +15,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     source: "Schneider 1990, sections 2 and 3",
     file: file!(),
     claim: "2t + 1 replicas that get the same requests in the same order are one linearizable \
-            store, though t of them lie",
+            store, even if t of them are Byzantine",
     model: Model {
         failures: Failures::Lie(Tolerated::Minority),
         spared: CLIENTS + 1,
@@ -26,13 +26,13 @@ pub(crate) const CLASSIC: Classic = Classic {
     nodes: 7,
     shown: "--traitors 1",
     broken: "--traitors 2",
-    broken_by: "two of three replicas lie, and outvote the third",
+    broken_by: "two of three replicas are Byzantine, and outvote the third",
     run: simulate::<Service<StateMachine>>,
     ..LINEARIZABLE
 };
 
 const SEQUENCER: Id = CLIENTS;
-/// What all traitors answer.
+/// What all Byzantine replicas answer.
 const LIE: usize = 666;
 
 struct StateMachine(Store);
@@ -45,7 +45,7 @@ impl Replica for StateMachine {
 
     fn start(cx: &mut Cx<'_, Self>) -> Self {
         if cx.is_traitor() {
-            cx.say(format!("is a traitor, and will answer {LIE}"));
+            cx.say(format!("is Byzantine, and will answer {LIE}"));
         }
         Self(Store::new())
     }

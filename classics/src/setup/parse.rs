@@ -172,7 +172,7 @@ impl Setup {
         if !self.classic.has_traitors {
             let able = crate::all().filter(|classic| classic.has_traitors);
             let names: Vec<_> = able.map(|classic| classic.name).collect();
-            return Err(format!("a classic that can play traitors: {}", names.join(", ")));
+            return Err(format!("a classic with Byzantine nodes: {}", names.join(", ")));
         }
         match text.parse::<usize>() {
             Ok(count) if count <= self.nodes => Ok((self.nodes - count..self.nodes).collect()),

@@ -1,10 +1,10 @@
-//! Chandy and Lamport's snapshot of the ledger's own payments. The protocol is that of
+//! Chandy and Lamport's snapshot of the ledger's own transactions. The protocol is that of
 //! `snapshot.rs`.
 //!
-//! Each bank is a wallet. It spends its coins with signed payments, as the wallets of a network do,
-//! and hands each payment straight to its receiver. The ledger audits the snapshot: it validates
-//! all payments that the wallets had made when they recorded, and the coins that are then unspent
-//! must be exactly those in the recorded wallets and on the recorded links.
+//! Each bank is a wallet. It spends its UTXOs with signed transactions, as the wallets of a network
+//! do, and hands each transaction straight to its receiver. The ledger audits the snapshot: it
+//! validates all transactions that the wallets had made when they recorded, and the outputs that
+//! are then unspent must be exactly those in the recorded wallets and on the recorded links.
 
 use std::fmt;
 
@@ -19,7 +19,8 @@ use crate::prelude::*;
 pub(crate) const CLASSIC: Classic = Classic {
     name: "ledger-snapshot",
     file: file!(),
-    claim: "a snapshot of wallets that pay each other has exactly the ledger's unspent coins",
+    claim: "a snapshot of wallets that pay each other has exactly the ledger's unspent outputs \
+            (UTXOs)",
     params: &[snapshot::STEPS],
     costs: &[],
     run: simulate::<Bank<Wallet>>,
@@ -34,7 +35,7 @@ struct Wallet {
     paid: Vec<Tx>,
 }
 
-/// A payment. Its first output is the receiver's, and its second the change.
+/// A transaction. Its first output is the receiver's, and its second the change.
 #[derive(Clone)]
 struct Payment(Tx);
 
@@ -73,7 +74,7 @@ impl Money for Wallet {
         let mut ledger =
             Mempool::new(MempoolLimits { ancestors_max: usize::MAX, ..MempoolLimits::default() });
         let mut payments: Vec<&Tx> = wallets.iter().flat_map(|wallet| &wallet.paid).collect();
-        // A payment is valid only after those whose coins it spends.
+        // A transaction is valid only after those whose outputs it spends.
         while let Some(valid) = payments
             .iter()
             .position(|tx| ledger.insert(&state, &rules, (*tx).clone(), false).is_ok())
@@ -81,7 +82,7 @@ impl Money for Wallet {
             payments.remove(valid);
         }
         ensure(payments.is_empty(), || {
-            "a recorded payment spends a coin that no recorded payment has made".into()
+            "a recorded transaction spends a UTXO that no recorded transaction has created".into()
         })?;
         let made = state
             .coins()
@@ -100,13 +101,13 @@ impl Money for Wallet {
         let surplus = recorded.len() + lost - unspent.len();
         ensure(lost + surplus == 0, || {
             format!(
-                "the snapshot lacks {}, and has {surplus} that the ledger has not",
-                count(lost, "coin")
+                "the snapshot lacks {}, and has {surplus} that the ledger lacks",
+                count(lost, "UTXO")
             )
         })?;
-        let payments = count(ledger.len(), "payment");
+        let payments = count(ledger.len(), "transaction");
         Ok(format!(
-            "after {payments}, the ledger's {} coins are those of the snapshot, {} of them under \
+            "after {payments}, the ledger's {} UTXOs are those of the snapshot, {} of them under \
              way",
             unspent.len(),
             under_way.len()
@@ -123,7 +124,7 @@ fn coins_of(tx: &Tx) -> impl Iterator<Item = (OutPoint, Coin)> + '_ {
         .map(|(outpoint, output)| (outpoint, Coin { output, height: Height(1), coinbase: false }))
 }
 
-/// Each wallet has one coin of 100 units. No block is ever made.
+/// Each wallet has one UTXO of 100 units. No block is ever made.
 fn genesis(wallets: usize) -> Genesis {
     let balance = |wallet| {
         let name = format!("p{wallet}");
@@ -156,7 +157,7 @@ fn genesis(wallets: usize) -> Genesis {
 impl fmt::Debug for Wallet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let amounts: Vec<u64> = self.coins.values().map(|coin| coin.output.amount.0).collect();
-        write!(f, "the coins {amounts:?}")
+        write!(f, "the UTXOs {amounts:?}")
     }
 }
 
