@@ -3,6 +3,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine;
 use synod_scenario::attack::{COMPARED_BLOCK_TIME, Case, Finding, Measure, Model, Study, theory};
@@ -16,7 +17,7 @@ use crate::words::percent;
 
 /// The section `[attack]`. The fields mean what the options of `synod attack` mean; a kind ignores
 /// those that it has no use for.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct AttackConfig {
     /// The attack.
@@ -56,7 +57,7 @@ pub struct AttackConfig {
 }
 
 /// An attack.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum AttackKind {
     /// A double spend against a merchant who is cut off from the honest miners.

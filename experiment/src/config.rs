@@ -12,6 +12,7 @@ mod size;
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_scenario::config::TextPosition;
 use synod_scenario::energy::EnergyModel;
@@ -29,7 +30,7 @@ use crate::precision::{FIRST_STAGE_MIN, Precision};
 use crate::summary::Metric;
 
 /// An experiment: a grid of cells, each of which is run several times.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Experiment {
     /// A short name, which is part of directory names: at most 48 letters, digits, `-` and `_`.
@@ -43,6 +44,7 @@ pub struct Experiment {
     /// Adds runs until the intervals of the `headline` metrics are this narrow, such as `"5 %"` of
     /// the mean to either side. `repetitions`, but at least ten, are the first stage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     pub precision: Option<Precision>,
     /// The seed of each cell's first run. The next runs use the following numbers, so all cells
     /// have the same seeds.
@@ -107,12 +109,15 @@ pub struct Experiment {
     pub show: Vec<String>,
     /// The fields of the scenario that all cells have in common.
     #[serde(default, skip_serializing_if = "Table::is_empty")]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     pub scenario: Table,
-    /// The fields of [`SearchConfig`](crate::search::SearchConfig) that all cells have in common.
+    /// The fields of the searches that all cells have in common.
     #[serde(default, skip_serializing_if = "Table::is_empty")]
+    #[schemars(with = "crate::search::SearchConfig")]
     pub search: Table,
-    /// The fields of [`AttackConfig`](crate::attack::AttackConfig) that all cells have in common.
+    /// The fields of the attack that all cells have in common.
     #[serde(default, skip_serializing_if = "Table::is_empty")]
+    #[schemars(with = "crate::attack::AttackConfig")]
     pub attack: Table,
     /// The axes of the grid. The last one changes fastest.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -121,6 +126,7 @@ pub struct Experiment {
     /// that have one of the listed values on every axis that the rule names. A value such as
     /// `"> 128"` stands for all greater numbers, and `"< 128"` for all smaller ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<BTreeMap<String, serde_json::Value>>")]
     pub skip: Vec<BTreeMap<String, Vec<Value>>>,
     /// Figures that others have measured. The report compares the results with them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -128,7 +134,7 @@ pub struct Experiment {
 }
 
 /// The attacker that payments must be safe from.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Attacker {
     /// The attacker's share of the hash power, the stake or the validators.
@@ -138,7 +144,7 @@ pub struct Attacker {
 }
 
 /// How to find the knee, which is the highest rate of payments that a cell sustains.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Knee {
     /// The rate at which the cell is measured, as a share of the knee.
@@ -191,6 +197,12 @@ impl Section {
 }
 
 impl Experiment {
+    /// The JSON Schema of the file, from which the manual's reference is written.
+    #[doc(hidden)]
+    pub fn schema() -> serde_json::Value {
+        schemars::schema_for!(Self).to_value()
+    }
+
     /// Parses and checks the text of an experiment. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ExperimentError> {
         input::check_nesting(text).map_err(|error| ExperimentError::Syntax {

@@ -3,6 +3,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_scenario::Scenario;
 use synod_scenario::metrics::Figures;
@@ -11,9 +12,8 @@ use synod_sim::model::{Churn, ModelError, Span};
 
 use crate::words;
 
-/// The section `[search]`. [`ComparisonSettings`] describes the fields from `timeout` on, and has
-/// their defaults.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+/// The section `[search]`. The fields from `timeout` on become [`ComparisonSettings`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SearchConfig {
     /// The search protocol: chord, flood, index, kademlia or superpeer.
@@ -32,16 +32,31 @@ pub struct SearchConfig {
     pub free_riders: f64,
     /// How peers leave and return. If left out, all stay online.
     pub churn: Option<Churn>,
+    /// How long a node waits for the answer to a request. Floods allow half of it for each hop.
+    #[schemars(extend("default" = format!("{:?}", ComparisonSettings::default().timeout)))]
     timeout: Option<Span>,
+    /// The number of nodes that know who has an item: replicas in a DHT, or index servers.
+    #[schemars(extend("default" = ComparisonSettings::default().replicas))]
     replicas: Option<u8>,
+    /// The number of superpeers of a leaf. By default, `replicas`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     redundancy: Option<u8>,
+    /// The maximum number of leaves of a superpeer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = ComparisonSettings::default().leaves))]
     leaves: Option<u16>,
+    /// The number of other superpeers to which a superpeer forwards a query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = ComparisonSettings::default().superpeer_degree))]
     superpeer_degree: Option<u8>,
+    /// The number of hops after which a flood ends, among all nodes or among superpeers.
+    #[schemars(extend("default" = ComparisonSettings::default().ttl))]
     ttl: Option<u8>,
+    /// Whether nodes that flood replace the neighbours that they lose, as a DHT repairs its tables.
+    #[schemars(extend("default" = ComparisonSettings::default().replace_neighbours))]
     replace_neighbours: Option<bool>,
+    /// Whether the index servers stay online. Otherwise they leave and return like all nodes.
+    #[schemars(extend("default" = ComparisonSettings::default().stable_servers))]
     stable_servers: Option<bool>,
 }
 

@@ -41,6 +41,8 @@ pub use self::chain_events::DROPPED;
 use self::error::Failure;
 pub use self::history::FILE as HISTORY_FILE;
 use self::history::History;
+#[doc(hidden)]
+pub use self::openapi::openapi_document;
 pub(crate) use self::routes::faults::parse as parse_faults;
 pub use self::server::serve;
 use crate::handle::NodeHandle;

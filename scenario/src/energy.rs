@@ -4,10 +4,11 @@
 //! number of nodes or transactions. The hash rate is therefore an assumption of the model, whatever
 //! a simulated or local network hashes. The power of idle computers is left out.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The assumptions from which energy is calculated.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct EnergyModel {
     /// The hashes per second of all miners of a chain with proof of work.

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -13,7 +14,7 @@ use crate::escape;
 use crate::overrides::put;
 
 /// An axis of the grid: a factor that is varied.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct AxisConfig {
     /// The name of the axis: letters and digits of any script, and `-`.
@@ -25,6 +26,7 @@ pub struct AxisConfig {
     pub fields: Vec<String>,
     /// The values of the axis.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<serde_json::Value>")]
     pub values: Vec<Value>,
     /// The cases of an axis that has no values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -32,11 +34,12 @@ pub struct AxisConfig {
     /// With cases: what a value that the command line adds sets, besides `fields`. In it, `= ` and
     /// the name of the axis stand for that value.
     #[serde(default, skip_serializing_if = "Table::is_empty")]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     pub added: Table,
 }
 
 /// A named set of fields of a workload.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Case {
     /// The name of the case.
@@ -45,6 +48,7 @@ pub struct Case {
     /// another `kind`. Another engine keeps the fields that it has, too. A string like `"= peers"`
     /// stands for the value of the field `peers` in the same cell.
     #[serde(default)]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     pub set: Table,
 }
 

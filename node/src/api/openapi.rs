@@ -19,6 +19,11 @@ pub(super) async fn openapi() -> Json<&'static utoipa::openapi::OpenApi> {
     Json(&DOCUMENT)
 }
 
+/// The document as JSON, from which the manual's reference is written.
+pub fn openapi_document() -> serde_json::Value {
+    serde_json::to_value(&*DOCUMENT).expect("the document is JSON")
+}
+
 pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(Document::openapi);
 
 #[derive(OpenApi)]
