@@ -2,7 +2,9 @@
 //!
 //! The reference is a fixed limit or a second measurement in the same run. Ratios of two
 //! measurements vary less than the measurements themselves when the machine is noisy.
-//! `docs/results.md` has the results and the bounds.
+//!
+//! The bounds guard against regressions. They leave room for noise, and for a machine with two
+//! cores that is half as fast as the one in `docs/results.md`.
 
 mod chain_builder;
 mod connect;
@@ -64,6 +66,34 @@ impl BenchReport {
     pub fn is_kept(&self) -> bool {
         if self.at_most { self.ratio <= self.promised } else { self.ratio >= self.promised }
     }
+
+    /// A figure that must not fall below a fixed limit.
+    fn with_floor(name: &'static str, figure: Figure, floor: f64) -> Self {
+        Self { at_most: false, ..Self::with_ceiling(name, figure, floor) }
+    }
+
+    /// A figure that must not rise above a fixed limit.
+    fn with_ceiling(name: &'static str, figure: Figure, ceiling: f64) -> Self {
+        let Figure { value, unit, note } = figure;
+        Self {
+            name,
+            value,
+            unit,
+            reference: ceiling,
+            reference_name: "a fixed limit",
+            ratio: value / ceiling,
+            promised: 1.0,
+            at_most: true,
+            note,
+        }
+    }
+}
+
+/// A measurement, with the meanings of [`BenchReport`].
+struct Figure {
+    value: f64,
+    unit: &'static str,
+    note: String,
 }
 
 /// Creates a network in a scratch directory, starts it, runs `measure`, and stops the network.

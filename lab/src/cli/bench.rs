@@ -1,5 +1,5 @@
-//! `synod bench`: measures parts of the program on this machine, each relative to a reference
-//! measured in the same run.
+//! `synod bench`: measures parts of the program on this machine, and checks each against a bound
+//! that guards against regressions.
 
 use std::path::Path;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::units;
 /// `synod bench`.
 #[derive(Debug, Subcommand)]
 pub(super) enum BenchCommand {
-    /// Measure pbft with four validators: throughput and latency of payments
+    /// Measure the throughput and latency of four pBFT validators, also with a faulty one
     #[command(after_help = "Example:\n  synod bench agree --duration 20s")]
     Agree {
         /// The duration of each measurement: throughput, latency, and throughput with a faulty
@@ -32,7 +32,7 @@ pub(super) enum BenchCommand {
         #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
-    /// Run all benchmarks
+    /// Run all benchmarks; takes more than half an hour
     #[command(after_help = "Example:\n  synod bench all --json > bench.json")]
     All,
     /// Measure how fast full blocks are validated and connected, relative to batch signature checks
@@ -41,7 +41,7 @@ pub(super) enum BenchCommand {
     /// Measure how fast full blocks are decoded
     #[command(after_help = "Example:\n  synod bench decode")]
     Decode,
-    /// Measure lookups by Chord and Kademlia among twenty peers: throughput and latency
+    /// Measure DHT lookups by Chord and Kademlia among twenty nodes: throughput and latency
     #[command(after_help = "Example:\n  synod bench find --duration 20s")]
     Find {
         /// The duration of each measurement
@@ -57,7 +57,7 @@ pub(super) enum BenchCommand {
         #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
-    /// Measure the memory and CPU time of idle peers
+    /// Measure the memory and CPU time of idle nodes
     #[command(after_help = "Example:\n  synod bench idle --duration 30s")]
     Idle {
         /// The duration of the measurement
@@ -65,14 +65,14 @@ pub(super) enum BenchCommand {
         #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
-    /// Measure what four nodes carry under `synod load`, for each engine; takes minutes
+    /// Measure the throughput of four nodes under `synod load`; takes minutes for each engine
     #[command(after_help = "Example:\n  synod bench load --consensus pbft,pow --duration 20s")]
     Load {
         /// The engines to measure [default: all]
         #[arg(long, value_name = "NAMES", value_delimiter = ',')]
         #[arg(value_parser = choices::consensus())]
         consensus: Vec<Consensus>,
-        /// The duration of each load: in batches, one payment at a time, and for the latency
+        /// The duration of each load: in batches, one transaction at a time, and for the latency
         #[arg(long, value_name = "TIME", default_value = "60s")]
         #[arg(value_parser = units::positive_duration)]
         duration: Duration,
@@ -80,16 +80,16 @@ pub(super) enum BenchCommand {
     /// Measure the speed, memory use and scaling of the simulator; takes minutes
     #[command(after_help = "Example:\n  synod bench simulate")]
     Simulate,
-    /// Measure how fast a new peer synchronises a chain from another peer over loopback
+    /// Measure how fast a new node synchronises a chain from a peer over loopback
     #[command(after_help = "Example:\n  synod bench sync --empty 900 --full-blocks 100")]
     Sync {
-        /// The number of blocks without payments
+        /// The number of blocks without transactions
         #[arg(long, default_value_t = SyncSize::default().empty, value_name = "N")]
         empty: usize,
         /// The number of full blocks after the empty ones
         #[arg(long, alias = "full", default_value_t = SyncSize::default().full, value_name = "N")]
         full_blocks: usize,
-        /// The number of payments in each full block
+        /// The number of transactions in each full block
         #[arg(long, default_value_t = SyncSize::default().payments, value_name = "N")]
         payments: usize,
     },
@@ -181,7 +181,7 @@ async fn measure(
     Ok(())
 }
 
-/// Runs a benchmark with real peers, which end when it is dropped.
+/// Runs a benchmark with real nodes, which end when it is dropped.
 async fn with_peers<T>(
     benchmark: impl Future<Output = Result<T, LocalnetError>>,
 ) -> Result<T, CommandError> {
@@ -207,7 +207,8 @@ fn table(context: &Context, reports: &[BenchReport]) -> String {
         table.add_row(vec![
             report.name.into(),
             format_number(report.value).into(),
-            report.unit.into(),
+            // JSON has the unit in its released spelling.
+            report.unit.replace("payments/s", "tx/s").into(),
             format_number(report.reference).into(),
             format!("{:.3}", report.ratio).into(),
             bound.into(),
@@ -220,9 +221,9 @@ fn table(context: &Context, reports: &[BenchReport]) -> String {
 
 // The durations in `synod bench all`. They are also the defaults of `--duration`.
 
-/// Long enough for a few hundred batches of payments.
+/// Long enough for a few hundred batches of transactions.
 const AGREE_DURATION: Duration = Duration::from_secs(15);
-/// Long enough for some thousand lookups with each table.
+/// Long enough for some thousand lookups with each DHT.
 const FIND_DURATION: Duration = Duration::from_secs(10);
 /// Long enough for the CPU to reach a steady clock frequency.
 const GRIND_DURATION: Duration = Duration::from_secs(3);

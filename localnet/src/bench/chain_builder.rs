@@ -1,5 +1,5 @@
-//! Builds a valid chain without running any peers. Its proof of work is easy, and each payment has
-//! one input and two outputs.
+//! Builds a valid chain without running any nodes. Its proof of work is easy, and each transaction
+//! has one input and two outputs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(super) struct ChainBuilder {
     owner: SecretKey,
     tree: BlockTree,
     tip: Block,
-    /// The coins for the next payments, the oldest first.
+    /// The coins for the next transactions, the oldest first.
     coins: std::collections::VecDeque<(OutPoint, Coin)>,
 }
 
@@ -39,7 +39,7 @@ impl ChainBuilder {
         Self { chain, owner, tree, tip, coins }
     }
 
-    /// Builds the next block, with `payment_count` payments.
+    /// Builds the next block, with `payment_count` transactions.
     pub(super) fn next(&mut self, payment_count: usize) -> Block {
         let rules = *self.chain.rules();
         let height = self.tip.height().next();
@@ -74,7 +74,7 @@ impl ChainBuilder {
     }
 
     /// Spends the oldest coin: pays half of it to the owner, who also gets the change. `height` is
-    /// the height of the block that will contain the payment.
+    /// the height of the block that will contain the transaction.
     fn pay(&mut self, height: synod_ledger::Height) -> Tx {
         let (outpoint, coin) =
             self.coins.pop_front().expect("each payment leaves at least one coin");
@@ -96,7 +96,8 @@ impl ChainBuilder {
     }
 }
 
-/// The maximum number of coins that are kept for further payments. Additional outputs stay unspent.
+/// The maximum number of coins that are kept for further transactions. Additional outputs stay
+/// unspent.
 const COINS_MAX: usize = 200_000;
 
 /// The state after `blocks`, without checking signatures.

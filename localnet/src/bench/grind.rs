@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use super::BenchReport;
 
+/// The floor. A miner that did not reuse the midstate would reach half.
+const RATIO_MIN: f64 = 0.8;
+
 /// Measures how many hashes the miner computes per second on one core, relative to the compressions
 /// alone.
 pub fn grind(duration: Duration) -> BenchReport {
@@ -15,7 +18,7 @@ pub fn grind(duration: Duration) -> BenchReport {
         reference: rates.bare,
         reference_name: "bare sha2 loop over the second block",
         ratio: rates.midstate / rates.bare,
-        promised: 0.95,
+        promised: RATIO_MIN,
         at_most: false,
         note: "80-byte header, the midstate of its first 64 bytes is reused".into(),
     }

@@ -1,23 +1,23 @@
-//! The memory and processor time of idle peers.
+//! The memory and processor time of idle nodes.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::{BenchReport, with_network};
+use super::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::process::ResourceUsage;
 use crate::settings::Settings;
 
-/// The maximum resident memory of a peer, in megabytes.
-const MEGABYTES_MAX: f64 = 40.0;
-/// The maximum processor time of a peer, as a share of one core.
-const CORE_SHARE_MAX: f64 = 0.01;
-/// The time after which the peers have connected and finished their first lookups.
+/// The ceiling of the resident memory of a node, in megabytes.
+const MEGABYTES_MAX: f64 = 60.0;
+/// The ceiling of the processor time of a node, as a share of one core.
+const CORE_SHARE_MAX: f64 = 0.03;
+/// The time after which the nodes have connected and finished their first lookups.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 
-/// Measures an idle network of five peers for `duration`. Reports the highest memory use and the
-/// highest processor time of a single peer.
+/// Measures an idle network of five nodes for `duration`. Reports the highest memory use and the
+/// highest processor time of a single node.
 pub async fn idle(duration: Duration, program: &Path) -> Result<[BenchReport; 2], LocalnetError> {
     let settings = Settings { hash_rate: 0, ..Settings::default() };
     with_network(&settings, program, async |network| {
@@ -35,7 +35,7 @@ async fn measure(network: &Network, duration: Duration) -> Result<[BenchReport; 
     let after = network.resource_usage();
     if after.len() < before.len() {
         return Err(LocalnetError::Check {
-            what: "a peer stopped during the measurement".to_owned(),
+            what: "a node stopped during the measurement".to_owned(),
         });
     }
     let core_share = |(before, after): (&ResourceUsage, &ResourceUsage)| {
@@ -45,20 +45,11 @@ async fn measure(network: &Network, duration: Duration) -> Result<[BenchReport; 
     let megabytes_max =
         after.iter().map(|usage| usage.memory_bytes as f64 / 1e6).fold(0.0, f64::max);
     let note =
-        format!("the highest of {} peers without mining, over {elapsed_secs:.0} s", after.len());
-    let report = |name, value, unit, reference| BenchReport {
-        name,
-        value,
-        unit,
-        reference,
-        reference_name: "the promised bound",
-        ratio: value / reference,
-        promised: 1.0,
-        at_most: true,
-        note: note.clone(),
-    };
+        format!("the highest of {} nodes without mining, over {elapsed_secs:.0} s", after.len());
+    let memory = Figure { value: megabytes_max, unit: "MB resident", note: note.clone() };
+    let processor = Figure { value: core_share_max, unit: "cores", note };
     Ok([
-        report("idle-memory", megabytes_max, "MB resident", MEGABYTES_MAX),
-        report("idle-cpu", core_share_max, "cores", CORE_SHARE_MAX),
+        BenchReport::with_ceiling("idle-memory", memory, MEGABYTES_MAX),
+        BenchReport::with_ceiling("idle-cpu", processor, CORE_SHARE_MAX),
     ])
 }

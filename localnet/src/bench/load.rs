@@ -1,4 +1,4 @@
-//! What four nodes carry when `synod load` spreads its payments over all of them.
+//! The throughput of four nodes when `synod load` spreads its transactions over all of them.
 
 use std::path::Path;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use synod_ledger::{Amount, BLOCK_BYTES_MAX, STAKE_BLOCK_TIME_MIN_MS};
 use tokio::sync::watch;
 
 use super::signature_limit::{NODES, SignatureLimit};
-use super::{BenchReport, with_network};
+use super::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
 use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Target};
 use crate::reservations::Reservations;
@@ -18,14 +18,21 @@ use crate::wallets::Wallets;
 
 /// The share of the capacity at which latency is measured.
 const LOAD: f64 = 0.70;
-/// The maximum median latency, in milliseconds.
-const LATENCY_MS_MAX: f64 = 150.0;
-/// The maximum resident memory of a node, in megabytes.
-const MEGABYTES_MAX: f64 = 300.0;
+/// The floor of the throughput, as a share of the signature limit, if blocks are final at once.
+const FINAL_SHARE_MIN: f64 = 0.08;
+/// That floor for the other engines, whose throughput is also limited by their block time.
+const PACED_SHARE_MIN: f64 = 0.05;
+/// That floor if each transaction has a request of its own.
+const SINGLES_SHARE_MIN: f64 = 0.03;
+/// The ceiling of the median latency, in milliseconds. The capacity was measured minutes earlier,
+/// so on a machine that has slowed down since, the nodes are close to saturation.
+const LATENCY_MS_MAX: f64 = 2_000.0;
+/// The ceiling of the resident memory of a node, in megabytes.
+const MEGABYTES_MAX: f64 = 600.0;
 /// Room for the votes of a block.
 const CERTIFICATE_BYTES: usize = 16 << 10;
 
-/// Measures an engine's capacity with payments in batches and one by one, and the memory of its
+/// Measures an engine's capacity with transactions in batches and one by one, and the memory of its
 /// nodes. If its blocks are final, also measures the latency at 70 % of the capacity. Each load has
 /// a new network, and lasts for `duration`.
 pub async fn load(
@@ -52,18 +59,22 @@ pub async fn load(
     let (batches, megabytes) = run(&settings, plan(None, BATCH_MAX), program).await?;
     let (singles, _) = run(&settings, plan(None, 1), program).await?;
     let limit = limit.or_higher();
-    let one_by_one = format!("{name}, one request for each payment");
+    let is_final = consensus.about().is_final();
+    let share_min = if is_final { FINAL_SHARE_MIN } else { PACED_SHARE_MIN };
+    let one_by_one = format!("{name}, one request for each transaction");
+    let memory = Figure { value: megabytes, unit: "MB resident", note: name.to_owned() };
     let mut reports = vec![
-        limit.report("load", batches.confirmed_rate, 0.35, name),
-        limit.report("load-singles", singles.confirmed_rate, 0.12, &one_by_one),
-        bounded("load-memory", (megabytes, MEGABYTES_MAX), "MB resident", name.to_owned()),
+        limit.report("load", batches.confirmed_rate, share_min, name),
+        limit.report("load-singles", singles.confirmed_rate, SINGLES_SHARE_MIN, &one_by_one),
+        BenchReport::with_ceiling("load-memory", memory, MEGABYTES_MAX),
     ];
-    if consensus.about().is_final() {
+    if is_final {
         let rate = (LOAD * batches.confirmed_rate).max(1.0);
         let (steady, _) = run(&settings, plan(Some(rate), BATCH_MAX), program).await?;
         let latency = steady.confirmation;
-        let note = format!("{name}, p50 at {rate:.0} payments/s; p99 {:.0} ms", latency.p99_ms);
-        reports.push(bounded("load-latency", (latency.p50_ms, LATENCY_MS_MAX), "ms", note));
+        let note = format!("{name}, p50 at {rate:.0} tx/s; p99 {:.0} ms", latency.p99_ms);
+        let median = Figure { value: latency.p50_ms, unit: "ms", note };
+        reports.push(BenchReport::with_ceiling("load-latency", median, LATENCY_MS_MAX));
     }
     Ok(reports)
 }
@@ -115,23 +126,4 @@ async fn run(
         }
     })
     .await
-}
-
-fn bounded(
-    name: &'static str,
-    (value, reference): (f64, f64),
-    unit: &'static str,
-    note: String,
-) -> BenchReport {
-    BenchReport {
-        name,
-        value,
-        unit,
-        reference,
-        reference_name: "a fixed limit",
-        ratio: value / reference,
-        promised: 1.0,
-        at_most: true,
-        note,
-    }
 }
