@@ -57,8 +57,8 @@ export class Network {
 
   /**
    * Starts a network. By default it has one node and the seed 1, and makes blocks on demand. The
-   * seed determines all keys, and so the ids of payments and blocks. Further options are those of
-   * `synod up`, such as `{ consensus: "pbft" }`. With `copyOf`, the folder of a network or a
+   * seed determines all keys, and so the ids of transactions and blocks. Further options are those
+   * of `synod up`, such as `{ consensus: "pbft" }`. With `copyOf`, the folder of a network or a
    * snapshot, the settings are those of the original.
    * @param {Options} [options]
    */

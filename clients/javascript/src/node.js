@@ -10,19 +10,19 @@ export { ApiError };
 /** @import { Coin, Payment, Wallet } from "./wallet.js" */
 /** @typedef {{ id: string, height: number }} Block A block that was made on demand. */
 
-/** The most coins that one answer lists. */
+/** The maximum number of UTXOs that one answer lists. */
 const PAGE = 10_000;
-/** How often `pay` chooses coins. Simultaneous payments choose the same, and only one gets them. */
+/** How often `pay` chooses UTXOs. Simultaneous calls choose the same, and only one gets them. */
 const ATTEMPTS = 100;
-/** The number of submitted payments that a `Node` remembers, to tell lost ones from late ones. */
+/** How many submitted transactions a `Node` remembers, to tell lost ones from late ones. */
 const ACKNOWLEDGED_MAX = 10_000;
 /** The time between two lookups of `wait`. */
 const POLL_INTERVAL_MS = 20;
 /** The time that a lookup of `wait` may take, however little is left. */
 const LOOKUP_MS_MIN = 1000;
-/** How long a payment must be gone until `wait` gives it up. */
+/** How long a transaction must be gone until `wait` gives it up. */
 const DROPPED_AFTER_MS = 2000;
-/** The time in which a restarted node gets the payments of others again. They offer every 15 s. */
+/** The time in which a restarted node gets transactions again. Peers offer them every 15 s. */
 const OFFERED_WITHIN_MS = 20_000;
 
 /** A node, at an address such as `127.0.0.1:8001`. */
@@ -76,12 +76,12 @@ export class Node {
   }
 
   /**
-   * The coins that can be spent now, with those of pending payments.
+   * The UTXOs that can be spent now, with those of pending transactions.
    * @param {string} address
    * @returns {Promise<Coin[]>}
    */
   async coins(address) {
-    // A payment between two pages can move a coin from one to the next.
+    // A transaction between two pages can move a UTXO from one to the next.
     const usable = new Map();
     for (let skip = 0; ; skip += PAGE) {
       const { coins } = await this.#address(address, `coins=${PAGE}${skip ? `&skip=${skip}` : ""}`);
@@ -104,9 +104,9 @@ export class Node {
   }
 
   /**
-   * Pays `amount` base units, and returns the payment's id. The payment then waits for a block.
+   * Pays `amount` base units, and returns the transaction's id. It then waits for a block.
    *
-   * If an error has the property `payment`, the node may have that payment: `submit` it again,
+   * If an error has the property `payment`, the node may have that transaction: `submit` it again,
    * because another `pay` could pay twice.
    * @param {Wallet} wallet
    * @param {string} to
@@ -121,7 +121,7 @@ export class Node {
       const payment = wallet.pay(chain.id, coins, to, amount, fee);
       const request = paymentRequest("/v1/transactions", payment);
       try {
-        // A known payment is somebody else's equal one, unless an earlier attempt arrived.
+        // A known transaction is somebody else's, unless an earlier attempt arrived.
         if (!(await this.#submit(request)).known || request.isInDoubt) return payment.id;
       } catch (error) {
         if (request.isInDoubt) throw Object.assign(/** @type {Error} */ (error), { payment });
@@ -131,12 +131,12 @@ export class Node {
     }
     throw new ApiError(409, {
       code: "tx_conflict",
-      message: `other payments took the chosen coins ${ATTEMPTS} times`,
+      message: `other transactions spent the chosen UTXOs ${ATTEMPTS} times`,
     });
   }
 
   /**
-   * Submits a payment and returns its id. The node has it on its disk then.
+   * Submits a transaction and returns its id. The node has it on its disk then.
    * @param {Payment} payment
    * @returns {Promise<string>}
    */
@@ -151,7 +151,7 @@ export class Node {
   }
 
   /**
-   * Whether the node would accept a payment (`accepted`), and why not (`reason`).
+   * Whether the node would accept a transaction (`accepted`), and why not (`reason`).
    * @param {Payment} payment
    */
   check(payment) {
@@ -184,17 +184,17 @@ export class Node {
     } while (page.next);
     if ("pruned_up_to" in page && !partial) {
       const message = `the list lacks the blocks up to ${page.pruned_up_to}, which are pruned`;
-      const hint = "ask a peer that runs without `prune`, or pass { partial: true }";
+      const hint = "ask a node that runs without `prune`, or pass { partial: true }";
       throw new ApiError(410, { code: "pruned", message, hint });
     }
   }
 
   /**
-   * Waits for the confirmations of a payment, and returns the transaction.
+   * Waits for the confirmations of a transaction, and returns it.
    *
-   * The payment may still be on its way, and the node may restart. Throws an `ApiError` if the
-   * payment is lost: `tx_conflict` if another one spends its coins, and `unknown_transaction` if
-   * the node has dropped it. Throws an error with the name `TimeoutError` after `timeoutMs`.
+   * The transaction may still be on its way, and the node may restart. Throws an `ApiError` if the
+   * transaction is lost: `tx_conflict` if another one spends its UTXOs, and `unknown_transaction`
+   * if the node has dropped it. Throws an error with the name `TimeoutError` after `timeoutMs`.
    * @param {string} id
    * @returns {Promise<any>}
    */
@@ -209,7 +209,7 @@ export class Node {
         const leftMs = Math.max(deadline - performance.now(), LOOKUP_MS_MIN);
         const info = await this.#transport.call(request, { timeoutMs: leftMs });
         if (info.status === "conflicted") {
-          const message = `another payment spends a coin of ${id}`;
+          const message = `another transaction spends an input of ${id}`;
           throw new ApiError(409, { code: "tx_conflict", message });
         }
         if (info.confirmations >= confirmations) return info;
@@ -220,8 +220,8 @@ export class Node {
         if (!(error instanceof ApiError)) {
           if (!isConnectionError(error)) throw error;
         } else if (error.code === "unknown_transaction" && seenAt !== undefined) {
-          const message = `the node had the payment ${id}, but has dropped it`;
-          const hint = "another payment may have replaced it, or a snapshot was restored";
+          const message = `the node had the transaction ${id}, but has dropped it`;
+          const hint = "another transaction may have replaced it, or a snapshot was restored";
           failure = new ApiError(error.status, { code: error.code, message, hint });
           if (await this.#staysDropped(performance.now() - seenAt, isAcknowledged)) throw failure;
         } else if (["unknown_transaction", "unread"].includes(error.code)) {
@@ -237,13 +237,13 @@ export class Node {
   }
 
   /**
-   * Whether a payment that the node had `goneMs` ago will not come back.
+   * Whether a transaction that the node had `goneMs` ago will not come back.
    * @type {(goneMs: number, isAcknowledged: boolean) => Promise<boolean>}
    */
   async #staysDropped(goneMs, isAcknowledged) {
     if (goneMs < DROPPED_AFTER_MS) return false;
     if (isAcknowledged) return true;
-    // A restart loses the payments of other peers, until these offer them again.
+    // A restart loses the transactions of other nodes, until these offer them again.
     return this.#transport.call(getRequest("/v1/status"), { timeoutMs: LOOKUP_MS_MIN }).then(
       (status) => status.uptime_ms > Math.min(goneMs, OFFERED_WITHIN_MS),
       () => false,
@@ -270,8 +270,8 @@ export class Node {
   }
 
   /**
-   * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again,
-   * unless `payment` spends the same coins. With proof of stake, call a node that has made none of
+   * Replaces the last `depth` blocks by a longer branch. Their transactions wait for a block again,
+   * unless `payment` spends the same UTXOs. With proof of stake, call a node that has made none of
    * these blocks.
    * @param {number} depth
    * @param {Payment} [payment]

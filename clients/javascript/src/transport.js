@@ -82,7 +82,7 @@ export class Transport {
           const wasSent = /** @type {any} */ (error).cause?.code !== "ECONNREFUSED";
           request.isInDoubt ||= wasSent;
           if (wasSent && !request.isIdempotent) throw error;
-          // A node that has asked for patience, or may have a payment, is given the time to
+          // A node that has asked for patience, or may have a transaction, is given the time to
           // restart. Otherwise, a node that is not there is reported at once.
           breaks += 1;
           const isAwaited = refusal || (request.isInDoubt && request.method !== "GET");

@@ -1,11 +1,11 @@
-/** Keys, addresses and signed payments. Amounts are BigInts, because some have more digits than a number can hold. */
+/** Keys, addresses and signed transactions. Amounts are BigInts, because some have more digits than a number can hold. */
 import { createHash, createPrivateKey, createPublicKey, randomBytes, sign } from "node:crypto";
 
 /** The base units of one coin. */
 export const COIN = 100_000_000n;
 
-/** @typedef {{ tx: string, index: number, amount: bigint }} Coin An unspent output. */
-/** @typedef {{ id: string, transaction: string }} Payment A signed payment: its id, and its encoding in hexadecimal. */
+/** @typedef {{ tx: string, index: number, amount: bigint }} Coin An unspent output (UTXO). */
+/** @typedef {{ id: string, transaction: string }} Payment A signed transaction: its id, and its encoding in hexadecimal. */
 
 /**
  * Converts coins, such as "12.5", to base units.
@@ -41,7 +41,7 @@ export class Wallet {
   }
 
   /**
-   * Signs a payment of `spent` coins. What is left returns to this wallet.
+   * Signs a transaction that spends `spent`. What is left returns to this wallet.
    * @param {string} chain
    * @param {Coin[]} spent
    * @param {string} to
@@ -52,7 +52,7 @@ export class Wallet {
   pay(chain, spent, to, amount, fee) {
     const change = sum(spent) - amount - fee;
     if (amount <= 0n || change < 0n) {
-      throw new RangeError(`${amount} and the fee of ${fee} cannot be paid with these coins`);
+      throw new RangeError(`${amount} and the fee of ${fee} cannot be paid with these UTXOs`);
     }
     /** @type {[bigint, string][]} */
     const outputs = [[amount, to], ...(change ? [/** @type {[bigint, string]} */ ([change, this.address])] : [])];
@@ -60,7 +60,7 @@ export class Wallet {
     const points = spent.map((coin) =>
       Buffer.concat([bytes(Buffer.from(coin.tx, "hex")), number(BigInt(coin.index)), bytes(this.public)]),
     );
-    // The last number is the kind of the output: 0 is an ordinary coin.
+    // The last number is the kind of the output: 0 is an ordinary output.
     const tail = list(outputs.map(([value, owner]) => [number(value), bytes(decodeAddress(owner)), number(0n)]));
     const id = digest("payment", Buffer.concat([head, list(points.map((point) => [point])), tail]));
     const signature = bytes(sign(null, id, this.#key));
@@ -70,7 +70,7 @@ export class Wallet {
 }
 
 /**
- * Chooses the fewest coins that suffice, the largest first.
+ * Chooses the fewest UTXOs that suffice, the largest first.
  * @param {Coin[]} available
  * @param {bigint} needed
  */
@@ -78,11 +78,11 @@ export function choose(available, needed) {
   const largest = available.toSorted((left, right) => Number(right.amount - left.amount) || (left.tx < right.tx ? -1 : 1));
   const enough = largest.findIndex((_, last) => sum(largest.slice(0, last + 1)) >= needed);
   if (enough < 0) throw new RangeError(`the wallet can spend ${sum(available)}, but ${needed} are needed`);
-  if (enough >= INPUTS_MAX) throw new RangeError(`more than ${INPUTS_MAX} coins would be needed; combine them first`);
+  if (enough >= INPUTS_MAX) throw new RangeError(`more than ${INPUTS_MAX} UTXOs would be needed; combine them first`);
   return largest.slice(0, enough + 1);
 }
 
-/** The most coins that one payment can spend. */
+/** The maximum number of UTXOs that one transaction can spend. */
 const INPUTS_MAX = 512;
 
 const sum = (/** @type {Coin[]} */ list) => list.reduce((total, coin) => total + coin.amount, 0n);

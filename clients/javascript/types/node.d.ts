@@ -30,15 +30,15 @@ export class Node {
      */
     balance(address: string): Promise<bigint>;
     /**
-     * The coins that can be spent now, with those of pending payments.
+     * The UTXOs that can be spent now, with those of pending transactions.
      * @param {string} address
      * @returns {Promise<Coin[]>}
      */
     coins(address: string): Promise<Coin[]>;
     /**
-     * Pays `amount` base units, and returns the payment's id. The payment then waits for a block.
+     * Pays `amount` base units, and returns the transaction's id. It then waits for a block.
      *
-     * If an error has the property `payment`, the node may have that payment: `submit` it again,
+     * If an error has the property `payment`, the node may have that transaction: `submit` it again,
      * because another `pay` could pay twice.
      * @param {Wallet} wallet
      * @param {string} to
@@ -47,13 +47,13 @@ export class Node {
      */
     pay(wallet: Wallet, to: string, amount: bigint, fee?: bigint): Promise<string>;
     /**
-     * Submits a payment and returns its id. The node has it on its disk then.
+     * Submits a transaction and returns its id. The node has it on its disk then.
      * @param {Payment} payment
      * @returns {Promise<string>}
      */
     submit(payment: Payment): Promise<string>;
     /**
-     * Whether the node would accept a payment (`accepted`), and why not (`reason`).
+     * Whether the node would accept a transaction (`accepted`), and why not (`reason`).
      * @param {Payment} payment
      */
     check(payment: Payment): Promise<any>;
@@ -74,11 +74,11 @@ export class Node {
         partial?: boolean;
     }): AsyncGenerator<any, void, any>;
     /**
-     * Waits for the confirmations of a payment, and returns the transaction.
+     * Waits for the confirmations of a transaction, and returns it.
      *
-     * The payment may still be on its way, and the node may restart. Throws an `ApiError` if the
-     * payment is lost: `tx_conflict` if another one spends its coins, and `unknown_transaction` if
-     * the node has dropped it. Throws an error with the name `TimeoutError` after `timeoutMs`.
+     * The transaction may still be on its way, and the node may restart. Throws an `ApiError` if the
+     * transaction is lost: `tx_conflict` if another one spends its UTXOs, and `unknown_transaction`
+     * if the node has dropped it. Throws an error with the name `TimeoutError` after `timeoutMs`.
      * @param {string} id
      * @returns {Promise<any>}
      */
@@ -101,8 +101,8 @@ export class Node {
      */
     mine(blocks?: number, to?: string): Promise<Block[]>;
     /**
-     * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again,
-     * unless `payment` spends the same coins. With proof of stake, call a node that has made none of
+     * Replaces the last `depth` blocks by a longer branch. Their transactions wait for a block again,
+     * unless `payment` spends the same UTXOs. With proof of stake, call a node that has made none of
      * these blocks.
      * @param {number} depth
      * @param {Payment} [payment]

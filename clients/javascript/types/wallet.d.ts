@@ -1,12 +1,12 @@
-/** @typedef {{ tx: string, index: number, amount: bigint }} Coin An unspent output. */
-/** @typedef {{ id: string, transaction: string }} Payment A signed payment: its id, and its encoding in hexadecimal. */
+/** @typedef {{ tx: string, index: number, amount: bigint }} Coin An unspent output (UTXO). */
+/** @typedef {{ id: string, transaction: string }} Payment A signed transaction: its id, and its encoding in hexadecimal. */
 /**
  * Converts coins, such as "12.5", to base units.
  * @param {string | number} amount
  */
 export function coins(amount: string | number): bigint;
 /**
- * Chooses the fewest coins that suffice, the largest first.
+ * Chooses the fewest UTXOs that suffice, the largest first.
  * @param {Coin[]} available
  * @param {bigint} needed
  */
@@ -37,7 +37,7 @@ export class Wallet {
     public: Buffer<ArrayBufferLike>;
     address: string;
     /**
-     * Signs a payment of `spent` coins. What is left returns to this wallet.
+     * Signs a transaction that spends `spent`. What is left returns to this wallet.
      * @param {string} chain
      * @param {Coin[]} spent
      * @param {string} to
@@ -49,7 +49,7 @@ export class Wallet {
     #private;
 }
 /**
- * An unspent output.
+ * An unspent output (UTXO).
  */
 export type Coin = {
     tx: string;
@@ -57,7 +57,7 @@ export type Coin = {
     amount: bigint;
 };
 /**
- * A signed payment: its id, and its encoding in hexadecimal.
+ * A signed transaction: its id, and its encoding in hexadecimal.
  */
 export type Payment = {
     id: string;

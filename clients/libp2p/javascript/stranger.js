@@ -1,5 +1,5 @@
 /**
- * Joins a synod network with js-libp2p, pays one coin, and prints blocks until one contains the payment.
+ * Joins a synod network with js-libp2p, pays one coin, and prints blocks until one contains the transaction.
  * The formats are those of docs/how-to/join-with-libp2p.md.
  *
  * Usage: WALLET_SECRET=HEX npm start -- API RECEIVER
@@ -152,7 +152,7 @@ for await (const [{ detail }] of grafts) if (waiting.delete(detail.topic) && wai
 const largestCoin = (await node.coins(wallet.address)).slice(0, 1);
 const payment = wallet.pay(chain.id, largestCoin, receiver, COIN, BigInt(chain.fee_min));
 const encoded = Buffer.from(payment.transaction, "hex");
-// With pBFT and Raft, nodes ignore gossiped payments.
+// With pBFT and Raft, nodes ignore gossiped transactions.
 await (["pbft", "raft"].includes(chain.engine) ? node.submit(payment) : pubsub.publish(txTopic, encoded));
 console.log(`payment ${payment.id}`);
 

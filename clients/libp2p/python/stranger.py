@@ -1,4 +1,4 @@
-"""Joins a synod network with py-libp2p, pays one coin, and prints blocks until one contains the payment.
+"""Joins a synod network with py-libp2p, pays one coin, and prints blocks until one contains the transaction.
 
 The formats are those of docs/how-to/join-with-libp2p.md. Usage: WALLET_SECRET=HEX python stranger.py API RECEIVER
 """
@@ -91,7 +91,7 @@ def read_header(reader: Reader) -> Header:
 
 
 def decode_block(data: bytes) -> tuple[Header, list[bytes]]:
-    """Returns the header and the encoded payments."""
+    """Returns the header and the encoded transactions."""
     reader = Reader(data)
 
     def inputs() -> object:
@@ -142,7 +142,7 @@ async def main(node: Node, wallet: Wallet, receiver: str) -> None:
         largest_coin = node.coins(wallet.address)[:1]
         payment = wallet.pay(chain["id"], largest_coin, receiver, COIN, chain["fee_min"])
         encoded = bytes.fromhex(payment.transaction)
-        if chain["engine"] in ("pbft", "raft"):  # With pBFT and Raft, nodes ignore gossiped payments.
+        if chain["engine"] in ("pbft", "raft"):  # With pBFT and Raft, nodes ignore gossiped transactions.
             node.submit(payment)
         else:
             await pubsub.publish(tx_topic, encoded)

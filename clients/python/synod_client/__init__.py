@@ -1,4 +1,4 @@
-"""Wallets, payments and test networks for synod, on the HTTP API of a node.
+"""Wallets, transactions and devnets for synod, on the HTTP API of a node.
 
 The formats are those of docs/how-to/write-a-wallet.md.
 """

@@ -25,9 +25,9 @@ class Network:
     """A network in a temporary folder. It ends with the `with` block, or if this process is killed.
 
     By default it has one node and the seed 1, and makes blocks on demand. The seed determines all
-    keys, and so the ids of payments and blocks. Further arguments are options of `synod up`, such
-    as `consensus="pbft"`. With `copy_of`, the folder of a network or a snapshot, the settings are
-    those of the original. The program is `synod` in `PATH`, or `SYNOD` in the environment.
+    keys, and so the ids of transactions and blocks. Further arguments are options of `synod up`,
+    such as `consensus="pbft"`. With `copy_of`, the folder of a network or a snapshot, the settings
+    are those of the original. The program is `synod` in `PATH`, or `SYNOD` in the environment.
     """
 
     def __init__(

@@ -16,23 +16,23 @@ from .transport import ApiError as ApiError
 from .wallet import Address, Coin, Payment, Wallet, choose
 
 PAGE = 10_000
-"""The most coins that one answer lists."""
+"""The maximum number of UTXOs that one answer lists."""
 ATTEMPTS = 100
-"""How often `pay` chooses coins. Simultaneous payments choose the same, and only one gets them."""
+"""How often `pay` chooses UTXOs. Simultaneous calls choose the same, and only one gets them."""
 ACKNOWLEDGED_MAX = 10_000
-"""The number of submitted payments that a `Node` remembers, to tell lost ones from late ones."""
+"""How many submitted transactions a `Node` remembers, to tell lost ones from late ones."""
 POLL_INTERVAL = 0.02
 """The seconds between two lookups of `wait`."""
 LOOKUP_TIME_MIN = 1.0
 """The seconds that a lookup of `wait` may take, however little time is left."""
 DROPPED_AFTER = 2.0
-"""The seconds for which a payment must be gone until `wait` gives it up."""
+"""The seconds for which a transaction must be gone until `wait` gives it up."""
 OFFERED_WITHIN = 20.0
-"""The seconds in which a restarted node gets the payments of others again. They offer every 15."""
+"""The seconds in which a restarted node gets transactions again. Peers offer them every 15 s."""
 
 
 class NotArrivedError(ApiError, TimeoutError):
-    """The time of `wait` is over, and the node has never had the payment."""
+    """The time of `wait` is over, and the node has never had the transaction."""
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ class Node:
         return int(self.get(f"/v1/addresses/{_segment(address)}", coins=0)["balance"])
 
     def coins(self, address: Address) -> list[Coin]:
-        """The coins that can be spent now, with those of pending payments."""
+        """The UTXOs that can be spent now, with those of pending transactions."""
         path = f"/v1/addresses/{_segment(address)}"
         page = self.get(path, coins=PAGE)["coins"]
         listed = list(page)
@@ -88,14 +88,14 @@ class Node:
             page = self.get(path, coins=PAGE, skip=len(listed))["coins"]
             listed += page
         usable = [coin for coin in listed if coin["mature"] and not coin["spent_by_pending"]]
-        # A payment between two pages can move a coin from one to the next.
+        # A transaction between two pages can move a UTXO from one to the next.
         return list(dict.fromkeys(Coin(one["tx"], one["index"], one["amount"]) for one in usable))
 
     def pay(self, wallet: Wallet, to: Address, amount: int, fee: int | None = None) -> str:
-        """Pays `amount` base units, and returns the payment's id. It then waits for a block.
+        """Pays `amount` base units, and returns the transaction's id. It then waits for a block.
 
-        If an error has the attribute `payment`, the node may have that payment: `submit` it again,
-        because another `pay` could pay twice.
+        If an error has the attribute `payment`, the node may have that transaction: `submit` it
+        again, because another `pay` could pay twice.
         """
         chain = self.status()["chain"]
         fee = chain["fee_min"] if fee is None else fee
@@ -104,7 +104,7 @@ class Node:
             payment = wallet.pay(chain["id"], spent, to, amount, fee)
             request = _payment_request("/v1/transactions", payment)
             try:
-                # A known payment is somebody else's equal one, unless an earlier attempt arrived.
+                # A known transaction is somebody else's, unless an earlier attempt arrived.
                 if not self._submit(request)["known"] or request.is_in_doubt:
                     return payment.id
             except Exception as error:
@@ -114,10 +114,12 @@ class Node:
                 code = error.code if isinstance(error, ApiError) else None
                 if code not in ("tx_conflict", "tx_missing_coin"):
                     raise
-        raise ApiError(409, "tx_conflict", f"other payments took the chosen coins {ATTEMPTS} times")
+        raise ApiError(
+            409, "tx_conflict", f"other transactions spent the chosen UTXOs {ATTEMPTS} times"
+        )
 
     def submit(self, payment: Payment) -> str:
-        """Submits a payment and returns its id. The node has it on its disk then."""
+        """Submits a transaction and returns its id. The node has it on its disk then."""
         return str(self._submit(_payment_request("/v1/transactions", payment))["id"])
 
     def _submit(self, request: Request) -> Any:
@@ -126,7 +128,7 @@ class Node:
         return answer
 
     def check(self, payment: Payment) -> dict[str, Any]:
-        """Whether the node would accept a payment (`accepted`), and why not (`reason`)."""
+        """Whether the node would accept a transaction (`accepted`), and why not (`reason`)."""
         request = _payment_request("/v1/transactions/check", payment)
         answer: dict[str, Any] = self._transport.call(request)
         return answer
@@ -151,15 +153,16 @@ class Node:
                 break
         if "pruned_up_to" in page and not partial:
             message = f"the list lacks the blocks up to {page['pruned_up_to']}, which are pruned"
-            hint = "ask a peer that runs without `prune`, or pass partial=True"
+            hint = "ask a node that runs without `prune`, or pass partial=True"
             raise ApiError(410, "pruned", message, hint)
 
     def wait(self, id: str, confirmations: int = 1, timeout: float = 60) -> dict[str, Any]:
-        """Waits for the confirmations of a payment, and returns the transaction.
+        """Waits for the confirmations of a transaction, and returns it.
 
-        The payment may still be on its way, and the node may restart. Raises `ApiError` if the
-        payment is lost: `tx_conflict` if another one spends its coins, and `unknown_transaction`
-        if the node has dropped it. Raises `TimeoutError` after `timeout` seconds.
+        The transaction may still be on its way, and the node may restart. Raises `ApiError` if the
+        transaction is lost: `tx_conflict` if another one spends its UTXOs, and
+        `unknown_transaction` if the node has dropped it. Raises `TimeoutError` after `timeout`
+        seconds.
         """
         request = Request("GET", f"/v1/transactions/{_segment(id)}", is_idempotent=True)
         is_acknowledged = id in self._acknowledged
@@ -173,8 +176,8 @@ class Node:
             except ApiError as error:
                 failure = error
                 if error.code == "unknown_transaction" and seen_at is not None:
-                    message = f"the node had the payment {id}, but has dropped it"
-                    hint = "another payment may have replaced it, or a snapshot was restored"
+                    message = f"the node had the transaction {id}, but has dropped it"
+                    hint = "another transaction may have replaced it, or a snapshot was restored"
                     failure = ApiError(error.status, error.code, message, hint)
                     if self._stays_dropped(time.monotonic() - seen_at, is_acknowledged):
                         raise failure from None
@@ -187,7 +190,9 @@ class Node:
                 failure = error
             else:
                 if info.get("status") == "conflicted":
-                    raise ApiError(409, "tx_conflict", f"another payment spends a coin of {id}")
+                    raise ApiError(
+                        409, "tx_conflict", f"another transaction spends an input of {id}"
+                    )
                 if info["confirmations"] >= confirmations:
                     return info
                 seen_at = time.monotonic()
@@ -198,12 +203,12 @@ class Node:
             time.sleep(POLL_INTERVAL)
 
     def _stays_dropped(self, gone_for: float, is_acknowledged: bool) -> bool:
-        """Whether a payment that the node had `gone_for` seconds ago will not come back."""
+        """Whether a transaction that the node had `gone_for` seconds ago will not come back."""
         if gone_for < DROPPED_AFTER:
             return False
         if is_acknowledged:
             return True
-        # A restart loses the payments of other peers, until these offer them again.
+        # A restart loses the transactions of other nodes, until these offer them again.
         try:
             request = Request("GET", "/v1/status", is_idempotent=True)
             uptime: float = self._transport.call(request, LOOKUP_TIME_MIN)["uptime_ms"] / 1000
@@ -225,8 +230,8 @@ class Node:
         return _blocks(self.send("POST", "/v1/mine", request))
 
     def reorganise(self, depth: int, payment: Payment | None = None) -> list[Block]:
-        """Replaces the last `depth` blocks by a longer branch. Their payments wait for a block
-        again, unless `payment` spends the same coins. With proof of stake, call a node that has
+        """Replaces the last `depth` blocks by a longer branch. Their transactions wait for a block
+        again, unless `payment` spends the same UTXOs. With proof of stake, call a node that has
         made none of these blocks."""
         parent = self.get(f"/v1/blocks/{self.height() - depth}")["id"]
         payments = [payment.transaction] if payment else []

@@ -90,8 +90,8 @@ class Transport:
                     if refusal:
                         raise refusal from error
                     raise
-                # A node that has asked for patience, or may have a payment, is given the time to
-                # restart. Otherwise, a node that is not there is reported at once.
+                # A node that has asked for patience, or may have a transaction, is given the time
+                # to restart. Otherwise, a node that is not there is reported at once.
                 breaks += 1
                 is_awaited = refusal or (request.is_in_doubt and request.method != "GET")
                 if not is_awaited and (not was_sent or breaks >= BREAKS_MAX):

@@ -1,4 +1,4 @@
-"""Keys, addresses and signed payments."""
+"""Keys, addresses and signed transactions."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ COIN = 100_000_000
 """The base units of one coin. All amounts are whole numbers of base units."""
 
 INPUTS_MAX = 512
-"""The most coins that one payment can spend."""
+"""The maximum number of UTXOs that one transaction can spend."""
 
 Address = str
 """An address as text, such as `syn1…`."""
@@ -31,7 +31,7 @@ def coins(amount: str | int | Decimal) -> int:
 
 @dataclass(frozen=True)
 class Coin:
-    """An unspent output."""
+    """An unspent output (UTXO)."""
 
     tx: str
     index: int
@@ -40,7 +40,7 @@ class Coin:
 
 @dataclass(frozen=True)
 class Payment:
-    """A signed payment: its id and its encoding in hexadecimal."""
+    """A signed transaction: its id and its encoding in hexadecimal."""
 
     id: str
     transaction: str
@@ -67,17 +67,17 @@ class Wallet:
         return cls(_digest("play key", _number(seed) + _bytes(text)))
 
     def pay(self, chain: str, spent: Sequence[Coin], to: Address, amount: int, fee: int) -> Payment:
-        """Signs a payment of `spent` coins; what is left returns to this wallet."""
+        """Signs a transaction that spends `spent`; what is left returns to this wallet."""
         change = sum(coin.amount for coin in spent) - amount - fee
         if amount <= 0 or change < 0:
-            raise ValueError(f"{amount} and the fee of {fee} cannot be paid with these coins")
+            raise ValueError(f"{amount} and the fee of {fee} cannot be paid with these UTXOs")
         outputs = [(amount, to)] + ([(change, self.address)] if change else [])
         head = _bytes(bytes.fromhex(chain))
         points = [
             _bytes(bytes.fromhex(coin.tx)) + _number(coin.index) + _bytes(self.public)
             for coin in spent
         ]
-        # The last number is the kind of the output: 0 is an ordinary coin.
+        # The last number is the kind of the output: 0 is an ordinary output.
         tail = _list(
             _number(value) + _bytes(decode_address(owner)) + _number(0) for value, owner in outputs
         )
@@ -89,7 +89,7 @@ class Wallet:
 
 
 def choose(available: Iterable[Coin], needed: int) -> list[Coin]:
-    """Chooses the fewest coins that suffice, the largest first."""
+    """Chooses the fewest UTXOs that suffice, the largest first."""
     chosen: list[Coin] = []
     for coin in sorted(available, key=lambda coin: (-coin.amount, coin.tx, coin.index))[
         :INPUTS_MAX

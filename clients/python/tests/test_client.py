@@ -1,4 +1,4 @@
-"""Tests of the client against real nodes, and of its formats against docs/how-to/write-a-wallet.md."""
+"""Tests of the client against real nodes, and of the formats in docs/how-to/write-a-wallet.md."""
 
 import json
 import os
