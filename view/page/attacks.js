@@ -173,7 +173,7 @@ export function attacks(page) {
     const [paid, taken] = [last.payment, last.rival].map((id) => moment.confirmations(id, moment.tips[last.merchant]));
     const sees =
       taken > 0
-        ? "its payment is gone: the coin went to the attacker"
+        ? "its payment is gone: the coins went to the attacker"
         : `its payment with ${count(paid, "confirmation")}; it delivers at ${last.confirmations}`;
     const power = `${percent(last.share)} of the ${model.header.engine === "pos" ? "stake" : "hash rate"}`;
     const means = hasValidators

@@ -42,7 +42,7 @@ function factsOf({ model, moment }, block) {
   return [
     [
       `Block ${number(block.height)}`,
-      `${short(block.id)}${by}, seen at ${stopwatch(block.time_ms)}; ${count(block.payments.length, "payment")}, ${count(block.bytes, "byte")}`,
+      `${short(block.id)}${by}, seen at ${stopwatch(block.time_ms)}; ${count(block.payments.length, "transaction")}, ${count(block.bytes, "byte")}`,
     ],
     [
       "Work",
@@ -63,10 +63,14 @@ function factsOf({ model, moment }, block) {
     ],
     [
       "Not in the main chain",
-      lost.length > 0 && `${count(lost.length, "payment")}: ${lost.slice(0, 6).map(short).join(", ")}`,
+      lost.length > 0 && `${count(lost.length, "transaction")}: ${lost.slice(0, 6).map(short).join(", ")}`,
     ],
     ["Attack", block.payments.includes(step?.payment ?? "") && "it holds the payment to the merchant"],
-    ["Attack", block.payments.includes(step?.rival ?? "") && "it holds the same coin, paid back to the attacker"],
+    [
+      "Attack",
+      block.payments.includes(step?.rival ?? "") &&
+        "it holds the double spend, which pays the same UTXO back to the attacker",
+    ],
   ];
 }
 

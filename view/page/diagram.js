@@ -104,7 +104,7 @@ export function diagram(page) {
       const opacity = marked.length > 0 ? 0.25 : messages.length > 150 ? 0.55 : 0.9;
       const names = nodes.flatMap((node) => [
         label(LEFT - 8, y(node) + 4, model.name(node), "end"),
-        model.isTraitor(node) && label(LEFT - 8, y(node) + 16, "traitor", "end", CLASSES["view change"]),
+        model.isTraitor(node) && label(LEFT - 8, y(node) + 16, model.traitorLabel, "end", CLASSES["view change"]),
       ]);
       const about = count(messages.length, "message");
       return [

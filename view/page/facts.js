@@ -31,10 +31,10 @@ export function facts(page) {
       ],
       [
         "Throughput",
-        `${number(rate)} payments/s`,
-        `Payments in the main chain's blocks of the last ${duration(span)}.`,
+        `${number(rate)} tx/s`,
+        `Transactions per second in the main chain's blocks of the last ${duration(span)}.`,
       ],
-      ["Latency", latency === null ? "none of late" : duration(latency), "The median from submission to a block."],
+      ["Latency", latency === null ? "no recent data" : duration(latency), "The median from submission to a block."],
       ["Other branches", `${stale} of ${count(recent.length, "block")}`, "Recent blocks outside the main chain."],
       ["Reach", trouble.join("; ") || "all connected", "Nodes that the largest part of the network cannot reach."],
     ];

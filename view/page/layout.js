@@ -8,7 +8,7 @@ const CIRCLE_MAX = 30;
 
 /** The layouts, each with its label, the role in nodes' tables that it needs, and what it shows. */
 export const LAYOUTS = new Map([
-  ["gossip", ["Connections", "", "Lines are connections; blocks and payments spread along them."]],
+  ["gossip", ["Connections", "", "Lines are connections; blocks and transactions spread along them."]],
   ["chord", ["Chord", "successor", "A ring in the order of ids; fingers cross it. Choose a node to see only its own."]],
   ["kademlia", ["Kademlia", "bucket", "The tree of the ids' prefixes. Choose a node to see its contacts."]],
   ["zones", ["Zones", "zones", "Each node stands in its zone. Each bit of a key halves the square once more."]],

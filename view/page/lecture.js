@@ -26,7 +26,10 @@ function opening(model, time) {
       view && model.graph.vertices.times.length === 0
         ? ` ${model.name(view.primary)} leads ${model.round} ${view.view}.`
         : "";
-    const lies = traitors.length > 0 ? ` ${model.names(traitors)} may lie, and the others do not know it.` : "";
+    const lies =
+      traitors.length > 0
+        ? ` ${model.names(traitors)} may lie (a Byzantine fault), and the others do not know it.`
+        : "";
     return `${count(nodes.length, "node")} run ${what}.${leader}${lies}`;
   };
   return { time, nodes: [], text };

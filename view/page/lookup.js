@@ -1,4 +1,4 @@
-// The picture of a table: its nodes with their ids or zones, and a lookup's key and numbered hops.
+// The picture of a DHT: its nodes with their ids or zones, and a lookup's key and numbered hops.
 
 import { svg, text } from "./dom.js";
 import { layOut } from "./layout.js";

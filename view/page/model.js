@@ -197,6 +197,11 @@ export class Model {
     return this.header.nodes[node]?.role === "traitor";
   }
 
+  /** The label of a Byzantine node. Among the generals, who have a commander, it is their paper's word. */
+  get traitorLabel() {
+    return this.header.nodes.some((node) => node.name === "commander") ? "traitor" : "Byzantine";
+  }
+
   get validators() {
     return this.header.nodes.filter((node) => node.role === "validator").length || 1;
   }

@@ -109,7 +109,7 @@ export class Moment {
     return [
       this.states[node] !== "running" && this.states[node],
       this.attackers.has(node) && model.header.nodes[node].role !== "attacker" && "attacker",
-      model.isTraitor(node) && "traitor",
+      model.isTraitor(node) && model.traitorLabel,
       this.attack?.merchant === node && "merchant",
       this.topology.isCutOff[node] && (this.attackers.has(node) ? "in secret" : "cut off"),
       behaviour !== "honest" && behaviour,
@@ -119,7 +119,7 @@ export class Moment {
     ].filter((badge) => typeof badge === "string");
   }
 
-  /** The number of blocks from the one with a payment to a tip; 0 if the tip's chain lacks it. @param {string} id @param {Block | undefined} tip */
+  /** The number of blocks from the one with a transaction to a tip; 0 if the tip's chain lacks it. @param {string} id @param {Block | undefined} tip */
   confirmations(id, tip) {
     for (const block of this.model.payments.get(id)?.blocks ?? []) {
       const branch = this.model.branch(tip, block.height - 1);

@@ -182,7 +182,7 @@ export function network(page) {
     const { hops } = routeOf(model, search);
     const way =
       hops.length > 0 ? hops.map(({ from, to }) => ends(from, to)) : search.path.map(([from, to]) => ends(from, to));
-    stroke(way, CLASSES.payment, 0.9, way.length > 60 ? 1 : 2.5);
+    stroke(way, CLASSES.transaction, 0.9, way.length > 60 ? 1 : 2.5);
     for (const [index, line] of way.slice(0, hops.length).entries()) {
       if (line) write(links, String(index + 1), [(line[0][0] + line[1][0]) / 2, (line[0][1] + line[1][1]) / 2]);
     }
@@ -253,7 +253,7 @@ export function network(page) {
     else drawNodes(nodes, search);
     const hint =
       isLarge && group < 0 ? `Each circle is ${GROUP} nodes. Choose one to see them.` : LAYOUTS.get(name)?.[2];
-    say("network-hint", search ? `Green lines are the way of the search by ${search.mode}.` : (hint ?? ""));
+    say("network-hint", search ? `Green lines are the path of the search by ${search.mode}.` : (hint ?? ""));
   };
 
   let flown = "";

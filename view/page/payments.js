@@ -1,4 +1,4 @@
-// Makes payments, follows them, and plots throughput and latency.
+// Sends transactions, follows them, and plots throughput and latency.
 
 import { field, fill, html, onSubmit, options, part } from "./dom.js";
 import { CLASSES, count, duration, number, short, stopwatch } from "./words.js";
@@ -6,8 +6,7 @@ import { CLASSES, count, duration, number, short, stopwatch } from "./words.js";
 const ROWS_MAX = 6;
 const POINTS = 40;
 
-/**
- * Payments a second, and the median time from submission to a block, in the main chain's last blocks before a time.
+/** The throughput in tx/s, and the median time from submission to a block, in the main chain's last blocks before a time.
  * @param {Page} page @param {number} time
  */
 export function paymentFigures({ model, moment }, time) {
@@ -40,7 +39,7 @@ function plot(id, label) {
       { ...axis, size: 26, space: 70, values: (_plot, times) => times.map(stopwatch) },
       { ...axis, size: 44 },
     ],
-    series: [{}, { label, stroke: CLASSES.payment, width: 2, points: { show: false } }],
+    series: [{}, { label, stroke: CLASSES.transaction, width: 2, points: { show: false } }],
   };
   return new uPlot(settings, [[], []], part(id));
 }
@@ -59,7 +58,7 @@ function progress({ moment }, { id, accepted, blocks, submitted }) {
 /** @param {Page} page */
 export function payments(page) {
   const { model } = page;
-  /** The payments that were made on this page. @type {string[]} */
+  /** The transactions that were sent on this page. @type {string[]} */
   const own = [];
   const { wallets } = model.header;
   options(
@@ -73,7 +72,7 @@ export function payments(page) {
     const answer = await page.command?.({ do: "pay", node, from, to, amount });
     if (answer?.payment) own.unshift(answer.payment);
   });
-  const plots = [plot("throughput", "payments a second"), plot("latency", "seconds")];
+  const plots = [plot("throughput", "tx/s"), plot("latency", "seconds")];
   let plotted = "";
   return () => {
     const { time } = page.moment;

@@ -13,7 +13,7 @@ const SIZE = [1260, 510];
 /** @param {Page["model"]} model @param {string} mode */
 const isTable = (model, mode) => ["chord", "kademlia", "zones"].includes(layoutFor(model, mode));
 
-/** Whether a run has tables, and no blocks besides its genesis. @param {Page["model"]} model */
+/** Whether a run has DHTs, and no blocks besides its genesis. @param {Page["model"]} model */
 export const isOverlayOnly = (model) =>
   model.blocks.times.length <= 1 && model.header.modes.length > 0 && isTable(model, model.header.modes[0]);
 
@@ -27,7 +27,7 @@ export function picture(page, scene, search) {
   if (search && isTable(model, search.mode))
     return frame(SIZE, "The hops of a lookup", lookup(page, scene, SIZE, search));
   if (isOverlayOnly(model) || (model.hasZones && !model.hasChain))
-    return frame(SIZE, "The nodes of the table", lookup(page, scene, SIZE));
+    return frame(SIZE, "The nodes of the DHT", lookup(page, scene, SIZE));
   const hasValidators = model.header.nodes.some((node) => node.role === "validator");
   if (!model.hasChain || (hasValidators && !moment.attack))
     return frame(SIZE, "The nodes and their votes", lanes(page, scene, SIZE));

@@ -1,4 +1,4 @@
-// The way of a lookup through a table: ids as small numbers, and the hops in their order.
+// The way of a lookup through a DHT: ids as small numbers, and the hops in their order.
 
 /** A search with more requests is a flood, whose messages have no order to speak of. */
 const HOPS_MAX = 24;

@@ -8,7 +8,7 @@ import { CLASSES, count, duration } from "./words.js";
 /** How each mode works. */
 const METHODS = new Map([
   ["chord", "Asks nodes ever closer to the word's key on the ring, then each node that has published the word."],
-  ["flood", "Each node passes the question to all its neighbours, also after a hit."],
+  ["flood", "Each node forwards the query to all its peers, even after a hit."],
   ["index", "Asks the one node that lists all files."],
   ["kademlia", "Asks up to three nodes at once, ever closer to the key. libp2p hides these messages."],
   [
@@ -85,7 +85,7 @@ function card(page, search, most) {
       "svg",
       { viewBox: "-40 -40 80 80", "aria-hidden": "true" },
       svg("circle", { r: 34, class: "edge" }),
-      svg("path", { d: lines, stroke: CLASSES.payment, "stroke-width": search.path.length > 60 ? 0.3 : 1.2 }),
+      svg("path", { d: lines, stroke: CLASSES.transaction, "stroke-width": search.path.length > 60 ? 0.3 : 1.2 }),
       dot(search.node, CLASSES.block),
       ...search.holders.map((node) => dot(node, CLASSES.prepare)),
     ),
@@ -122,7 +122,7 @@ export function search(page) {
     const [first] = searches;
     const asked =
       first &&
-      `${model.name(first.node)} searched for “${first.words}”; the cheapest way is first. Choose one to see it in the network.`;
+      `${model.name(first.node)} searched for “${first.words}”; the cheapest overlay is first. Choose one to see it in the network.`;
     say("search-hint", model.header.modes.length === 0 ? without : (asked ?? "Nobody has searched yet."));
     fill("searches", [searches.map((it) => [it.mode, it.time_ms]), page.choice.mode], () =>
       searches.map((it) => card(page, it, searches[searches.length - 1].messages)),

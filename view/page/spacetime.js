@@ -143,7 +143,7 @@ export function spaceTime(model, frame, messages, events, opacity) {
     return path(cross, CLASSES["view change"], { "stroke-width": 2 * scale });
   });
 
-  // Those that matter most choose their places first: lies, what stands out, and then the newest.
+  // Those that matter most choose their places first: Byzantine messages, what stands out, and then the newest.
   const write = writer(frame, model.hasChain);
   const rank = (/** @type {Message[]} */ group) =>
     Math.max(...group.map(opacity)) + Number(model.isTraitor(group[0].from));

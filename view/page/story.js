@@ -64,7 +64,7 @@ export class Story {
         return tell(`Pressed: ${record.text}.`);
       case "conflict": {
         const pair = [record.kept, record.seen].sort().map(short).join(" and ");
-        return this.join(record, pair, (who) => `${who} saw the payments ${pair} spend the same coin.`, {
+        return this.join(record, pair, (who) => `${who} saw the transactions ${pair} spend the same UTXO.`, {
           tone: "quiet",
         });
       }
@@ -81,7 +81,7 @@ export class Story {
         if (!record.submitted || model.validators === 1) return;
         // It comes before what the engine does about it at the same time.
         const before = { node: record.node, time_ms: time - 0.002 };
-        return this.join(before, "payment", (who) => `A client sent a payment to ${who}.`, { level: "detail" });
+        return this.join(before, "payment", (who) => `A client sent a transaction to ${who}.`, { level: "detail" });
       }
       case "search": {
         tellHops(this, record);
@@ -143,7 +143,7 @@ export class Story {
       const voters = block.seal.kind === "votes" ? block.seal.validators : [];
       const certified = voters.length > 1 ? `, has the votes of ${model.names(voters)}` : "";
       if (!sibling && block.payments.length > 0)
-        return `${made}, with ${count(block.payments.length, "payment")}${certified}.`;
+        return `${made}, with ${count(block.payments.length, "transaction")}${certified}.`;
       const parent = model.blockById.get(block.parent);
       const by = parent && model.maker(parent);
       const base =
@@ -180,7 +180,7 @@ export class Story {
     const { model } = this;
     const message = model.messages.all.at(time);
     if (!message || isMinor(message)) return;
-    const sender = model.name(from) + (model.isTraitor(from) ? ", a traitor," : "");
+    const sender = model.name(from) + (model.isTraitor(from) ? ` (${model.traitorLabel})` : "");
     const text = () => `${sender} tells ${model.name(node)}: ${caption(model, message)}.`;
     this.tell({ time, nodes: [from], text, level: "detail", message });
   }
@@ -214,7 +214,7 @@ export class Story {
       const lost = dropped.flatMap((block) => block.payments).filter((id) => !kept.has(id));
       const makers = model.names([...new Set(adopted.flatMap((block) => model.maker(block) ?? []))], 3);
       const isMerchants = model.attacks.values.some((step) => lost.includes(step.payment));
-      const payments = ` That took back ${count(lost.length, "payment")}${isMerchants ? ", the merchant's included" : ""}.`;
+      const payments = ` That reverted ${count(lost.length, "transaction")}${isMerchants ? ", the merchant's included" : ""}.`;
       const branch = `a heavier branch${makers && ` by ${makers}`}`;
       return `${who} dropped ${count(record.depth, "block")} for ${branch}.${lost.length > 0 ? payments : ""}`;
     };

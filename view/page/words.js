@@ -54,7 +54,7 @@ export const CLASSES = {
   prepare: "#e69f00",
   commit: "#56b4e9",
   "view change": "#d55e00",
-  payment: "#009e73",
+  transaction: "#009e73",
   control: "#b8742a",
   other: "#8a929c",
 };
@@ -68,9 +68,9 @@ const CLASS_OF_KIND = new Map([
   ["commit", "commit"],
   ["view_change", "view change"],
   ["new_view", "view change"],
-  ["batch", "payment"],
-  ["push_payment", "payment"],
-  ["request", "payment"],
+  ["batch", "transaction"],
+  ["push_payment", "transaction"],
+  ["request", "transaction"],
 ]);
 
 const PALETTE = Object.values(CLASSES).slice(0, -2);
@@ -102,9 +102,9 @@ export function classOf({ kind, text }) {
   return CLASS_OF_KIND.get(kind) ?? (text && learnt.size === 0 && kind !== "upkeep" ? "control" : "other");
 }
 
-/** Whether a message is a payment or upkeep. A classic may give its own these names. @param {Message} message */
+/** Whether a message is a transaction or maintenance traffic. A classic may give its own these names. @param {Message} message */
 export const isMinor = (message) =>
-  classOf(message) === "other" || (classOf(message) === "payment" && learnt.size === 0);
+  classOf(message) === "other" || (classOf(message) === "transaction" && learnt.size === 0);
 
 /** A message with its values. @param {import("./model.js").Model} model @param {Message} message */
 export function caption(model, { kind, text, about }) {

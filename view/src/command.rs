@@ -52,7 +52,7 @@ pub(crate) enum Command {
     Pause {
         nodes: Vec<usize>,
     },
-    /// In a simulation, any wallet pays.
+    /// In a simulation, any wallet sends it.
     Pay {
         node: usize,
         from: String,
@@ -126,7 +126,9 @@ impl Command {
             Self::Link { loss, .. } | Self::Lose { loss, .. } => {
                 require((0.0..=1.0).contains(loss), "the loss must be from 0 to 100 %")
             }
-            Self::Pace { speed } => require((0.0..=SPEED_MAX).contains(speed), "no such speed"),
+            Self::Pace { speed } => {
+                require((0.0..=SPEED_MAX).contains(speed), "this speed is out of range")
+            }
             Self::Search { words, .. } => {
                 require(words.contains(char::is_alphanumeric), "enter a word to search for")
             }
@@ -159,7 +161,7 @@ impl Command {
             Self::Lose { loss, .. } => format!("Let {who} lose {} %", percent(loss)),
             Self::Pace { speed } => format!("Run at {speed} times real time"),
             Self::Pause { .. } => format!("Pause {who}"),
-            Self::Pay { .. } => format!("Pay at {who}"),
+            Self::Pay { .. } => format!("Send a transaction at {who}"),
             Self::Restart { .. } => format!("Restart {who}"),
             Self::Resume { .. } => format!("Resume {who}"),
             Self::Search { words, .. } => format!("Search from {who} for “{words}”"),
@@ -245,7 +247,7 @@ mod tests {
             (r#"{"do":"cut","nodes":[0,1]}"#, "leave at least one node on the other side"),
             (r#"{"do":"lose","nodes":[0],"loss":1.5}"#, "the loss must be from 0 to 100 %"),
             (r#"{"do":"search","node":0,"words":" -- "}"#, "enter a word to search for"),
-            (r#"{"do":"pace","speed":-1}"#, "no such speed"),
+            (r#"{"do":"pace","speed":-1}"#, "this speed is out of range"),
         ] {
             assert_eq!(parse(text).check(2), Err(expected.to_owned()));
         }

@@ -43,11 +43,11 @@ pub enum ViewError {
         reason: String,
     },
     /// A simulation is too large for the page.
-    #[error("a page shows up to {expected} peers, not {got}; use `--peers`")]
+    #[error("a page shows up to {expected} nodes, not {got}; use `--nodes`")]
     TooManyPeers {
         /// The limit.
         expected: usize,
-        /// The scenario's number of peers.
+        /// The scenario's number of nodes.
         got: usize,
     },
 }

@@ -18,7 +18,7 @@ enum Class {
     Detail,
     /// The states of engines.
     Engine,
-    /// Blocks, payments and tips.
+    /// Blocks, transactions and tips.
     Ledger,
     /// Connections, faults and all else that holds until a later record says otherwise.
     Lasting,
@@ -39,8 +39,8 @@ impl Class {
         match self {
             Self::Detail => 400_000,    // About 50 MB.
             Self::Engine => 200_000,    // About 60 MB.
-            Self::Ledger => 2_500_000,  // The tips of 10,000 peers in 200 blocks.
-            Self::Lasting => 1_000_000, // 20,000 peers with 40 connections each.
+            Self::Ledger => 2_500_000,  // The tips of 10,000 nodes in 200 blocks.
+            Self::Lasting => 1_000_000, // 20,000 nodes with 40 connections each.
         }
     }
 }

@@ -22,8 +22,8 @@ pub(crate) struct Path {
     searcher: usize,
     mode: FindMode,
     pub(crate) key: ShortId,
-    /// The nodes that Chord's lookup has asked and that have not answered. Upkeep sends the same
-    /// kinds of messages.
+    /// The nodes that Chord's lookup has asked and that have not answered. Maintenance uses the
+    /// same kinds of messages.
     asked: BTreeSet<usize>,
     pub(crate) hops: Vec<Hop>,
     pub(crate) messages: u64,

@@ -36,7 +36,7 @@ pub(crate) struct Header {
     /// The factor on time at which a person can follow.
     pub(crate) speed: f64,
     pub(crate) nodes: Vec<NodeFacts>,
-    /// The wallets that the page can pay from.
+    /// The wallets that the page can send from.
     pub(crate) wallets: Vec<String>,
     /// The names of the search modes.
     pub(crate) modes: Vec<&'static str>,
@@ -141,7 +141,7 @@ pub(crate) struct Search {
     pub(crate) node: usize,
     pub(crate) words: String,
     pub(crate) mode: &'static str,
-    /// The key that a table looks up for the words.
+    /// The key that a DHT looks up for the words.
     pub(crate) key: ShortId,
     pub(crate) holders: Vec<usize>,
     pub(crate) failure: Option<String>,

@@ -42,7 +42,7 @@ pub fn read(text: &str) -> Result<Feed, ViewError> {
             }
             Ok(Common { event, .. }) => feed.replay(line.replace('\r', " "), &event),
             Err(error) if error.is_eof() && lines.peek().is_none() => {}
-            Err(_) => return Err(malformed(index, "it is no object of JSON with an `event`")),
+            Err(_) => return Err(malformed(index, "it is not a JSON object with an `event`")),
         }
     }
     Ok(feed)

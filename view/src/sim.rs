@@ -28,23 +28,23 @@ use self::tables::TableWatch;
 use crate::record::{FORMAT, Header, LessonFacts, NodeFacts, Note, strategies, success_by_theory};
 use crate::{Feed, ViewError};
 
-/// The maximum number of peers of a simulation that is shown.
+/// The maximum number of nodes of a simulation that is shown.
 pub const PEERS_MAX: usize = 20_000;
-/// Only messages between this many peers, the first ones, are recorded.
+/// Only messages between this many nodes, the first ones, are recorded.
 const WATCHED_PEERS_MAX: usize = 200;
-/// In larger networks, only messages with blocks, payments or votes are recorded, no timers, and
-/// only the first peer's engine.
+/// In larger networks, only messages with blocks, transactions or votes are recorded, no timers,
+/// and only the first node's engine.
 const DETAILED_PEERS_MAX: usize = 30;
-/// In the time of one block, about this many arrivals of payments at peers are recorded with their
-/// messages.
+/// In the time of one block, about this many arrivals of transactions at nodes are recorded with
+/// their messages.
 const TRACED_ARRIVALS: f64 = 60.0;
 
-/// A behaviour that a click can give a peer.
+/// A behaviour that a click can give a node.
 struct Choice {
     behaviour: Behaviour,
     /// Its name in scenarios.
     name: &'static str,
-    /// What the peer then does.
+    /// What the node then does.
     about: &'static str,
 }
 
@@ -86,13 +86,13 @@ struct State {
     peers: usize,
     blocks: HashSet<ShortId>,
     cuts: BTreeMap<CutId, Vec<usize>>,
-    /// A payment's spread is recorded if the first byte of its id is at most this.
+    /// A transaction's spread is recorded if the first byte of its id is at most this.
     traced_up_to: u8,
-    /// Other payments whose spread is recorded: those that were made on the page.
+    /// Other transactions whose spread is recorded: those that were made on the page.
     traced: HashSet<ShortId>,
     /// Earlier messages and timers are not recorded.
     details_from_ms: f64,
-    /// By peer.
+    /// By node.
     engines: Vec<EngineWatch>,
     searches: SearchWatch,
     tables: TableWatch,
@@ -274,7 +274,7 @@ impl State {
     fn is_recorded(&self, message: &MessageFacts) -> bool {
         match message.about {
             Some(payment) if message.is_payment() => self.is_traced(payment),
-            // The upkeep of tables has keys, too.
+            // The maintenance of DHTs has keys, too.
             Some(_) if !message.kind.starts_with("chord_") => true,
             Some(_) | None => self.peers <= DETAILED_PEERS_MAX || message.is_vote(),
         }
@@ -303,7 +303,7 @@ const fn peer(node: usize) -> PeerId {
     PeerId(node as u32)
 }
 
-/// The name of a peer, as in traces.
+/// The name of a node, as in traces.
 fn name(node: usize) -> String {
     format!("p{node}")
 }

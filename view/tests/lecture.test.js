@@ -152,7 +152,7 @@ test("a classic shows its traitor, and what it told whom", async () => {
     PROJECTOR,
   );
   const slides = await walk(page);
-  assert.match(tells(slides, /p3 may lie/, /p3, a traitor, tells p\d: .*retreat/), /p3 traitor.*retreat/);
+  assert.match(tells(slides, /p3 may lie/, /p3 \(traitor\) tells p\d: .*retreat/), /p3 traitor.*retreat/);
   await page.keyboard.press("Escape");
   await sees(page, "#nodes button", /p3\s+traitor/);
   await sees(page, "#diagram", /traitor.*retreat/);

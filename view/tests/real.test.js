@@ -31,17 +31,17 @@ test("network: each overlay has its layout, and a node opens with its peers, tab
   await press(page, "peer2");
 });
 
-test("payments: one that is made on the page is confirmed, and is in the wallet's balance", async () => {
+test("transactions: one that is made on the page is confirmed, and is in the wallet's balance", async () => {
   const balance = async () => Number((await bench.synod("wallet", "balance", "guest")).peers[0].balance);
   await bench.synod("wallet", "new", "guest");
-  await press(page, "Payments");
+  await press(page, "Transactions");
   await page.fill("#payee", "guest");
   await page.fill("#amount", "12.5");
-  await press(page, "Pay");
+  await press(page, "Send");
   await sees(page, "#payment-rows tr", /yours.*confirmation/);
   await until("the balance has the payment", async () => (await balance()) === 12.5e8);
   await page.fill("#amount", MARKUP);
-  await press(page, "Pay");
+  await press(page, "Send");
   await sees(page, "#refusal", MARKUP);
 });
 
@@ -139,8 +139,8 @@ for (const [engine, seal] of Object.entries({ pos: /Draw.*won by peer\d/, pbft: 
   test(`${engine}: a block shows its seal, and the saved scenario runs`, async () => {
     const network = await bench.serve("up", "--with-parent", "--dir", engine, "--nodes", "4", "--consensus", engine);
     const other = await bench.open(network.url);
-    await press(other, "Payments");
-    await press(other, "Pay");
+    await press(other, "Transactions");
+    await press(other, "Send");
     await sees(other, "#block", seal);
     if (engine === "pbft") {
       await sees(other, "#protocol .leading", /peer\d leader of view \d+.*last decided: block [1-9]/);

@@ -32,7 +32,7 @@ function firstConfirmationMs() {
 before(() => writeFileSync(join(bench.folder, "clicked.toml"), SCENARIO));
 after(() => bench.close());
 
-test("a run takes a partition, a payment, a search, an attack and a behaviour, and is recorded", async () => {
+test("a run takes a partition, a transaction, a search, an attack and a behaviour, and is recorded", async () => {
   server = await bench.serve("sim", "run", "clicked.toml", "--view", "--record", "run.jsonl");
   const page = await bench.open(server.url);
   await page.selectOption("#speed", "50");
@@ -42,8 +42,8 @@ test("a run takes a partition, a payment, a search, an attack and a behaviour, a
   await sees(page, "#facts", "p3 cut off");
   await press(page, "Heal all");
   await sees(page, "#facts", "all connected");
-  await press(page, "Payments");
-  await press(page, "Pay");
+  await press(page, "Transactions");
+  await press(page, "Send");
   await sees(page, "#payment-rows tr", /yours.*confirmation/);
   await press(page, "Search");
   await press(page, "Search by each overlay");
@@ -97,7 +97,7 @@ for (const form of ["served", "exported"]) {
 
     // Only the latest payments are listed, and at the end all of them may wait for a block.
     const paid = await bench.open(`${recording[form]}#time=${firstConfirmationMs() + 1000}`);
-    await press(paid, "Payments");
+    await press(paid, "Transactions");
     await sees(paid, "#payment-rows", "confirmation");
     await Promise.all([page.close(), linked.close(), paid.close()]);
   });
@@ -122,7 +122,7 @@ test("a stored recording of pBFT shows certificates, phases, and the causes of a
   await page.close();
 });
 
-test("a thousand peers are groups, which open on a click", async () => {
+test("a thousand nodes are groups, which open on a click", async () => {
   const large = SCENARIO.replace("peers = 10", "peers = 1000").replace("stop = {", "stop = { blocks = 3,");
   writeFileSync(join(bench.folder, "large.toml"), large);
   await bench.synod("sim", "run", "large.toml", "--record", "large.jsonl");

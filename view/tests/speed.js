@@ -54,7 +54,7 @@ try {
     writeFileSync(join(bench.folder, "speed.toml"), peers > 100 ? scenario : `${scenario}\nload = { rate = 1.0 }`);
     await bench.synod("sim", "run", "speed.toml", "--record", "speed.jsonl");
     const server = await bench.serve("view", "speed.jsonl");
-    await watch(`a recording of ${peers} peers`, server.url);
+    await watch(`a recording of ${peers} nodes`, server.url);
     if (peers > 100) {
       await watch("one group of them", server.url, async (page) => {
         await press(page, "Connections");
@@ -84,7 +84,7 @@ try {
   const network = await bench.serve("up", "--with-parent", "--nodes", "25", "--hash-rate", "2000");
   await until("the chain has blocks", async () => (await bench.synod("status")).height_max >= 3);
   const paying = bench.synod("load", "--rate", "20", "--duration", `${SECONDS * (2 * PAIRS + 1) + 8 * PAIRS + 15}s`);
-  await watch("25 real nodes at 20 payments a second", network.url);
+  await watch("25 real nodes at 20 tx/s", network.url);
   const groups = [(await bench.synod("status")).peers.map((peer) => peer.pid), [network.pid]];
   for (let pair = 0; pair < PAIRS; pair++) {
     await sleep(5000);

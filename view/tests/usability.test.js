@@ -103,8 +103,8 @@ test("the story names each node once", async () => {
   const scenario = `name = "conflicts"\npeers = 20\ntopology = { kind = "random-regular", degree = 6 }
     links = { delay = "80 ms" }\nload = { rate = 1.0, conflicts = 1.0 }\nstop = { time = "8 s" }`;
   const page = await bench.openAtEnd(await bench.exported("conflicts", "sim", "run", bench.write("c.toml", scenario)));
-  await sees(page, "#story", "spend the same coin");
-  for (const line of await page.locator("#story button", { hasText: "same coin" }).allTextContents()) {
+  await sees(page, "#story", "spend the same UTXO");
+  for (const line of await page.locator("#story button", { hasText: "same UTXO" }).allTextContents()) {
     const names = line.match(/p\d+(?=[, ])/g);
     assert.equal(new Set(names).size, names.length, line);
     assert.ok(names.length + Number(/and (\d+) more/.exec(line)?.[1] ?? 0) <= 20, line);
@@ -122,7 +122,7 @@ test("the diagram shows the view change that is chosen in the story", async () =
   await page.close();
 });
 
-test("ten thousand peers say that they start, and then show how a block spreads", async () => {
+test("ten thousand nodes say that they start, and then show how a block spreads", async () => {
   const scenario = `name = "large"\npeers = 10000\nchain.block-time = "1 min"\nlinks.delay = "80 ms"\nchecks = []
     topology = { kind = "random-regular", degree = 3 }\nstop = { blocks = 1, time = "1 h" }`;
   await bench.synod("sim", "run", bench.write("large.toml", scenario), "--record", "large.jsonl");

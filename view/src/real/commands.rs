@@ -43,7 +43,7 @@ impl Drop for StopCommands<'_> {
 }
 
 impl RealNetwork {
-    /// Executes a command to its end. Returns the id of the payment that it has made, if any.
+    /// Executes a command to its end. Returns the id of the transaction that it has made, if any.
     pub(crate) async fn execute(
         self: Arc<Self>,
         command: Command,
@@ -175,7 +175,7 @@ impl RealNetwork {
     }
 }
 
-/// The arguments of `synod` for a command on these peers. Text from the page is never an argument's
+/// The arguments of `synod` for a command on these nodes. Text from the page is never an argument's
 /// beginning, where it could be taken for an option.
 fn arguments(
     command: &Command,

@@ -1,4 +1,4 @@
-//! Double spends inside a run that a page shows. Some of the run's peers are the attacker. Twins
+//! Double spends inside a run that a page shows. Some of the run's nodes are the attacker. Twins
 //! would halt the run for good, so they attack a copy of its validators.
 
 use synod_localnet::attack::AttackStep;
@@ -10,7 +10,7 @@ use synod_sim::World;
 use super::{Recorder, millis, name};
 use crate::record::Note;
 
-/// The merchant's peer.
+/// The merchant's node.
 const MERCHANT: usize = 0;
 /// The time limit of a try, in block times.
 const BLOCKS_MAX: u32 = 1_000;
@@ -18,7 +18,7 @@ const BLOCKS_MAX: u32 = 1_000;
 /// A series of tries.
 pub(super) struct Attack {
     script: Script,
-    /// The peers that make the attacker's blocks.
+    /// The nodes that make the attacker's blocks.
     attackers: Vec<usize>,
     /// The network that twins attack.
     copy: Option<Scenario>,
@@ -39,7 +39,7 @@ impl Attack {
         let peers = (0..plan.power.len()).take_while(|peer| plan.is_full(super::peer(*peer)));
         let mut target = Target::new(plan.chain.clone(), peers.map(name).collect(), MERCHANT);
         if target.names.len() < 2 {
-            return Err("the first two peers need the whole chain; one is the merchant".to_owned());
+            return Err("the first two nodes need the whole chain; one is the merchant".to_owned());
         }
         let mut copy = None;
         if strategy.name == Strategy::TWINS.name && plan.chain.has_finality() {
@@ -120,7 +120,7 @@ impl Attack {
 }
 
 /// The last of the first `peers` that together come closest to `share` of the power, and their
-/// share. The merchant and one more peer stay honest.
+/// share. The merchant and one more node stay honest.
 fn with_share(power: &[u64], peers: usize, share: f64) -> Result<(Vec<usize>, f64), String> {
     let total = power.iter().sum::<u64>() as f64;
     let mut attackers = Vec::new();
@@ -133,7 +133,7 @@ fn with_share(power: &[u64], peers: usize, share: f64) -> Result<(Vec<usize>, f6
         }
     }
     if attackers.is_empty() || reached > 0.999 {
-        return Err("no group of this run's peers has about that share".to_owned());
+        return Err("no group of this run's nodes has about that share".to_owned());
     }
     Ok((attackers, reached))
 }

@@ -39,7 +39,7 @@ pub enum Cue {
     },
     /// A search by each of the scenario's overlays.
     Search {
-        /// The peer that searches.
+        /// The node that searches.
         node: usize,
         /// What it searches for.
         words: &'static str,

@@ -227,7 +227,7 @@ impl Simulation {
             Command::Pay { .. } => {
                 let payment = trial
                     .pay_at(net, peers[0])
-                    .ok_or("this node is down, or no wallet has a coin to spend yet")?;
+                    .ok_or("this node is down, or no wallet has a UTXO to spend yet")?;
                 self.recorder.lock().traced.insert(short_id(payment.id().0));
                 return Ok(Some(short_id(payment.id().0)));
             }

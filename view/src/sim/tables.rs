@@ -1,4 +1,4 @@
-//! Records the routing tables of simulated peers when they have changed.
+//! Records the routing tables of simulated nodes when they have changed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,15 +13,15 @@ use crate::record::Note;
 
 /// The tables of a larger network would make its records too long.
 const PEERS_MAX: usize = 1_000;
-/// The interval at which a peer's tables are looked at.
+/// The interval at which a node's tables are looked at.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 type Roles = BTreeMap<&'static str, Vec<usize>>;
 
-/// By peer.
+/// By node.
 pub(super) struct TableWatch(Vec<Recorded>);
 
-/// When a peer's tables are looked at next, and how they were last recorded.
+/// When a node's tables are looked at next, and how they were last recorded.
 #[derive(Clone, Default)]
 struct Recorded {
     due: Time,
@@ -34,7 +34,7 @@ impl TableWatch {
         Self(vec![Recorded::default(); if peers <= PEERS_MAX { peers } else { 0 }])
     }
 
-    /// The record of a peer's tables, if one is due.
+    /// The record of a node's tables, if one is due.
     pub(super) fn look_at(&mut self, at: Time, peer: PeerId, state: &Peer) -> Option<Note> {
         let routing = state.content_routing()?;
         let last = self.0.get_mut(index(peer)).filter(|last| last.due <= at)?;
