@@ -534,14 +534,14 @@ mod tests {
         assert!(parse("synod load --rate 50 --duration 0s").is_err());
         assert!(
             parse(
-                "synod sim run a.toml --seed-range 1..=20 --jobs 2 --peers 50 --codec --out \
+                "synod sim run a.toml --seed-range 1..=20 --jobs 2 --nodes 50 --codec --out \
                  results"
             )
             .is_ok()
         );
         assert!(
             parse(
-                "synod sim run a.toml --seed 1 --trace a.json --trace-peers 0,4-7 --trace-from 10s"
+                "synod sim run a.toml --seed 1 --trace a.json --trace-nodes 0,4-7 --trace-from 10s"
             )
             .is_ok()
         );
@@ -555,10 +555,10 @@ mod tests {
         assert!(parse("synod sim replay --swarm pow --seed 3").is_ok());
         assert!(parse("synod sim replay a.toml --swarm pow --seed 3").is_err());
         assert!(parse("synod sim shrink --seed 3").is_err());
-        assert!(parse("synod swarm --engine pow --seeds 1000 --first-seed 7 --jobs 2").is_ok());
+        assert!(parse("synod swarm --consensus pow --seeds 1000 --first-seed 7 --jobs 2").is_ok());
         assert!(parse("synod swarm --seeds 0").is_err());
-        assert!(parse("synod swarm --engine pos").is_ok());
-        assert!(parse("synod swarm --engine work").is_err());
+        assert!(parse("synod swarm --consensus pos").is_ok());
+        assert!(parse("synod swarm --consensus work").is_err());
         assert!(parse("synod sim shrink a.toml --seed 3 --tries 10").is_ok());
         assert!(parse("synod node --config a/node.toml").is_ok());
         assert!(parse("synod node").is_err());

@@ -103,7 +103,7 @@ struct Suite<'a> {
 
 impl Suite<'_> {
     fn start(&mut self, options: &[&str]) {
-        let light = self.net.try_up(&[options, &["--nodes", "6", "--light-peers", "1"]].concat());
+        let light = self.net.try_up(&[options, &["--nodes", "6", "--light-clients", "1"]].concat());
         if light.is_err() {
             self.net.up(&[options, &["--nodes", "5"]].concat());
         }

@@ -88,7 +88,7 @@ struct RunArgs {
     #[arg(long, value_name = "NODES[@WHEN][+FOR]")]
     crash: Vec<String>,
     /// Let each crash erase the node's disk
-    #[arg(long)]
+    #[arg(long = "wipe", alias = "amnesia")]
     amnesia: bool,
     /// Omission: these nodes fail to send half of their messages
     #[arg(long, value_name = "NODES")]
@@ -97,7 +97,7 @@ struct RunArgs {
     #[arg(long, value_name = "NODES[@WHEN][+FOR]")]
     pause: Vec<String>,
     /// Byzantine: these nodes lie; a number means the last so many
-    #[arg(long, value_name = "NODES|N")]
+    #[arg(long = "byzantine", alias = "traitors", value_name = "NODES|N")]
     traitors: Option<String>,
     /// Cut nodes off from the others, for 30 s by default
     #[arg(long, value_name = "NODES[@WHEN][+FOR]")]

@@ -23,7 +23,7 @@ use synod_localnet::witness::CATCH_UP_TIME;
 Example:
   synod merchant --address bob --confirmations 2
   synod merchant --address bob --confirmations 0 --peer peer5 --json
-  synod merchant --address bob --confirmations auto --attacker-share 0.2 --risk 0.001
+  synod merchant --address bob --confirmations auto --share 0.2 --risk 0.001
 
 While the peer is away, for example because it restarts, the merchant waits for it. Without
 --peer, it changes to another peer if that has a better chain. With --json each line is a JSON
@@ -32,13 +32,14 @@ pub(super) struct MerchantArgs {
     /// The merchant's wallet or address
     #[arg(long, value_name = "WALLET|ADDRESS")]
     address: String,
-    /// Deliver after N confirmations, or at once if N is 0; `auto` computes N from --attacker-share
+    /// Deliver after N confirmations, or at once if N is 0; `auto` computes N from --share
     /// and --risk
     #[arg(long, value_name = "N|auto", default_value = "6", value_parser = parse_confirmations)]
     confirmations: Confirmations,
     /// With --confirmations auto: the attacker's assumed share of the hash rate, from 0 to 1
-    #[arg(long, value_name = "SHARE", default_value = "0.1", value_parser = units::share)]
-    attacker_share: f64,
+    #[arg(long, alias = "attacker-share", value_name = "SHARE", default_value = "0.1")]
+    #[arg(value_parser = units::share)]
+    share: f64,
     /// With --confirmations auto: the highest acceptable probability of a successful double spend
     #[arg(long, value_name = "SHARE", default_value = "0.001", value_parser = units::share)]
     risk: f64,
@@ -72,12 +73,12 @@ impl MerchantArgs {
         match self.confirmations {
             Confirmations::Count(count) => Ok(count),
             Confirmations::Auto => {
-                let share = self.attacker_share;
+                let share = self.share;
                 let risk = self.risk;
                 theory::confirmations(Wait::Raced, share, risk).ok_or_else(|| CommandError::Usage {
                     message: format!(
                         "`--risk {risk}`: no number of confirmations is enough for \
-                         `--attacker-share {share}`"
+                         `--share {share}`"
                     ),
                 })
             }

@@ -59,8 +59,8 @@ pub(super) enum SimCommand {
 /// The options that override settings of a scenario.
 #[derive(Clone, Debug, Default, Args)]
 struct Overrides {
-    /// The number of peers [default: the scenario's]
-    #[arg(long, value_name = "N")]
+    /// The number of nodes [default: the scenario's]
+    #[arg(long = "nodes", alias = "peers", value_name = "N")]
     peers: Option<u32>,
     /// Encode and decode every message and record, as real peers do; slower, with the same results
     #[arg(long)]
@@ -74,7 +74,7 @@ struct Overrides {
 impl Overrides {
     /// Formats the options for the command line of a replay.
     fn options(&self) -> String {
-        let peers = self.peers.map_or_else(String::new, |peers| format!(" --peers {peers}"));
+        let peers = self.peers.map_or_else(String::new, |peers| format!(" --nodes {peers}"));
         let codec = if self.codec { " --codec" } else { "" };
         let set = self.set.iter().map(|(field, value)| {
             format!(" --set {}", crate::quote::quote(format!("{field}={value}")))
@@ -198,7 +198,7 @@ mod tests {
                 set: vec![("links.delay".into(), "1 s".into())]
             }
             .options(),
-            " --peers 7 --codec --set 'links.delay=1 s'"
+            " --nodes 7 --codec --set 'links.delay=1 s'"
         );
     }
 }

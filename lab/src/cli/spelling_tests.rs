@@ -1,4 +1,5 @@
-//! Tests that an option's name has one meaning, and that earlier spellings work but are not shown.
+//! Tests that a thing has one name and a name one meaning in all commands, and that earlier
+//! spellings work but are not shown.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,8 @@ struct Renamed {
     value: &'static str,
 }
 
-const RENAMED: [Renamed; 12] = [
+const RENAMED: [Renamed; 23] = [
+    Renamed { command: "attack selfish-mining", required: "--sim", old: "alpha", new: "share", value: "0.2,0.3" },
     Renamed {
         command: "attack selfish-mining",
         required: "",
@@ -26,9 +28,12 @@ const RENAMED: [Renamed; 12] = [
         value: "bob",
     },
     Renamed { command: "bench sync", required: "", old: "full", new: "full-blocks", value: "7" },
+    Renamed { command: "classic", required: "paxos", old: "amnesia", new: "wipe", value: "" },
+    Renamed { command: "classic", required: "slush", old: "traitors", new: "byzantine", value: "2" },
     Renamed { command: "classic", required: "", old: "check", new: "history", value: "a.csv" },
     Renamed { command: "compare", required: "load", old: "record", new: "record-pages", value: "" },
     Renamed { command: "compare", required: "load", old: "runs", new: "results", value: "here" },
+    Renamed { command: "merchant", required: "--address bob", old: "attacker-share", new: "share", value: "0.2" },
     Renamed { command: "report", required: "here", old: "record", new: "record-pages", value: "" },
     Renamed { command: "run", required: "a.toml", old: "record", new: "record-pages", value: "" },
     Renamed { command: "run", required: "a.toml", old: "runs", new: "results", value: "here" },
@@ -39,9 +44,16 @@ const RENAMED: [Renamed; 12] = [
         new: "seed-range",
         value: "1..3",
     },
+    Renamed { command: "sim run", required: "forks", old: "peers", new: "nodes", value: "7" },
+    Renamed { command: "sim run", required: "forks", old: "trace-peers", new: "trace-nodes", value: "1" },
+    Renamed { command: "sim replay", required: "forks --seed 1", old: "peers", new: "nodes", value: "7" },
+    Renamed { command: "sim replay", required: "forks --seed 1", old: "trace-peers", new: "trace-nodes", value: "1" },
+    Renamed { command: "sim shrink", required: "forks --seed 1", old: "peers", new: "nodes", value: "7" },
+    Renamed { command: "swarm", required: "", old: "engine", new: "consensus", value: "raft" },
     Renamed { command: "swarm", required: "", old: "from", new: "first-seed", value: "7" },
     Renamed { command: "up", required: "", old: "from", new: "copy-of", value: "other" },
-    Renamed { command: "up", required: "", old: "light", new: "light-peers", value: "1" },
+    Renamed { command: "up", required: "", old: "light", new: "light-clients", value: "1" },
+    Renamed { command: "up", required: "", old: "light-peers", new: "light-clients", value: "1" },
 ];
 
 /// Returns all that a command line sets, as text.
@@ -72,7 +84,9 @@ fn an_old_spelling_has_the_conflicts_of_the_new_one() {
         "run a.toml --real --record",
         "run --resume there --runs here",
         "sim run forks --seed 1 --seeds 1..3",
+        "swarm --overlay chord --engine pow",
         "up --nodes 3 --from other",
+        "up --scenario forks --light-peers 1",
     ] {
         assert_eq!(parse(line), Err(clap::error::ErrorKind::ArgumentConflict), "{line}");
     }
@@ -117,7 +131,8 @@ fn an_option_takes_the_same_kind_of_value_in_every_command() {
     fn check(command: &clap::Command) {
         for argument in command.get_arguments() {
             let expected = match argument.get_long() {
-                Some("runs" | "seeds") => "N",
+                Some("nodes" | "runs" | "seeds") => "N",
+                Some("share") => "SHARE",
                 Some("from") => "WALLET",
                 Some("record") => "FILE",
                 Some("light") => {
@@ -142,4 +157,69 @@ fn an_option_takes_the_same_kind_of_value_in_every_command() {
         command.get_subcommands().for_each(check);
     }
     check(&Cli::command());
+}
+
+/// The program and all commands below it, each with the words that call it.
+fn all_commands() -> Vec<(String, clap::Command)> {
+    let mut program = Cli::command();
+    program.build();
+    let mut found = Vec::new();
+    let mut waiting = vec![("synod".to_owned(), program)];
+    while let Some((path, command)) = waiting.pop() {
+        for below in command.get_subcommands().filter(|it| it.get_name() != "help") {
+            waiting.push((format!("{path} {}", below.get_name()), below.clone()));
+        }
+        found.push((path, command));
+    }
+    found
+}
+
+/// The words that no shown option may have in its name, each with the word to use.
+const SYNONYMS: [(&str, &str); 7] = [
+    ("alpha", "share"),
+    ("amnesia", "wipe"),
+    ("attacker", "share"),
+    ("engine", "consensus"),
+    ("kill", "crash"),
+    ("peers", "nodes"),
+    ("traitors", "byzantine"),
+];
+
+#[test]
+fn no_command_shows_a_synonym_of_another_option() {
+    for (path, command) in all_commands() {
+        for name in command.get_arguments().filter_map(clap::Arg::get_long) {
+            for (synonym, word) in SYNONYMS {
+                let has_synonym = name.split('-').any(|part| part == synonym);
+                assert!(!has_synonym, "`{path} --{name}` must say `{word}`");
+            }
+        }
+    }
+}
+
+#[test]
+fn every_option_that_chooses_an_engine_is_called_consensus() {
+    let mut choosers = BTreeSet::new();
+    for (_, command) in all_commands() {
+        for option in command.get_arguments() {
+            if option.get_possible_values().iter().any(|value| value.get_name() == "pbft") {
+                choosers.extend(option.get_long().map(str::to_owned));
+            }
+        }
+    }
+    // `sim replay --swarm` chooses a generator of scenarios, and no engine for a given scenario.
+    assert_eq!(Vec::from_iter(choosers), ["consensus", "swarm"]);
+}
+
+#[test]
+fn every_hidden_spelling_of_an_option_is_tested() {
+    for (path, command) in all_commands() {
+        for option in command.get_arguments() {
+            assert!(option.get_visible_aliases().is_none_or(|it| it.is_empty()), "{path} {option}");
+            for alias in option.get_all_aliases().unwrap_or_default() {
+                let is_listed = |it: &Renamed| path == format!("synod {}", it.command) && it.old == alias;
+                assert!(RENAMED.iter().any(is_listed), "add `{path} --{alias}` to RENAMED");
+            }
+        }
+    }
 }

@@ -20,11 +20,11 @@ use crate::units::{format_count, format_duration};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Example:
-  synod swarm --engine pow --seeds 1000
-  synod swarm --engine pbft --seeds 500
+  synod swarm --consensus pow --seeds 1000
+  synod swarm --consensus pbft --seeds 500
   synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
-  synod swarm --engine pbft --gossip plumtree
-  synod swarm --engine mysticeti --seeds 50 --whole
+  synod swarm --consensus pbft --gossip plumtree
+  synod swarm --consensus mysticeti --seeds 50 --whole
   synod swarm --overlay chord --seeds 500
 
 Each seed determines a random network of a few peers, with its links, load and faults. After the
@@ -35,10 +35,11 @@ searches all holders of an item. Each failure is printed with the command that r
 exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
     /// The consensus engine
-    #[arg(long, default_value = "pow", value_parser = super::choices::swarm())]
-    engine: Swarm,
+    #[arg(long, alias = "engine", value_name = "ENGINE", default_value = "pow")]
+    #[arg(value_parser = super::choices::swarm())]
+    consensus: Swarm,
     /// Test an overlay or a search protocol instead of a blockchain
-    #[arg(long, conflicts_with = "engine", value_parser = super::choices::overlay())]
+    #[arg(long, conflicts_with = "consensus", value_parser = super::choices::overlay())]
     overlay: Option<Overlay>,
     /// The gossip of all runs [default: a random one for each]
     #[arg(long, conflicts_with = "overlay", value_parser = super::choices::simulated_gossip())]
@@ -154,7 +155,7 @@ impl SwarmArgs {
         if let Some(overlay) = self.overlay {
             return SwarmTest::of_overlay(overlay);
         }
-        let test = SwarmTest::of_engine(self.engine).with_gossip(self.gossip.as_deref());
+        let test = SwarmTest::of_engine(self.consensus).with_gossip(self.gossip.as_deref());
         if self.whole { test } else { test.with_budget(EVENT_BUDGET) }
     }
 

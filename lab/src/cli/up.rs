@@ -52,7 +52,7 @@ Example:
   synod up --consensus pbft --nodes 7 --validators 4
   synod up --consensus pos
   synod up --nodes 20 --dht chord,kademlia --search all
-  synod up --nodes 6 --dht kademlia --light-peers 1
+  synod up --nodes 6 --dht kademlia --light-clients 1
   synod up --consensus pbft --nodes 4 --adversary peer1=equivocator
   synod up --nodes 10 --consensus pbft --regions us-east-1,eu-west-1,ap-northeast-1
   synod up --scenario mine.toml              # that network, with its faults on schedule
@@ -70,12 +70,12 @@ pub(super) struct UpArgs {
     #[arg(value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: Option<u16>,
     /// The consensus engine [default: pow]
-    #[arg(long, value_parser = choices::consensus())]
+    #[arg(long, value_name = "ENGINE", value_parser = choices::consensus())]
     consensus: Option<Consensus>,
     /// The number of light peers, which store headers only and fetch blocks from others; needs
     /// --dht [default: 0]
-    #[arg(long, alias = "light", value_name = "N")]
-    light_peers: Option<usize>,
+    #[arg(long, aliases = ["light", "light-peers"], value_name = "N")]
+    light_clients: Option<usize>,
     /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true")]
@@ -146,7 +146,7 @@ pub(super) struct UpArgs {
     /// Create the network of a scenario, from a file or `synod sim list`, and leave it running with
     /// its payments and its faults on schedule
     #[arg(long, value_name = "FILE|NAME", conflicts_with_all = [
-        "nodes", "consensus", "light_peers", "prune", "lottery", "no_slasher", "params",
+        "nodes", "consensus", "light_clients", "prune", "lottery", "no_slasher", "params",
         "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
         "copy_of", "transport", "gossip", "payments", "dht", "search", "regions", "config",
     ])]
@@ -395,7 +395,7 @@ impl UpArgs {
         settings.nodes = self.nodes.map_or(settings.nodes, usize::from);
         settings.consensus = self.consensus.unwrap_or(settings.consensus);
         settings.params.extend(fields(&self.params));
-        settings.light = self.light_peers.unwrap_or(settings.light);
+        settings.light = self.light_clients.unwrap_or(settings.light);
         settings.prune = self.prune.unwrap_or(settings.prune);
         settings.slasher &= !self.no_slasher;
         settings.lottery = self.lottery.unwrap_or(settings.lottery);

@@ -35,7 +35,7 @@ pub(in crate::cli) struct GrindingArgs {
     #[arg(value_parser = units::positive_duration)]
     duration: Duration,
     /// With --sim: a list of the attacker's shares of the stake
-    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share)]
+    #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
     #[arg(requires = "sim")]
     share: Vec<f64>,
     /// With --sim: a list of the numbers of variants that the attacker tries for each block

@@ -10,7 +10,7 @@ use synod_scenario::attack::script::{Family, Strategy};
 use synod_scenario::attack::{Axis, selfish};
 
 use super::simulation::{Choice, Choices, SimulationArgs};
-use super::{JOULES_PER_HASH, PageArg, require_script, rewards, share, strategies};
+use super::{JOULES_PER_HASH, PageArg, SHARE_MAX, require_script, rewards, strategies};
 use crate::cli::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -23,8 +23,8 @@ use crate::units;
 Example:
   synod attack selfish-mining --share 0.4 --blocks 300 --timeout 20m
   synod attack selfish-mining --sim
-  synod attack selfish-mining --sim --strategy optimal --alpha 0.4 --gamma 0,0.5
-  synod attack selfish-mining --sim --alpha 0.25,0.33,0.4 --gamma 0.5 --runs 50 --svg revenue.svg
+  synod attack selfish-mining --sim --strategy optimal --share 0.4 --gamma 0,0.5
+  synod attack selfish-mining --sim --share 0.25,0.33,0.4 --gamma 0.5 --runs 50 --svg revenue.svg
 
 The selfish pool is an additional node that runs during the attack. Its revenue is its share of
 the rewards on the main chain. After an interruption or timeout, the report covers the blocks
@@ -38,10 +38,11 @@ pub(in crate::cli) struct SelfishArgs {
     /// Simulate the attack and compare the revenue with theory
     #[arg(long)]
     sim: bool,
-    /// The pool's share of the total hash rate; the total includes the pool
-    #[arg(long, conflicts_with = "sim", value_name = "SHARE", default_value = "0.4")]
-    #[arg(value_parser = share)]
-    share: f64,
+    /// The pool's share of the total hash rate, which includes the pool; with --sim a list
+    /// [default: 0.4, with --sim several]
+    #[arg(long, alias = "alpha", value_name = "SHARE", value_delimiter = ',')]
+    #[arg(value_parser = units::share)]
+    share: Vec<f64>,
     /// The time limit of the attack
     #[arg(
         long,
@@ -68,10 +69,6 @@ pub(in crate::cli) struct SelfishArgs {
     passphrase: PassphraseArg,
     #[command(flatten)]
     page: PageArg,
-    /// With --sim: a list of the pool's shares of the total hash rate
-    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share)]
-    #[arg(requires = "sim")]
-    alpha: Vec<f64>,
     /// With --sim: a list of the shares of honest miners that choose the pool's block in a tie
     #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share)]
     #[arg(requires = "sim")]
@@ -101,7 +98,7 @@ pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     if args.sim {
         let choices = Choices {
             axes: vec![
-                Choice::list("--alpha", Axis::Share, &args.alpha),
+                Choice::list("--share", Axis::Share, &args.share),
                 Choice::list("--gamma", Axis::Gamma, &args.gamma),
                 Choice::list("--blocks", Axis::Blocks, args.blocks.as_slice()),
             ],
@@ -112,9 +109,7 @@ pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, Co
         return args.common.run(context.shell, args.strategy, model, choices);
     }
     require_script(args.strategy)?;
-    if args.share == 0.0 {
-        return Err(CommandError::usage("`--share 0`: the pool must mine to withhold blocks"));
-    }
+    let share = real_share(&args.share)?;
     // Without a network there are no wallets either. The missing network is the clearer error.
     let network = context.network()?;
     let attacker = context.unlock(&args.to, &args.passphrase)?;
@@ -122,11 +117,41 @@ pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     let merchant = attacker.secret.address();
     let network = AttackedNetwork::open(network, Roles { attacker, merchant, peer: None }).await?;
     let options = RewardsOptions {
-        share: args.share,
+        share,
         joules_per_hash: args.joules_per_hash,
         blocks: args.blocks.unwrap_or(BLOCKS),
         duration: args.timeout,
         ..Default::default()
     };
     rewards::run(context.shell, network, args.strategy, &options, &args.page).await
+}
+
+/// The pool's share on a real network.
+fn real_share(given: &[f64]) -> Result<f64, CommandError> {
+    let message = match *given {
+        [] => return Ok(SHARE),
+        [share] if share > 0.0 && share < SHARE_MAX => return Ok(share),
+        [share] if share > 0.0 => format!("`--share {share}`: expected a share below {SHARE_MAX}"),
+        [_] => "`--share 0`: the pool must mine to withhold blocks".to_owned(),
+        _ => "`--share`: a list of values needs `--sim`".to_owned(),
+    };
+    Err(CommandError::usage(message))
+}
+
+/// The default of `--share`. Above a third, selfish mining pays even if the pool loses every tie.
+const SHARE: f64 = 0.4;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_real_pool_has_one_share_that_the_machine_can_mine() {
+        assert_eq!(real_share(&[]).ok(), Some(0.4));
+        assert_eq!(real_share(&[0.94]).ok(), Some(0.94));
+        let error = |given: &[f64]| real_share(given).expect_err("it is refused").to_string();
+        assert!(error(&[0.0]).contains("the pool must mine"));
+        assert!(error(&[0.95]).contains("below 0.95"));
+        assert!(error(&[0.3, 0.4]).contains("needs `--sim`"));
+    }
 }

@@ -22,7 +22,7 @@ use crate::shell::Shell;
 Example:
   synod sim replay partition --seed 7
   synod sim replay --swarm pow --seed 7
-  synod sim replay partition --seed 7 --until-step 12000 --trace-peers 3,4 --trace before.shiviz
+  synod sim replay partition --seed 7 --until-step 12000 --trace-nodes 3,4 --trace before.shiviz
 
 The scenario runs twice: first to find the step where it fails, then to record the events before
 that step. The exit code is 5 if the run failed.")]
@@ -57,7 +57,7 @@ pub(super) fn run(shell: Shell, args: ReplayArgs) -> Result<Exit, CommandError> 
     let seed = args.scenario.seed;
     let file = args.scenario.read()?;
     let plan = file.plan(seed)?;
-    // A large network is only recorded if --trace-peers selects some of its peers.
+    // A large network is only recorded if --trace-nodes selects some of its peers.
     let filter = match args.trace.filter(file.scenario.peers) {
         Ok(filter) => Some(filter),
         Err(error) if args.trace.file().is_some() => return Err(error),

@@ -21,7 +21,7 @@ pub(super) struct TraceArgs {
     #[arg(id = "trace", long = "trace", value_name = "FILE", value_parser = trace_file)]
     file: Option<PathBuf>,
     /// Record only these peers, such as 0,3,10-19; required with more than 64 peers
-    #[arg(id = "trace_peers", long = "trace-peers", value_name = "PEERS")]
+    #[arg(id = "trace_peers", long = "trace-nodes", alias = "trace-peers", value_name = "NODES")]
     #[arg(value_parser = peer_range, value_delimiter = ',')]
     peers: Vec<RangeInclusive<u32>>,
     /// Record only messages, timers and commands with these names, such as push_block,tip
@@ -54,9 +54,9 @@ impl TraceArgs {
             ..TraceFilter::default()
         };
         // The error names a field, such as `trace.peers`, but the user set an option, such as
-        // `--trace-peers`.
+        // `--trace-nodes`.
         let to_error = |error: synod_sim::model::ModelError| CommandError::Usage {
-            message: error.to_string().replacen("trace.", "--trace-", 1),
+            message: error.to_string().replacen("trace.peers", "trace.nodes", 1).replacen("trace.", "--trace-", 1),
         };
         filter.check(peers as usize).map_err(to_error)?;
         Ok(filter)
@@ -108,8 +108,8 @@ mod tests {
         assert_eq!(filter.peers, [3, 5, 6].map(PeerId));
         assert_eq!((filter.from, filter.until), (Time::from_secs(1), Time::MAX));
         let error = args.filter(6).expect_err("there is no peer 6").to_string();
-        assert_eq!(error, "--trace-peers: expected numbers below 6, got 6");
-        assert!(TraceArgs::default().filter(65).is_err(), "more than 64 peers need --trace-peers");
+        assert_eq!(error, "--trace-nodes: expected numbers below 6, got 6");
+        assert!(TraceArgs::default().filter(65).is_err(), "more than 64 peers need --trace-nodes");
     }
 
     #[test]
