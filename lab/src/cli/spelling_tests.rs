@@ -19,7 +19,13 @@ struct Renamed {
 }
 
 const RENAMED: [Renamed; 23] = [
-    Renamed { command: "attack selfish-mining", required: "--sim", old: "alpha", new: "share", value: "0.2,0.3" },
+    Renamed {
+        command: "attack selfish-mining",
+        required: "--sim",
+        old: "alpha",
+        new: "share",
+        value: "0.2,0.3",
+    },
     Renamed {
         command: "attack selfish-mining",
         required: "",
@@ -29,11 +35,23 @@ const RENAMED: [Renamed; 23] = [
     },
     Renamed { command: "bench sync", required: "", old: "full", new: "full-blocks", value: "7" },
     Renamed { command: "classic", required: "paxos", old: "amnesia", new: "wipe", value: "" },
-    Renamed { command: "classic", required: "slush", old: "traitors", new: "byzantine", value: "2" },
+    Renamed {
+        command: "classic",
+        required: "slush",
+        old: "traitors",
+        new: "byzantine",
+        value: "2",
+    },
     Renamed { command: "classic", required: "", old: "check", new: "history", value: "a.csv" },
     Renamed { command: "compare", required: "load", old: "record", new: "record-pages", value: "" },
     Renamed { command: "compare", required: "load", old: "runs", new: "results", value: "here" },
-    Renamed { command: "merchant", required: "--address bob", old: "attacker-share", new: "share", value: "0.2" },
+    Renamed {
+        command: "merchant",
+        required: "--address bob",
+        old: "attacker-share",
+        new: "share",
+        value: "0.2",
+    },
     Renamed { command: "report", required: "here", old: "record", new: "record-pages", value: "" },
     Renamed { command: "run", required: "a.toml", old: "record", new: "record-pages", value: "" },
     Renamed { command: "run", required: "a.toml", old: "runs", new: "results", value: "here" },
@@ -45,10 +63,34 @@ const RENAMED: [Renamed; 23] = [
         value: "1..3",
     },
     Renamed { command: "sim run", required: "forks", old: "peers", new: "nodes", value: "7" },
-    Renamed { command: "sim run", required: "forks", old: "trace-peers", new: "trace-nodes", value: "1" },
-    Renamed { command: "sim replay", required: "forks --seed 1", old: "peers", new: "nodes", value: "7" },
-    Renamed { command: "sim replay", required: "forks --seed 1", old: "trace-peers", new: "trace-nodes", value: "1" },
-    Renamed { command: "sim shrink", required: "forks --seed 1", old: "peers", new: "nodes", value: "7" },
+    Renamed {
+        command: "sim run",
+        required: "forks",
+        old: "trace-peers",
+        new: "trace-nodes",
+        value: "1",
+    },
+    Renamed {
+        command: "sim replay",
+        required: "forks --seed 1",
+        old: "peers",
+        new: "nodes",
+        value: "7",
+    },
+    Renamed {
+        command: "sim replay",
+        required: "forks --seed 1",
+        old: "trace-peers",
+        new: "trace-nodes",
+        value: "1",
+    },
+    Renamed {
+        command: "sim shrink",
+        required: "forks --seed 1",
+        old: "peers",
+        new: "nodes",
+        value: "7",
+    },
     Renamed { command: "swarm", required: "", old: "engine", new: "consensus", value: "raft" },
     Renamed { command: "swarm", required: "", old: "from", new: "first-seed", value: "7" },
     Renamed { command: "up", required: "", old: "from", new: "copy-of", value: "other" },
@@ -217,7 +259,8 @@ fn every_hidden_spelling_of_an_option_is_tested() {
         for option in command.get_arguments() {
             assert!(option.get_visible_aliases().is_none_or(|it| it.is_empty()), "{path} {option}");
             for alias in option.get_all_aliases().unwrap_or_default() {
-                let is_listed = |it: &Renamed| path == format!("synod {}", it.command) && it.old == alias;
+                let is_listed =
+                    |it: &Renamed| path == format!("synod {}", it.command) && it.old == alias;
                 assert!(RENAMED.iter().any(is_listed), "add `{path} --{alias}` to RENAMED");
             }
         }

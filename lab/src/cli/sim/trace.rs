@@ -56,7 +56,10 @@ impl TraceArgs {
         // The error names a field, such as `trace.peers`, but the user set an option, such as
         // `--trace-nodes`.
         let to_error = |error: synod_sim::model::ModelError| CommandError::Usage {
-            message: error.to_string().replacen("trace.peers", "trace.nodes", 1).replacen("trace.", "--trace-", 1),
+            message: error
+                .to_string()
+                .replacen("trace.peers", "trace.nodes", 1)
+                .replacen("trace.", "--trace-", 1),
         };
         filter.check(peers as usize).map_err(to_error)?;
         Ok(filter)
