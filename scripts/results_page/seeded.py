@@ -1,0 +1,225 @@
+"""The parts that seeds determine: built-in comparisons in the simulator."""
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from .markdown import MISSING, capitalised, commands, number, paragraph, seconds, table
+from .part import Json, Part, Section
+from .program import STORE, Program
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """A run of `synod compare` that is shown on the page."""
+
+    name: str
+    # How it is measured. `{runs}` stands for the number of runs of a cell.
+    method: str
+    # Makes the tables from the experiment's summary.
+    tables: Callable[[Json], list[str]]
+    options: str = ""
+    # The name in docs/ and the description of the report's first figure, if the page shows it.
+    picture: tuple[str, str] | None = None
+
+    def part(self) -> Part:
+        return Part(self.name, self.section)
+
+    def section(self, program: Program) -> Section:
+        folder = STORE / self.name / "latest"
+        summary = self.stored(program, folder) if program.may_reuse else None
+        if summary is None:
+            summary = self.measure(program)
+        blocks = [
+            commands(f"synod {self.command()}"),
+            paragraph(self.method.format(runs=runs(summary))),
+            *self.tables(summary),
+        ]
+        pictures = {}
+        if self.picture:
+            name, description = self.picture
+            blocks.append(f"![{description}]({name})")
+            pictures[name] = folder / "plots" / "figure-1.svg"
+        blocks.append(f"Simulated at commit {manifest(folder)['commit']}.")
+        return Section(blocks, pictures)
+
+    def command(self) -> str:
+        return f"compare {self.name} {self.options}".rstrip()
+
+    def measure(self, program: Program) -> Json:
+        program.require_release()
+        summary: Json = program.run(f"{self.command()} --results .")["summary"]
+        return summary
+
+    def stored(self, program: Program, folder: Path) -> Json | None:
+        """The summary of the last run, or `None` if it has to be run anew."""
+        if not folder.exists():
+            return None
+        if manifest(folder)["origin"]["command"] != f"synod {self.command()}":
+            return None
+        summary: Json
+        if manifest(folder)["commit"] == program.commit:
+            summary = program.run(f"run --resume {self.name}/latest")["summary"]
+            return summary
+        # Another build must not add runs, because the page names one commit.
+        if not any(folder.glob("cells/*.json")):
+            return None
+        summary = program.run(f"report {self.name}/latest")[0]["summary"]
+        is_complete = all(cell["runs"] >= summary["repetitions"] for cell in summary["cells"])
+        return summary if is_complete else None
+
+
+def manifest(folder: Path) -> Json:
+    content: Json = json.loads((folder / "manifest.json").read_text(encoding="utf-8"))
+    return content
+
+
+def labels(summary: Json, values: list[str]) -> dict[str, str]:
+    """A cell's value on each axis."""
+    return {axis["name"]: value for axis, value in zip(summary["axes"], values, strict=True)}
+
+
+def mean(cell: Json, metric: str) -> float | None:
+    figure = cell["figures"].get(metric)
+    return None if figure is None else float(figure["mean"])
+
+
+def costs(summary: Json) -> list[str]:
+    """The table that the report opens with, its other tables, and the messages by purpose."""
+    answer = summary["answer"]
+    blocks = [paragraph(answer["opening"]["conditions"])]
+    blocks += report_table(answer["opening"]["table"])
+    blocks += messages_by_purpose(summary)
+    for other in answer.get("tables", []):
+        blocks += [paragraph(other["caption"] + ":"), *report_table(other)]
+    return blocks
+
+
+def report_table(source: Json) -> list[str]:
+    def text(entry: Json) -> str:
+        return f"{entry['text']} ({entry['letters']})" if "letters" in entry else entry["text"]
+
+    header = [capitalised(column["title"]) for column in source["columns"]]
+    rows = [[text(entry) for entry in row["entries"]] for row in source["rows"]]
+    if any("family" in row for row in source["rows"]):
+        header.insert(1, "Family")
+        for entries, row in zip(rows, source["rows"], strict=True):
+            entries.insert(1, row.get("family", MISSING))
+    notes = [paragraph(" ".join(source["notes"]))] if source["notes"] else []
+    return [table(header, rows), *notes]
+
+
+def messages_by_purpose(summary: Json) -> list[str]:
+    columns = {
+        "Consensus": "consensus_messages",
+        "Endorsements": "endorsement_messages",
+        "Transactions": "payment_messages",
+        "Blocks": "block_messages",
+        "Maintenance": "upkeep_messages",
+    }
+    answer = summary["answer"]
+    setting = labels(summary, answer["reference"])
+    rows = []
+    for row in answer["opening"]["table"]["rows"]:
+        engine = row["entries"][0]["text"]
+        values = list((setting | {"engine": engine}).values())
+        cell = next(cell for cell in summary["cells"] if cell["values"] == values)
+        rows.append([engine, *(number(mean(cell, metric)) for metric in columns.values())])
+    return ["The messages for a transaction, by their purpose:", table(["Engine", *columns], rows)]
+
+
+def capacities(summary: Json) -> list[str]:
+    def row(cell: Json) -> list[str]:
+        return [
+            f"`{labels(summary, cell['values'])['engine']}`",
+            number(mean(cell, "knee"), "tx/s"),
+            seconds(mean(cell, "client_latency_p50")),
+            seconds(mean(cell, "client_latency_p99")),
+            number(mean(cell, "bytes_per_payment")),
+        ]
+
+    header = ["Engine", "Capacity", "Median latency", "99th percentile", "Bytes a transaction"]
+    return [table(header, map(row, summary["cells"]))]
+
+
+def published_points(summary: Json) -> list[str]:
+    """Each published latency and saturation beside ours."""
+    groups = summary["answer"]["published"]
+    rows = [published_row(summary, group, point) for group in groups for point in group["points"]]
+    header = ["Validators", "Crashed", "Figure", "Published", "Simulated", "Difference", "Verdict"]
+    tolerances = " or ".join(sorted({f"{100 * group['tolerance']:.0f} %" for group in groups}))
+    sources = "; ".join(dict.fromkeys(group["source"] for group in groups))
+    note = f"""A point is met within {tolerances}, or within a published range. The published
+        figures are from {sources}."""
+    return [table(header, rows), paragraph(note)]
+
+
+def published_row(summary: Json, group: Json, point: Json) -> list[str]:
+    def quantity(value: float | None) -> str:
+        return number(value, "tx/s") if group["saturation"] else seconds(value)
+
+    cell = labels(summary, point["cell"])
+    figure = "saturation" if group["saturation"] else f"latency at {int(cell['rate']):,} tx/s"
+    published = quantity(point["published"])
+    if point["range"]:
+        published += " ({} to {})".format(*map(quantity, point["range"]))
+    difference = MISSING
+    if point["difference"] is not None:
+        difference = f"{100 * point['difference']:+.0f} %".replace("-", "−")
+    verdict = point["verdict"].replace("-", " ") + (" (fitted)" if group["fitted"] else "")
+    ours = quantity(point["ours"])
+    return [cell["peers"], cell["crashed"], figure, published, ours, difference, verdict]
+
+
+def runs(summary: Json) -> str:
+    count = summary["repetitions"]
+    return "one run" if count == 1 else f"{count} runs"
+
+
+THROUGHPUT = Comparison(
+    name="throughput",
+    method="""Ten validators are in five regions of AWS, on machines with 32 cores and 10 Gbit/s.
+        Transactions have 512 bytes, and nothing checks or executes them. A search finds the
+        capacity, the highest rate that an engine sustains, to within a fifth. The other columns
+        are measured at 70 % of it. Each figure is from {runs}.""",
+    tables=capacities,
+    picture=("throughput.svg", "Latency against throughput for each engine"),
+)
+CONSENSUS = Comparison(
+    name="consensus",
+    options="--only load=5",
+    method="All engines get the same transactions, and gossip them over the same links.",
+    tables=costs,
+)
+BULLSHARK = Comparison(
+    name="bullshark-aws",
+    method="""The validators are in five regions. A latency is the mean time until the first of them
+        commits, and is from {runs}.""",
+    tables=published_points,
+    picture=("published.svg", "Bullshark's simulated latency, and its authors' measurements"),
+)
+JOLTEON = Comparison(
+    name="jolteon-aws",
+    method="""The validators are in five regions. A latency is the mean time until the first of them
+        commits, and is from {runs}.""",
+    tables=published_points,
+)
+MYSTICETI = Comparison(
+    name="mysticeti-aws",
+    method="""The validators are in six regions. A latency is the mean time until the client's own
+        validator commits, and is from {runs}.""",
+    tables=published_points,
+)
+DISSEMINATION = Comparison(
+    name="dissemination",
+    method="""This is the experiment of the Narwhal paper (Danezis et al. 2022), with ten validators
+        in five regions of AWS. It has the authors' settings for batches and connections, and not
+        those of the table above. The capacity is the highest rate at which transactions wait less
+        than 8 s, to within a tenth. The other columns are measured at 70 % of it. Each figure is
+        from {runs}.""",
+    tables=capacities,
+)
+
+PARTS = [comparison.part() for comparison in (THROUGHPUT, CONSENSUS, BULLSHARK)]
+MORE_PARTS = [comparison.part() for comparison in (DISSEMINATION, JOLTEON, MYSTICETI)]

@@ -1,0 +1,251 @@
+"""The parts that depend on the machine: real nodes, and the speed of the simulator."""
+
+import json
+import os
+import re
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from . import page
+from .markdown import commands, megabytes, number, paragraph, seconds, table
+from .part import Failure, Json, Part, Section
+from .program import CHECK_FAILED, STORE, Program, reason
+
+# The engines that make a block as soon as transactions wait. The others need minutes, in which
+# their random or slow blocks even out.
+ENGINES = [
+    "pbft",
+    "raft",
+    "tendermint",
+    "simplex",
+    "jolteon",
+    "hotstuff",
+    "bullshark",
+    "mysticeti",
+    "snowman",
+]
+UP = "up --consensus {engine} --nodes 4"
+LIGHT_LOAD = "load --rate 500 --duration 2s"
+FULL_LOAD = "load --rate max --duration 8s"
+NODE_BENCHMARKS = [
+    "bench grind --duration 1s",
+    "bench connect",
+    "bench decode",
+    "bench sync --empty 900 --full-blocks 100",
+    "bench idle --duration 5s",
+]
+LOOKUPS = "bench find --duration 3s"
+SCENARIOS = {
+    "pow-speed": "10,000 full replicas flood 100 empty blocks",
+    "kademlia-10k": "10,000 nodes join Kademlia, and look up 10,000 keys",
+    "flood-10k": "10,000 nodes flood 1,000 searches",
+}
+# If other programs use more cores than this, a section says so.
+OTHER_CORES_MAX = 0.25
+
+
+@dataclass(frozen=True)
+class Timing:
+    """A measurement on this machine that is shown on the page."""
+
+    name: str
+    measure: Callable[[Program], Json]
+    # Makes the commands, the method and the table from what was measured.
+    blocks: Callable[[Json], list[str]]
+
+    def part(self) -> Part:
+        return Part(self.name, self.section)
+
+    def section(self, program: Program) -> Section:
+        file = STORE / f"{self.name}.json"
+        if not (program.may_reuse and file.exists()):
+            page.replace(file, json.dumps(self.record(program), indent=1).encode())
+        record = json.loads(file.read_text(encoding="utf-8"))
+        origin = f"Measured at commit {record['commit']}, on {record['machine']}."
+        if record["was_busy"]:
+            origin += " Other programs were running."
+        return Section([*self.blocks(record["measured"]), paragraph(origin)])
+
+    def record(self, program: Program) -> Json:
+        program.require_release()
+        was_busy = busy_cores() > OTHER_CORES_MAX
+        if was_busy:
+            print("warning: the machine is not idle, so the figures will be poor", file=sys.stderr)
+        return {
+            "commit": program.commit,
+            "machine": machine(),
+            "was_busy": was_busy,
+            "measured": self.measure(program),
+        }
+
+
+def busy_cores() -> float:
+    """How many cores are in use during the next second."""
+
+    def busy_ticks() -> int:
+        _, user, nice, system, *_ = Path("/proc/stat").read_text().split()
+        return int(user) + int(nice) + int(system)
+
+    before = busy_ticks()
+    time.sleep(1)
+    return (busy_ticks() - before) / os.sysconf("SC_CLK_TCK")
+
+
+def machine() -> str:
+    processors = Path("/proc/cpuinfo").read_text()
+    model = re.search(r"^model name\s*: (.*)", processors, re.MULTILINE)
+    name = re.sub(r"\((R|TM)\)| Processor", "", model[1]) if model else os.uname().machine
+    kind = "virtual cores" if " hypervisor" in processors else "cores"
+    features = "SHA instructions and " if re.search(r" (sha_ni|sha2)\b", processors) else ""
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
+    cores = len(os.sched_getaffinity(0))
+    return f"{cores} {kind} ({name}) with {features}{memory:.0f} GiB of memory"
+
+
+def measure_loads(program: Program) -> Json:
+    measured = {}
+    for engine in ENGINES:
+        with devnet(program, engine) as (directory, pids):
+            measured[engine] = {
+                "light": program.run(f"{LIGHT_LOAD} --dir {directory}"),
+                "full": program.run(f"{FULL_LOAD} --dir {directory}"),
+                "memory_bytes": max(map(peak_memory_bytes, pids)),
+            }
+    return measured
+
+
+@contextmanager
+def devnet(program: Program, engine: str) -> Iterator[tuple[str, list[int]]]:
+    """Runs a new network. Yields its directory, relative to the store, and its nodes' pids."""
+    with tempfile.TemporaryDirectory(prefix="devnet-", dir=STORE) as folder:
+        directory = f"{Path(folder).name}/net"
+        up = f"{UP.format(engine=engine)} --with-parent --dir {directory}"
+        with program.started(up) as process:
+            assert process.stdout is not None
+            ready = process.stdout.readline()
+            if '"peers"' not in ready:
+                raise Failure(f"`synod {up}` failed: {reason(ready + process.stdout.read())}")
+            yield directory, [peer["pid"] for peer in json.loads(ready)["peers"]]
+
+
+def peak_memory_bytes(pid: int) -> int:
+    peak = re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{pid}/status").read_text())
+    if peak is None:
+        raise Failure("a node has stopped under the load")
+    return int(peak[1]) * 1024
+
+
+def load_blocks(measured: Json) -> list[str]:
+    rows = [
+        [
+            f"`{engine}`",
+            number(loads["full"]["confirmed_rate"], "tx/s"),
+            number(loads["light"]["confirmation"]["p50_ms"], "ms", digits=2),
+            megabytes(loads["memory_bytes"]),
+        ]
+        for engine, loads in measured.items()
+    ]
+    up = f"{UP.format(engine='pbft')} --detach"
+    method = """Four node processes on loopback share the machine with the load. Each of them
+        checks, executes and stores every transaction, which has about 200 bytes. The latency is the
+        median time to a confirmation under the first load, and the throughput is that of the
+        second. Each engine runs once, on a new network."""
+    return [
+        commands(*(f"synod {line}" for line in (up, LIGHT_LOAD, FULL_LOAD, "down"))),
+        paragraph(method),
+        table(["Engine", "Throughput", "Latency at a light load", "Largest node"], rows),
+    ]
+
+
+def benchmarks(program: Program, lines: list[str]) -> Json:
+    """The reports of these benchmarks by their names, also those beyond their bounds."""
+    reports = [report for line in lines for report in program.run(line, CHECK_FAILED)["reports"]]
+    return {report["name"]: report for report in reports}
+
+
+def node_blocks(reports: Json) -> list[str]:
+    def value(name: str, unit: str, scale: float = 1) -> str:
+        return number(reports[name]["value"] * scale, unit)
+
+    def share(name: str, reference: str) -> str:
+        return f"{100 * reports[name]['ratio']:.0f} % of {reference}"
+
+    rows = [
+        ["mining", value("grind", "M hashes/s", 1e-6), share("grind", "a bare SHA-256 loop")],
+        [
+            "validating blocks",
+            value("connect", "tx/s"),
+            share("connect", "checking only the signatures"),
+        ],
+        ["decoding blocks", value("decode", "MB/s"), ""],
+        [
+            "catching up from a peer",
+            value("sync", "tx/s"),
+            share("sync", "validating the same blocks in memory"),
+        ],
+        ["memory when idle", value("idle-memory", "MB"), ""],
+        ["processor when idle", number(100 * reports["idle-cpu"]["value"], "% of a core", 1), ""],
+    ]
+    method = """The first three figures are for one core. Catching up is measured between two
+        processes on loopback. The idle figures are the highest among five nodes that do not
+        mine."""
+    return [
+        commands(*(f"synod {line}" for line in NODE_BENCHMARKS)),
+        paragraph(method),
+        table(["Work", "Figure", "Relative to its reference"], rows),
+    ]
+
+
+def lookup_blocks(reports: Json) -> list[str]:
+    overlays = {"chord": "Chord", "kademlia": "libp2p's Kademlia", "kademlia-lab": "our Kademlia"}
+    rows = [
+        [
+            title,
+            number(reports[f"find-{name}"]["value"]),
+            number(reports[f"find-{name}-p99"]["value"], "ms", digits=2),
+        ]
+        for name, title in overlays.items()
+    ]
+    method = """Twenty nodes on loopback together begin 240 searches a second. A latency counts from
+        the time when its search was due."""
+    return [
+        commands(f"synod {LOOKUPS}"),
+        paragraph(method),
+        table(["Overlay", "Successful searches a second", "99th percentile of latency"], rows),
+    ]
+
+
+def measure_simulations(program: Program) -> Json:
+    return {name: program.run(f"sim run {name}")["outcome"]["cost"] for name in SCENARIOS}
+
+
+def simulation_blocks(costs: Json) -> list[str]:
+    rows = [
+        [
+            f"`{name}`",
+            about,
+            seconds(costs[name]["wall_seconds"]),
+            number(costs[name]["events_per_second"] / 1e6, "M", digits=2),
+            megabytes(costs[name]["memory_peak_bytes"]),
+        ]
+        for name, about in SCENARIOS.items()
+    ]
+    return [
+        commands(*(f"synod sim run {name}" for name in SCENARIOS)),
+        paragraph("Each scenario runs once, on one core. A replica has a ledger and a disk."),
+        table(["Scenario", "What happens", "Time", "Events a second", "Peak memory"], rows),
+    ]
+
+
+TIMINGS = [
+    Timing("load", measure_loads, load_blocks),
+    Timing("node", lambda program: benchmarks(program, NODE_BENCHMARKS), node_blocks),
+    Timing("lookups", lambda program: benchmarks(program, [LOOKUPS]), lookup_blocks),
+    Timing("simulator", measure_simulations, simulation_blocks),
+]
+PARTS = [timing.part() for timing in TIMINGS]
