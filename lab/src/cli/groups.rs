@@ -1,12 +1,12 @@
 //! The groups in which `synod --help` lists the commands. clap itself has one list only.
 
 /// Commands that the help lists under one heading.
-struct Group {
-    heading: &'static str,
-    commands: &'static [&'static str],
+pub(super) struct Group {
+    pub(super) heading: &'static str,
+    pub(super) commands: &'static [&'static str],
 }
 
-const GROUPS: [Group; 7] = [
+pub(super) const GROUPS: [Group; 7] = [
     Group {
         heading: "Network",
         commands: &[

@@ -7,11 +7,10 @@
 mod commands;
 mod files;
 mod markdown;
-mod metrics;
-mod parameters;
 #[expect(dead_code, reason = "the tests need the program's protocols, but not its `main`")]
 #[path = "../main.rs"]
 pub(super) mod program;
+mod reference;
 mod shell;
 mod suggestions;
 
@@ -76,12 +75,20 @@ fn each_mistake_is_reported_with_its_line() {
         "```json",
         "{ \"height\": }",
         "```",
+        "`synod swarm --engine pbft` has an old word.",
     ];
     let mut review = Review::new();
     review.page(Path::new("page.md"), &lines.join("\n"));
     let mut failed: Vec<usize> = review.failures.iter().map(|failure| failure.line).collect();
     failed.sort_unstable();
-    assert_eq!(failed, [2, 3, 4, 6, 7, 8, 11, 12, 22, 26], "{:#?}", review.failures);
+    assert_eq!(failed, [2, 3, 4, 6, 7, 8, 11, 12, 22, 26, 29], "{:#?}", review.failures);
+}
+
+#[test]
+fn a_page_of_the_book_links_only_to_files_that_the_book_has() {
+    let page = Path::new("docs/reference/limits.md");
+    assert_eq!(check_link(page, "../glossary.md"), Ok(()));
+    assert!(check_link(page, "../../README.md").is_err_and(|it| it.contains("out of the book")));
 }
 
 /// What has been checked so far, and what was wrong.
@@ -205,9 +212,12 @@ impl Review {
 fn check_link(page: &Path, link: &str) -> Result<(), String> {
     let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
     let page = root().join(page);
-    let target = if file.is_empty() { page } else { page.with_file_name(file) };
+    let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
     if !target.exists() {
         return Err(format!("the link to {link} leads to no file"));
+    }
+    if is_in_book(&page) && !is_in_book(&target) {
+        return Err(format!("the link to {link} leads out of the book; name the file as code"));
     }
     if anchor.is_empty() || !is_markdown(&target) {
         return Ok(());
@@ -218,6 +228,11 @@ fn check_link(page: &Path, link: &str) -> Result<(), String> {
     } else {
         Err(format!("the link to {link} leads to no heading"))
     }
+}
+
+fn is_in_book(file: &Path) -> bool {
+    let book = root().join("docs").canonicalize().expect("the book has a folder");
+    file.canonicalize().is_ok_and(|file| file.starts_with(book))
 }
 
 /// The names that follow `scripts/` in a line, without placeholders such as `NAME`.

@@ -72,9 +72,7 @@ pub(super) fn check_names(program: &clap::Command, arguments: &[String]) -> Resu
             if !word.chars().all(|c| c.is_ascii_lowercase() || c == '-') {
                 return Ok(());
             }
-            let below = command.find_subcommand(word);
-            command =
-                below.ok_or_else(|| format!("`{}` has no command `{word}`", command.get_name()))?;
+            command = find_command(command, word)?;
         }
     }
     Ok(())
@@ -83,6 +81,17 @@ pub(super) fn check_names(program: &clap::Command, arguments: &[String]) -> Resu
 fn is_option(word: &str) -> bool {
     word.starts_with('-')
         && word.trim_start_matches('-').starts_with(|c: char| c.is_ascii_alphabetic())
+}
+
+/// Finds a subcommand by a name that the help shows.
+fn find_command<'a>(command: &'a clap::Command, name: &str) -> Result<&'a clap::Command, String> {
+    let Some(below) = command.find_subcommand(name) else {
+        return Err(format!("`{}` has no command `{name}`", command.get_name()));
+    };
+    if below.get_name() != name && !below.get_visible_aliases().any(|alias| alias == name) {
+        return Err(format!("`{name}` is an old spelling; write `{}`", below.get_name()));
+    }
+    Ok(below)
 }
 
 /// Finds an option by a name such as `--seed` or `-z`.

@@ -47,7 +47,7 @@ impl Page {
                 continue;
             }
             if first.starts_with('#') {
-                page.anchors.push(anchor(first));
+                page.add_heading(first);
             }
             // A code span can continue on the next line of its paragraph.
             let mut paragraph = first.to_owned();
@@ -59,6 +59,15 @@ impl Page {
             page.read_paragraph(line, &paragraph);
         }
         page
+    }
+
+    /// A heading whose anchor is taken gets the first free number after it.
+    fn add_heading(&mut self, heading: &str) {
+        let plain = anchor(heading);
+        let numbered = (1..).map(|number| format!("{plain}-{number}"));
+        let mut names = [plain.clone()].into_iter().chain(numbered);
+        let free = names.find(|name| !self.anchors.contains(name));
+        self.anchors.extend(free);
     }
 
     fn read_paragraph(&mut self, first_line: usize, paragraph: &str) {
@@ -86,10 +95,19 @@ impl Page {
     }
 }
 
-/// The anchor that GitHub and most other viewers give to a heading.
-fn anchor(heading: &str) -> String {
-    let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+/// The anchor that mdBook and GitHub give to a heading. A link counts with its text only.
+pub(super) fn anchor(heading: &str) -> String {
+    let mut parts = heading.trim_start_matches('#').trim().split("](");
+    let mut title = parts.next().unwrap_or_default().to_owned();
+    title.extend(parts.map(|part| part.split_once(')').map_or(part, |(_, after)| after)));
+    let title = title.to_lowercase().replace(' ', "-");
     title.chars().filter(|c| c.is_alphanumeric() || ['-', '_'].contains(c)).collect()
+}
+
+#[test]
+fn repeated_headings_are_numbered_and_a_link_counts_with_its_text() {
+    let page = Page::parse("# Limits\n\n## Limits\n\n## `[a.b]`\n\n## See [it](c.md) now\n");
+    assert_eq!(page.anchors, ["limits", "limits-1", "ab", "see-it-now"]);
 }
 
 #[test]

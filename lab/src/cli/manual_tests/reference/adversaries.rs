@@ -1,0 +1,66 @@
+//! The page of adversaries, from the schema of scenarios and the engines' declarations.
+
+use std::collections::BTreeMap;
+
+use synod_consensus::engine;
+use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
+
+use super::schema::words;
+use super::text::{Markdown, code_list};
+
+pub(super) fn page() -> String {
+    let schema = synod_scenario::config::schema();
+    let mut page = Markdown::default();
+
+    page.heading(2, "Validators of pBFT");
+    let rows = words(&schema["$defs"]["Vice"]).into_iter();
+    page.table(["Adversary", "What it does"], rows.map(|(name, does)| [format!("`{name}`"), does]));
+
+    page.heading(2, "Validators of the other engines");
+    page.table(["Adversary", "Engines", "What it does"], plugin_rows());
+
+    page.heading(2, "Any node");
+    let rows = words(&schema["$defs"]["Conduct"]).into_iter().map(|(in_files, does)| {
+        let renamed = COMMAND_LINE_NAMES.iter().find(|(name, _)| *name == in_files);
+        let name = renamed.map_or(in_files, |(_, name)| name);
+        [format!("`{name}`"), format!("`{in_files}`"), does]
+    });
+    page.table(["Adversary", "In the action `turn`", "What it does"], rows);
+    page.finish()
+}
+
+fn plugin_rows() -> Vec<[String; 3]> {
+    let mut engines: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for engine in engine::added() {
+        for name in engine.adversaries() {
+            engines.entry(name).or_default().push(engine.about().name);
+        }
+    }
+    let row = |(name, engines): (&str, Vec<&str>)| {
+        let described = PLUGIN_ADVERSARIES.iter().find(|(known, _)| *known == name);
+        let (_, does) = described.unwrap_or_else(|| panic!("describe `{name}` in {}", file!()));
+        let have_all = engines.len() == engine::added().count();
+        let engines = if have_all { "all".to_owned() } else { code_list(engines) };
+        [format!("`{name}`"), engines, (*does).to_owned()]
+    };
+    engines.into_iter().map(row).collect()
+}
+
+/// A plugin declares only the names of its adversaries.
+const PLUGIN_ADVERSARIES: [(&str, &str); 6] = [
+    ("amnesiac", "Forgets its lock, and so prevotes for every proposal."),
+    ("forker", "As the leader, builds on an older block, to drop those after it (Gai et al. 2021)."),
+    ("replayer", "Follows each message with an old one to the same receiver."),
+    ("silent", "Follows the chain, but neither votes nor makes blocks."),
+    ("slow", "Is late by two fifths of the block time."),
+    ("twins", "Runs twice with one key, and so equivocates."),
+];
+
+/// The behaviours that the action `turn` spells in another way than the command line.
+const COMMAND_LINE_NAMES: [(&str, &str); 5] = [
+    ("grind", GRINDER),
+    ("multi-mint", MULTI_MINTER),
+    ("mute", "silent"),
+    ("sabotage", SABOTEUR),
+    ("selfish", SELFISH_MINER),
+];
