@@ -49,7 +49,10 @@ fn plugin_rows() -> Vec<[String; 3]> {
 /// A plugin declares only the names of its adversaries.
 const PLUGIN_ADVERSARIES: [(&str, &str); 6] = [
     ("amnesiac", "Forgets its lock, and so prevotes for every proposal."),
-    ("forker", "As the leader, builds on an older block, to drop those after it (Gai et al. 2021)."),
+    (
+        "forker",
+        "As the leader, builds on an older block, to drop those after it (Gai et al. 2021).",
+    ),
     ("replayer", "Follows each message with an old one to the same receiver."),
     ("silent", "Follows the chain, but neither votes nor makes blocks."),
     ("slow", "Is late by two fifths of the block time."),

@@ -74,7 +74,8 @@ fn write_arguments(page: &mut Markdown, command: &Command) {
 }
 
 fn is_shown(argument: &Arg) -> bool {
-    !argument.is_hide_set() && !matches!(argument.get_action(), ArgAction::Help | ArgAction::Version)
+    !argument.is_hide_set()
+        && !matches!(argument.get_action(), ArgAction::Help | ArgAction::Version)
 }
 
 fn write_argument(page: &mut Markdown, argument: &Arg) {

@@ -71,7 +71,9 @@ fn value_text(value: &Value) -> String {
 fn meanings_of(folder: &Path) -> BTreeMap<String, String> {
     let entries = fs::read_dir(folder).expect("the folder can be read");
     let paths = entries.map(|entry| entry.expect("the folder can be read").path());
-    let sources = BTreeSet::from_iter(paths).into_iter().filter(|path| path.extension().is_some_and(|it| it == "rs"));
+    let sources = BTreeSet::from_iter(paths)
+        .into_iter()
+        .filter(|path| path.extension().is_some_and(|it| it == "rs"));
     sources
         .flat_map(|path| meanings_in(&fs::read_to_string(path).expect("the file can be read")))
         .collect()

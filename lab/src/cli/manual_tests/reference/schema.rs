@@ -155,7 +155,8 @@ impl<'a> Types<'a> {
                 (Format::Json, true) | (Format::Toml, false) => {}
             }
             notes.extend(self.default(field).map(|value| format!("default `{value}`")));
-            let meaning = description(if has_description(field) { field } else { without_null(field) });
+            let meaning =
+                description(if has_description(field) { field } else { without_null(field) });
             page.item(0, &format!("`{name}` ({}): {meaning}", notes.join("; ")));
             self.write_words(page, field);
         }
@@ -252,7 +253,9 @@ fn tag(variant: &Value) -> Option<(&str, &Value)> {
 /// A value as TOML on one line.
 fn literal(value: &Value) -> String {
     match value {
-        Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(literal)).join(", ")),
+        Value::Array(items) => {
+            format!("[{}]", Vec::from_iter(items.iter().map(literal)).join(", "))
+        }
         Value::Object(_) => {
             let entry = |(name, value)| format!("{name} = {}", literal(value));
             format!("{{ {} }}", Vec::from_iter(entries(value).into_iter().map(entry)).join(", "))
