@@ -7,6 +7,7 @@
 use std::fs;
 
 use clap::{Arg, Command};
+use synod_ledger::TX_BYTES_MAX;
 
 use super::root;
 use crate::cli::definition;
@@ -37,15 +38,17 @@ fn constant(file: &str, name: &str) -> f64 {
     constant_in(&source, name).unwrap_or_else(|| panic!("{file} has no number `{name}`"))
 }
 
-/// The value of a constant that is a product or a shift of literals. It may be the argument of a
-/// function such as `Duration::from_secs`.
+/// The value of a constant that is a product or a shift of literals and [`TX_BYTES_MAX`]. It may be
+/// the argument of a function such as `Duration::from_secs`.
 fn constant_in(source: &str, name: &str) -> Option<f64> {
     let (_, definition) = source.split_once(&format!("const {name}:"))?;
     let (_, expression) = definition.split_once(';')?.0.split_once('=')?;
     let expression = expression.rsplit('(').next()?.trim_end_matches(')');
-    let product = |text: &str| -> Option<f64> {
-        text.split('*').map(|it| it.trim().replace('_', "").parse::<f64>().ok()).product()
+    let factor = |text: &str| match text.split_whitespace().next()? {
+        "TX_BYTES_MAX" if !text.contains(['+', '-', '/']) => Some(TX_BYTES_MAX as f64),
+        _ => text.trim().replace('_', "").parse::<f64>().ok(),
     };
+    let product = |text: &str| -> Option<f64> { text.split('*').map(factor).product() };
     let (base, shift) = expression.split_once("<<").unwrap_or((expression, "0"));
     Some(product(base)? * 2_f64.powi(product(shift)? as i32))
 }
