@@ -95,6 +95,8 @@ mod signals;
 mod sim;
 #[path = "system/snapshots.rs"]
 mod snapshots;
+#[path = "system/spend_by_hand.rs"]
+mod spend_by_hand;
 #[path = "system/statistics.rs"]
 mod statistics;
 #[path = "system/strained_overlays.rs"]

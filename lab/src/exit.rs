@@ -57,6 +57,7 @@ impl From<&LocalnetError> for Exit {
             | E::Parameter(_)
             | E::Setting { .. }
             | E::Toml { .. }
+            | E::TransactionFile { .. }
             | E::Unreal { .. } => Self::Config,
             E::Conflicted { .. } | E::Io { .. } | E::NoRandomness | E::NotShared { .. } => {
                 Self::Generic
@@ -74,6 +75,7 @@ impl From<&LocalnetError> for Exit {
             | E::Payment(_)
             | E::Stake { .. }
             | E::UnknownWallet { .. }
+            | E::Utxo { .. }
             | E::WalletExists { .. }
             | E::WalletName { .. } => Self::User,
             E::Interrupted | E::InterruptedAfterSend { .. } => Self::Interrupted,

@@ -364,6 +364,14 @@ pub enum LocalnetError {
         /// The position and the reason.
         reason: String,
     },
+    /// A file does not contain a signed transaction of this chain.
+    #[error("{}: {reason}", path.display())]
+    TransactionFile {
+        /// The file.
+        path: PathBuf,
+        /// The reason.
+        reason: String,
+    },
     /// It is unknown whether a sent transaction will be confirmed.
     #[error("it is unknown whether transaction {id} will be confirmed: {reason}")]
     UnknownResult {
@@ -397,6 +405,14 @@ pub enum LocalnetError {
     InvalidRequest {
         /// The explanation.
         message: String,
+    },
+    /// A wallet cannot spend a UTXO that the user has named.
+    #[error("{wallet} {reason}")]
+    Utxo {
+        /// The wallet.
+        wallet: String,
+        /// The rest of the sentence.
+        reason: String,
     },
     /// A wallet with this name exists already.
     #[error("a wallet called {name} already exists")]
@@ -496,11 +512,13 @@ impl LocalnetError {
             Self::StoresDamaged { .. } => "store_damaged",
             Self::MachinesLate { .. } | Self::TimedOut { .. } => "timed_out",
             Self::TooFewPeers { .. } => "too_few_peers",
+            Self::TransactionFile { .. } => "transaction_file",
             Self::UnknownPeer { .. } => "unknown_peer",
             Self::UnknownResult { .. } => "unknown_result",
             Self::UnknownWallet { .. } => "unknown_wallet",
             Self::Unreal { .. } => "unreal",
             Self::InvalidRequest { .. } => "usage",
+            Self::Utxo { .. } => "utxo_unavailable",
             Self::WalletExists { .. } => "wallet_exists",
             Self::WalletName { .. } => "wallet_name",
         }

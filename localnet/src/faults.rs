@@ -1,7 +1,7 @@
-//! The executor of actions on real nodes: partitions, slow or lossy links, paused and killed peers.
+//! The executor of actions on real nodes: partitions, slow or lossy links, paused and killed nodes.
 //!
-//! A peer's faults are in a file of its data folder, so they reach peers that are down, too. A
-//! running peer also gets them through its API.
+//! A node's faults are in a file of its data folder, so they reach nodes that are down, too. A
+//! running node also gets them through its API.
 
 mod effects;
 mod peer_list;
@@ -32,39 +32,39 @@ use crate::settings::Transport;
 
 pub use self::peer_list::PeerListError;
 
-/// The faults that a peer reports.
+/// The faults that a node reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PeerFaults {
-    /// The peer's name.
+    /// The node's name.
     pub peer: String,
-    /// The faults of the peer and its links.
+    /// The faults of the node and its links.
     pub faults: Faults,
 }
 
-/// The peers with these indices, as an action names them.
+/// The nodes with these indices, as an action names them.
 pub fn selection(indices: &[usize]) -> PeerSelection {
     PeerSelection::of(indices.iter().map(|index| PeerId(*index as u32)))
 }
 
-/// The indices of the peers that an action lists.
+/// The indices of the nodes that an action lists.
 pub fn indices_in(action: &Action) -> Vec<usize> {
     action.peers().iter().map(|peer| peer.0 as usize).collect()
 }
 
 impl Network {
-    /// The indices of the peers in a list, such as `peer1,peer3` or `all`. A machine's name stands
-    /// for its peers.
+    /// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
+    /// for its nodes.
     pub fn parse_peers(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
         Ok(peer_list::parse_peers(&self.with_machines_replaced(text), &self.names())?)
     }
 
-    /// The side of each peer in a partition, such as `peer1,peer2|peer3|rest`. If the text is a
-    /// single list, all peers that are not in the list form the second side.
+    /// The side of each node in a partition, such as `peer1,peer2|peer3|rest`. If the text is a
+    /// single list, all nodes that are not in the list form the second side.
     pub fn parse_sides(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
         Ok(peer_list::parse_sides(&self.with_machines_replaced(text), &self.names())?)
     }
 
-    /// Writes the names of a machine's peers in place of its own, in a list or a partition.
+    /// Writes the names of a machine's nodes in place of its own, in a list or a partition.
     fn with_machines_replaced(&self, text: &str) -> String {
         let names = self.names();
         let machines = self.by_machine(&self.indices());
@@ -76,8 +76,8 @@ impl Network {
         lists.map(|list| list.join(",")).collect::<Vec<_>>().join("|")
     }
 
-    /// Executes an action now, whatever its time, and adds it to the episode. Its peers must be
-    /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a peer that is
+    /// Executes an action now, whatever its time, and adds it to the episode. Its nodes must be
+    /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
     /// down, or to start one that runs. A machine that has failed misses the action.
     pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
         let _lock = self.lock_faults().await?;
@@ -95,9 +95,9 @@ impl Network {
         self.note(time_unix_ms, action)
     }
 
-    /// Checks that the links of these peers can be delayed or limited now.
+    /// Checks that the links of these nodes can be delayed or limited now.
     pub fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        // A peer cannot delay or limit QUIC connections, so it closes them. In a network that uses
+        // A node cannot delay or limit QUIC connections, so it closes them. In a network that uses
         // only QUIC, this would cut all links.
         if self.manifest().settings.transport == Transport::Quic {
             return Err(LocalnetError::FaultsNeedTcp);
@@ -116,7 +116,7 @@ impl Network {
         Ok(())
     }
 
-    /// The faults of all running peers.
+    /// The faults of all running nodes.
     pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
         let requests = self.ready(&self.indices()).into_iter().map(async |index| {
             let peer = self.peers()[index].name.clone();
@@ -128,20 +128,20 @@ impl Network {
         try_join_all(requests).await
     }
 
-    /// The peers in `indices` whose API is ready.
+    /// The nodes in `indices` whose API is ready.
     pub fn ready(&self, indices: &[usize]) -> Vec<usize> {
         let is_ready = |index: &usize| matches!(self.state(*index), PeerState::Ready(_));
         indices.iter().copied().filter(is_ready).collect()
     }
 
-    /// Gives peers that have started from a snapshot its delays, losses and bandwidth limits. They
+    /// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
     /// have cut their links themselves, and should be connected by now.
     pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let has_snapshots = self.manifest().settings.play.is_some();
         self.send_faults(if has_snapshots { indices } else { &[] }).await
     }
 
-    /// The file with the faults that a peer has, or with which it will start.
+    /// The file with the faults that a node has, or with which it will start.
     pub(crate) fn faults_path(&self, index: usize) -> PathBuf {
         let restored = self.data_path(index).join(RESTORED_FILE);
         if restored.exists() { restored } else { self.data_path(index).join(FAULTS_FILE) }
@@ -150,12 +150,12 @@ impl Network {
     /// Ends the faults of a network that does not run.
     pub(crate) fn forget_faults(&self) {
         for index in self.indices() {
-            // Most peers have no such file, and a damaged folder is reported when the peer starts.
+            // Most nodes have no such file, and a damaged folder is reported when the node starts.
             let _ = fs::remove_file(self.data_path(index).join(FAULTS_FILE));
         }
     }
 
-    /// Suspends the processes of those of these peers that run.
+    /// Suspends the processes of those of these nodes that run.
     pub(crate) async fn pause(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         self.signal(indices, Signal::SIGSTOP)?;
         self.wait_paused(indices).await
@@ -166,7 +166,7 @@ impl Network {
         let deadline = Instant::now() + SUSPEND_TIME_MAX;
         while indices.iter().any(|index| self.state(*index).is_active()) {
             if Instant::now() > deadline {
-                let what = "suspending the peers".to_owned();
+                let what = "suspending the nodes".to_owned();
                 let limit = SUSPEND_TIME_MAX;
                 return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
             }
@@ -175,7 +175,7 @@ impl Network {
         Ok(())
     }
 
-    /// Lets paused peers go on, with the faults that they have got meanwhile.
+    /// Lets paused nodes go on, with the faults that they have got meanwhile.
     async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut paused = indices.to_vec();
         paused.retain(|index| matches!(self.state(*index), PeerState::Paused { .. }));
@@ -190,7 +190,7 @@ impl Network {
         stopped.iter().try_for_each(|index| self.start(*index, self.is_attached))
     }
 
-    /// The peers keep their keys, by which they know that they have lost their stores.
+    /// The nodes keep their keys, by which they know that they have lost their stores.
     async fn wipe(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
         self.kill_all(indices).await?;
         let files_of = |index: &usize| {
@@ -206,7 +206,7 @@ impl Network {
         })
     }
 
-    /// Changes the faults of all peers as an action says, even if one of them fails.
+    /// Changes the faults of all nodes as an action says, even if one of them fails.
     async fn change_faults(&self, action: &Action) -> Result<(), LocalnetError> {
         let effect = effects::Effect::new(action, self.manifest());
         let changes = self.own(&self.indices()).into_iter().map(async |index| {
@@ -216,7 +216,7 @@ impl Network {
             self.wait_started(index).await;
             let before = read(&self.faults_path(index)).unwrap_or_default();
             let after = effect.on(index, before.clone());
-            // A peer that was resumed by hand may not have what its file says.
+            // A node that was resumed by hand may not have what its file says.
             if after == before && !effect.is_repair_of(index) {
                 return Ok(());
             }
@@ -232,7 +232,7 @@ impl Network {
         fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
     }
 
-    /// Gives those of these peers that run the faults in their files.
+    /// Gives those of these nodes that run the faults in their files.
     async fn send_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let sends = indices.iter().map(async |&index| {
             self.wait_started(index).await;
@@ -246,7 +246,7 @@ impl Network {
         join_all(sends).await.into_iter().collect()
     }
 
-    /// A peer that is starting reads its file at some unknown moment, and has no API yet.
+    /// A node that is starting reads its file at some unknown moment, and has no API yet.
     async fn wait_started(&self, index: usize) {
         let deadline = Instant::now() + START_TIME_MAX;
         while matches!(self.state(index), PeerState::Starting { .. }) && Instant::now() < deadline {
@@ -271,16 +271,16 @@ impl Network {
 
 /// How long the system may take to suspend a process.
 const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);
-/// How long a fault waits for a peer that is starting.
+/// How long a fault waits for a node that is starting.
 const START_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// The faults in a file of a peer's data folder. Without the file, there are none.
+/// The faults in a file of a node's data folder. Without the file, there are none.
 pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
     fault_files::read(path).map_err(|error| LocalnetError::io(path, error))
 }
 
-/// Those peers in `faults` whose link to the peer at `index` neither end has cut. `faults` has
-/// peers by their indices in `peers`.
+/// Those nodes in `faults` whose link to the node at `index` neither end has cut. `faults` has
+/// nodes by their indices in `peers`.
 pub(crate) fn linked<'a>(
     peers: &'a [PeerEntry],
     faults: &'a BTreeMap<usize, Faults>,
@@ -291,8 +291,8 @@ pub(crate) fn linked<'a>(
     others.filter(move |&other| other != index && !cuts(index, other) && !cuts(other, index))
 }
 
-/// Groups the peers in `faults` by who can reach whom, directly or over others of them. The sides
-/// and their peers are in the order of `peers`.
+/// Groups the nodes in `faults` by who can reach whom, directly or over others of them. The sides
+/// and their nodes are in the order of `peers`.
 pub(crate) fn sides(peers: &[PeerEntry], faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
     let cuts = |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
     groups(faults.keys().copied(), |one, other| !cuts(one, other) && !cuts(other, one))

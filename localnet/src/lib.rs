@@ -48,8 +48,11 @@ mod standalone;
 pub mod status;
 #[cfg(test)]
 mod testing;
+pub mod transaction_file;
 pub mod transaction_proof;
+pub mod transaction_report;
 pub mod transactions;
+pub mod utxos;
 pub mod waiting;
 pub mod wallets;
 pub mod witness;

@@ -1,4 +1,6 @@
-//! Payments: selects coins, submits the payment to a peer, and waits for its confirmations.
+//! Signs a transaction, submits it to a node, and waits for its confirmations.
+//!
+//! [`sign`] and [`submit`] are the two halves of [`pay`], which also reserves the UTXOs in between.
 
 use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
@@ -6,19 +8,21 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_experiment::duration::format_duration;
 use synod_ledger::{
-    Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, PaymentBuilder, Tx, TxId,
+    Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, Output, PaymentBuilder, Tx, TxId,
 };
 use synod_node::api::types::{CoinInfo, TransactionInfo, TransactionStatus};
 
 use crate::error::LocalnetError;
+use crate::network::Network;
 use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
-use crate::spending::{Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::spending::{self, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::utxos::{UtxoName, find_named};
 use crate::waiting;
 use crate::wallets::UnlockedWallet;
 use crate::witness::CATCH_UP_TIME;
 
-/// A requested payment.
+/// A requested transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct PaymentOrder {
     /// The recipient's address.
@@ -29,38 +33,39 @@ pub struct PaymentOrder {
     pub fee: Option<Amount>,
 }
 
-/// What to wait for after a payment was accepted.
+/// What to wait for after a transaction was accepted.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfirmationWait {
     /// The number of confirmations. If the chain's validators vote on blocks, the wait ends as soon
-    /// as the payment is final: after one confirmation, or after matching replies of f + 1
+    /// as the transaction is final: after one confirmation, or after matching replies of f + 1
     /// validators.
     pub confirmations: u64,
     /// How long to wait for the confirmations.
     pub timeout: Duration,
 }
 
-/// The result of a payment.
+/// The result of a transaction.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PaymentReceipt {
-    /// The payment's id.
+    /// The transaction's id.
     pub id: TxId,
-    /// The wallet that paid.
+    /// The wallet that paid, or its address if the wallet is not known.
     pub from: String,
     /// The recipient's address.
     pub to: Address,
     /// The amount.
     pub amount: Amount,
-    /// The fee.
-    pub fee: Amount,
-    /// The peer that accepted the payment.
+    /// The fee. A signed transaction does not contain it, and a node may not know it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fee: Option<Amount>,
+    /// The node that accepted the transaction.
     pub peer: String,
-    /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the peer does not
-    /// have the block yet, but f + 1 validators replied that it contains the payment.
+    /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the node does not
+    /// have the block yet, but f + 1 validators replied that it contains the transaction.
     pub status: &'static str,
     /// The number of confirmations.
     pub confirmations: u64,
-    /// The block that contains the payment.
+    /// The block that contains the transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub block: Option<BlockId>,
     /// The height of that block.
@@ -71,13 +76,75 @@ pub struct PaymentReceipt {
     pub validators: Vec<String>,
 }
 
-/// Submits a payment to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
-/// `on_confirmations` is called repeatedly with their current number. Payments that are made at
-/// once from one wallet spend different coins, also if other processes make them.
+/// A transaction that is signed but not submitted.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SignedPayment {
+    /// The transaction. Its first output pays the recipient, and a second one is the change.
+    pub tx: Tx,
+    /// The fee.
+    pub fee: Amount,
+}
+
+/// Signs a transaction that spends all the UTXOs in `spend`. If there are none, it chooses UTXOs as
+/// [`pay`] does. It reserves nothing, so the next transaction may spend the same ones.
+pub async fn sign(
+    peer: &ReachablePeer,
+    wallet: &UnlockedWallet,
+    reservations: &Reservations,
+    order: PaymentOrder,
+    spend: &[UtxoName],
+) -> Result<SignedPayment, LocalnetError> {
+    let chain = peer.status.chain.id;
+    let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
+    let tx = if spend.is_empty() {
+        let spender = Spender { peer, wallet, reservations, fee };
+        spender.sign(|coins| build(chain, wallet, order, fee, coins)).await?
+    } else {
+        let list = peer.utxos(wallet.secret.address(), usize::MAX).await?;
+        let named = find_named(&wallet.name, &list.utxos, spend)?;
+        let needed = order.amount.checked_add(fee).unwrap_or(Amount::MAX);
+        take_until(named.iter().copied(), needed).map_err(|got| LocalnetError::Utxo {
+            wallet: wallet.name.clone(),
+            reason: format!("needs {needed} coins with the fee, but these UTXOs are worth {got}"),
+        })?;
+        build_from(chain, wallet, order, fee, &named)?
+    };
+    Ok(SignedPayment { tx, fee })
+}
+
+/// Submits a signed transaction to `peer`, whatever else spends its UTXOs. `wait`, `interrupt` and
+/// `on_confirmations` work as for [`pay`].
+pub async fn submit(
+    peer: &ReachablePeer,
+    tx: &Tx,
+    reservations: &Reservations,
+    wait: Option<ConfirmationWait>,
+    interrupt: impl Future<Output = ()>,
+    on_confirmations: impl FnMut(u64),
+) -> Result<PaymentReceipt, LocalnetError> {
+    let mut interrupt = pin!(interrupt);
+    let submitting = async {
+        spending::submit(peer, reservations, tx).await?;
+        Ok::<_, LocalnetError>(
+            peer.client.transaction(tx.id()).await.ok().and_then(|info| info.fee),
+        )
+    };
+    let fee = tokio::select! {
+        fee = submitting => fee?,
+        () = &mut interrupt => return Err(spending::unanswered(tx.id())),
+    };
+    let info = wait_unless_interrupted(peer, tx.id(), wait, interrupt, on_confirmations).await?;
+    Ok(PaymentReceipt { fee, ..PaymentReceipt::new(peer, tx, info) })
+}
+
+/// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
+/// `on_confirmations` is called repeatedly with their current number. Transactions that are made at
+/// once from one wallet spend different UTXOs, also if other processes make them.
 ///
-/// If `interrupt` completes, the error tells the state of the payment:
+/// If `interrupt` completes, the error tells the state of the transaction:
 /// [`LocalnetError::Interrupted`] before it was submitted, [`LocalnetError::UnknownResult`] before
-/// the peer answered, and [`LocalnetError::InterruptedAfterSend`] once it was accepted.
+/// the node answered, and [`LocalnetError::InterruptedAfterSend`] once it was accepted.
 pub async fn pay(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
@@ -91,22 +158,31 @@ pub async fn pay(
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
     let spender = Spender { peer, wallet, reservations, fee };
     let build = |coins: &[CoinInfo]| build(peer.status.chain.id, wallet, order, fee, coins);
-    let id = spender.spend(build, interrupt.as_mut()).await?.id();
-    let info = wait_unless_interrupted(peer, id, wait, interrupt, on_confirmations).await?;
-    let mut receipt = PaymentReceipt {
-        id,
-        from: wallet.name.clone(),
-        to: order.to,
-        amount: order.amount,
-        fee,
-        peer: peer.name.clone(),
-        status: "accepted",
-        confirmations: 0,
-        block: None,
-        height: None,
-        validators: Vec::new(),
-    };
-    if let Some(info) = info {
+    let tx = spender.spend(build, interrupt.as_mut()).await?;
+    let info = wait_unless_interrupted(peer, tx.id(), wait, interrupt, on_confirmations).await?;
+    let receipt = PaymentReceipt::new(peer, &tx, info);
+    Ok(PaymentReceipt { from: wallet.name.clone(), fee: Some(fee), ..receipt })
+}
+
+impl PaymentReceipt {
+    /// The receipt for a transaction that `peer` has accepted. `info` is the result of the wait.
+    fn new(peer: &ReachablePeer, tx: &Tx, info: Option<TransactionInfo>) -> Self {
+        let from = tx.inputs.first().map(|input| input.key.address()).unwrap_or_default();
+        let Output { to, amount, .. } = tx.outputs.first().copied().unwrap_or_default();
+        let mut receipt = Self {
+            id: tx.id(),
+            from: from.to_string(),
+            to,
+            amount,
+            fee: None,
+            peer: peer.name.clone(),
+            status: "accepted",
+            confirmations: 0,
+            block: None,
+            height: None,
+            validators: Vec::new(),
+        };
+        let Some(info) = info else { return receipt };
         receipt.confirmations = info.confirmations;
         receipt.block = info.block;
         receipt.height = info.height;
@@ -117,11 +193,24 @@ pub async fn pay(
             receipt.height = Some(replies.height);
             receipt.validators = replies.validators;
         }
+        receipt
     }
-    Ok(receipt)
 }
 
-/// Builds the payment from the wallet's unspent coins, which are sorted, largest first.
+impl Network {
+    /// Why the node called `name` can confirm nothing, if the engine makes blocks only with a
+    /// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
+    /// validators beyond a partition are merely silent.
+    pub async fn lack_of_quorum(&self, name: &str) -> Option<String> {
+        if !self.manifest().settings.consensus.about().is_final() {
+            return None;
+        }
+        let side = self.sides().await.ok()?.into_iter().find(|side| side.has(name))?;
+        side.check_quorum(self).err().map(|error| error.to_string())
+    }
+}
+
+/// Builds the transaction from some of the wallet's UTXOs, which are sorted, largest first.
 fn build(
     chain: ChainId,
     wallet: &UnlockedWallet,
@@ -129,13 +218,24 @@ fn build(
     fee: Amount,
     coins: &[CoinInfo],
 ) -> Result<Tx, LocalnetError> {
-    let from = wallet.secret.address();
     let needed = order.amount.checked_add(fee).unwrap_or(Amount::MAX);
     let chosen = choose(coins, needed).map_err(|got| LocalnetError::Funds {
         wallet: wallet.name.clone(),
         expected: needed,
         got,
     })?;
+    build_from(chain, wallet, order, fee, &chosen)
+}
+
+/// Builds and signs the transaction that spends exactly these UTXOs.
+fn build_from(
+    chain: ChainId,
+    wallet: &UnlockedWallet,
+    order: PaymentOrder,
+    fee: Amount,
+    chosen: &[&CoinInfo],
+) -> Result<Tx, LocalnetError> {
+    let from = wallet.secret.address();
     let mut builder = PaymentBuilder::new(chain).pay(order.to, order.amount).fee(fee);
     for coin in chosen {
         builder = builder.spend(outpoint(coin), to_coin(coin, from), &wallet.secret);
@@ -143,13 +243,13 @@ fn build(
     Ok(builder.build(from)?)
 }
 
-/// Chooses coins for a payment. Returns their sum if it is less than `needed`.
+/// Chooses UTXOs for a transaction. Returns their sum if it is less than `needed`.
 fn choose(coins: &[CoinInfo], needed: Amount) -> Result<Vec<&CoinInfo>, Amount> {
     let spendable = || coins.iter().filter(|coin| is_spendable(coin));
-    // Every peer knows confirmed coins, so they come first.
+    // Every node knows confirmed UTXOs, so they come first.
     let confirmed = spendable().filter(|coin| !coin.pending);
     let chosen = take_until(confirmed.chain(spendable().filter(|coin| coin.pending)), needed)?;
-    // If these are too many, small coins may have been combined: the result is large, and pending.
+    // If these are too many, small UTXOs may have been combined: the result is large, and pending.
     if chosen.len() > INPUTS_MAX { take_until(spendable(), needed) } else { Ok(chosen) }
 }
 
@@ -201,8 +301,8 @@ async fn wait_at(
             Ok(info) if info.confirmations >= wait.confirmations || info.is_final => {
                 return Ok(info);
             }
-            // f + 1 validators replied, so the payment is final even if this peer does not have its
-            // block yet.
+            // f + 1 validators replied, so the transaction is final even if this node does not have
+            // its block yet.
             Ok(info) if info.replies.is_some() => return Ok(info),
             Ok(info) => {
                 on_confirmations(info.confirmations);
@@ -212,7 +312,7 @@ async fn wait_at(
                     info.confirmations, wait.confirmations
                 )
             }
-            // The peer may be restarting, or not have heard of the payment yet.
+            // The node may be restarting, or not have heard of the transaction yet.
             Err(error) => peer.error(error).to_string(),
         };
         if Instant::now() >= deadline {
@@ -267,7 +367,7 @@ mod tests {
             from: "alice".into(),
             to: Address(Bytes([1; 20])),
             amount: Amount(1_250_000_000),
-            fee: Amount(1_000),
+            fee: Some(Amount(1_000)),
             peer: "peer1".into(),
             status: "confirmed",
             confirmations: 3,

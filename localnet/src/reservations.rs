@@ -99,6 +99,11 @@ impl Reservations {
         &self.path
     }
 
+    /// What is reserved now.
+    pub(crate) async fn current(&self) -> Result<Reserved, LocalnetError> {
+        self.change(|reserved| reserved.clone()).await
+    }
+
     /// Passes the reserved UTXOs to `choose`, and reserves the UTXOs that it returns until their
     /// transaction is sent.
     pub(crate) async fn reserve<T>(
@@ -312,10 +317,7 @@ mod tests {
     }
 
     async fn seen(reservations: &Reservations) -> Reserved {
-        reservations
-            .reserve(|reserved| Ok((Vec::new(), reserved.clone())))
-            .await
-            .expect("a writable folder")
+        reservations.current().await.expect("a writable folder")
     }
 
     #[tokio::test]

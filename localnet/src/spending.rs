@@ -1,5 +1,5 @@
-//! Spends coins of a wallet: chooses coins that no other payment spends, and others if somebody was
-//! faster.
+//! Spends a wallet's UTXOs: chooses those that no other transaction spends, and others if somebody
+//! was faster.
 
 mod backoff;
 
@@ -11,7 +11,7 @@ use synod_ledger::{
     Amount, Coin, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
 };
 use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{AddressQuery, CoinInfo};
+use synod_node::api::types::{AddressQuery, CoinInfo, Submitted};
 use tokio::time::Instant;
 
 use self::backoff::Backoff;
@@ -20,34 +20,34 @@ use crate::reach::ReachablePeer;
 use crate::reservations::{Reservations, Reserved};
 use crate::wallets::UnlockedWallet;
 
-/// A wallet that pays through a peer.
+/// A wallet that pays through a node.
 #[derive(Clone, Copy)]
 pub(crate) struct Spender<'a> {
     pub(crate) peer: &'a ReachablePeer,
     pub(crate) wallet: &'a UnlockedWallet,
     pub(crate) reservations: &'a Reservations,
-    /// The fee of a payment that combines coins.
+    /// The fee of a transaction that combines UTXOs.
     pub(crate) fee: Amount,
 }
 
-/// What follows from a peer's refusal.
+/// What follows from a node's refusal.
 enum Refusal {
-    /// Too many unconfirmed payments depend on each other: the coins cannot be spent before the
+    /// Too many unconfirmed transactions depend on each other: the UTXOs cannot be spent before the
     /// next block.
     ChainTooLong,
     /// The transaction itself is refused.
     Final,
-    /// The coins that the peer listed have changed meanwhile.
+    /// The UTXOs that the node listed have changed meanwhile.
     Outdated,
 }
 
 impl Spender<'_> {
-    /// Submits the transaction that `build` makes of the wallet's unspent coins, which are sorted,
-    /// largest first. If other payments are spending the coins, tries again with other coins, and
-    /// waits for change while that keeps coming.
+    /// Submits the transaction that `build` makes of the wallet's UTXOs, which are sorted,
+    /// largest first. If other transactions are spending the UTXOs, tries again with other UTXOs,
+    /// and waits for change while that keeps coming.
     ///
     /// If `interrupt` completes, the error is [`LocalnetError::Interrupted`] if nothing was sent,
-    /// and [`LocalnetError::UnknownResult`] before the peer answered.
+    /// and [`LocalnetError::UnknownResult`] before the node answered.
     pub(crate) async fn spend(
         self,
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
@@ -56,33 +56,35 @@ impl Spender<'_> {
         let sent = Cell::new(None);
         tokio::select! {
             result = self.try_until_accepted(build, &sent) => result,
-            () = interrupt => Err(match sent.get() {
-                Some(id) => {
-                    let reason = "interrupted before the peer answered".to_owned();
-                    LocalnetError::UnknownResult { id, reason }
-                }
-                None => LocalnetError::Interrupted,
-            }),
+            () = interrupt => Err(sent.get().map_or(LocalnetError::Interrupted, unanswered)),
         }
     }
 
-    /// `sent` is the transaction that the peer has not answered yet.
+    /// Makes the transaction that [`spend`](Self::spend) would try first, but reserves nothing and
+    /// submits nothing.
+    pub(crate) async fn sign(
+        self,
+        build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
+    ) -> Result<Tx, LocalnetError> {
+        let unspent = self.unspent_coins().await?;
+        let free = self.free_coins(&unspent, &self.reservations.current().await?);
+        build(&free).map_err(|error| self.explain_shortage(error, || build(&unspent)))
+    }
+
+    /// `sent` is the transaction that the node has not answered yet.
     async fn try_until_accepted(
         self,
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         sent: &Cell<Option<TxId>>,
     ) -> Result<Tx, LocalnetError> {
         let mut backoff = Backoff::new(Instant::now());
-        // Unconfirmed coins at the end of a chain that must not grow.
+        // Unconfirmed UTXOs at the end of a chain that must not grow.
         let mut chain_ends = BTreeSet::new();
         loop {
             let unspent = self.unspent_coins().await?;
             let choose = |reserved: &Reserved| {
-                let is_free = |coin: &&CoinInfo| {
-                    reserved.is_free(&self.wallet.secret.address(), coin)
-                        && !(coin.pending && chain_ends.contains(&outpoint(coin)))
-                };
-                let free: Vec<CoinInfo> = unspent.iter().filter(is_free).copied().collect();
+                let mut free = self.free_coins(&unspent, reserved);
+                free.retain(|coin| !(coin.pending && chain_ends.contains(&outpoint(coin))));
                 let (tx, is_last) = match build(&free) {
                     Err(LocalnetError::Payment(PaymentError::TooManyInputs {
                         expected, ..
@@ -93,7 +95,7 @@ impl Spender<'_> {
             };
             let error = match self.reservations.reserve(choose).await {
                 Ok((tx, is_last)) => {
-                    // A payment that only combines coins pays nobody, so its result does not
+                    // A transaction that only combines UTXOs pays nobody, so its result does not
                     // matter.
                     sent.set(Some(tx.id()).filter(|_| is_last));
                     let answer = match self.submit(&tx).await {
@@ -108,8 +110,8 @@ impl Spender<'_> {
                             if is_new && is_last {
                                 return Ok(tx);
                             }
-                            // The coins were combined. Or another program has made the same payment
-                            // with this key, so this one needs coins of its own.
+                            // The UTXOs were combined. Or another program has made the same
+                            // transaction with this key, so this one needs UTXOs of its own.
                             continue;
                         }
                         Err((Refusal::Final, error)) => return Err(error),
@@ -124,22 +126,18 @@ impl Spender<'_> {
                         }
                     }
                 }
-                // The coins would suffice if no other payment were spending them. Their change will
-                // soon be there.
-                Err(error)
-                    if is_shortage(&error)
-                        && !build(&unspent).is_err_and(|error| is_shortage(&error)) =>
-                {
-                    self.coins_in_use()
-                }
-                Err(error) => return Err(error),
+                Err(error) => match self.explain_shortage(error, || build(&unspent)) {
+                    // The change of the other transactions will soon be there.
+                    error @ LocalnetError::CoinsInUse { .. } => error,
+                    error => return Err(error),
+                },
             };
             let coins = unspent.iter().filter(|coin| is_spendable(coin)).map(outpoint).collect();
             tokio::time::sleep(backoff.next_pause(coins, Instant::now()).ok_or(error)?).await;
         }
     }
 
-    /// The wallet's coins that no payment known to the peer spends.
+    /// The wallet's UTXOs that no transaction known to the node spends.
     async fn unspent_coins(&self) -> Result<Vec<CoinInfo>, LocalnetError> {
         let query = AddressQuery { coins: Some(COINS_MAX) };
         let info = self.peer.client.address(self.wallet.secret.address(), query).await;
@@ -147,31 +145,44 @@ impl Spender<'_> {
         Ok(coins.into_iter().filter(|coin| !coin.spent_by_pending).collect())
     }
 
-    /// Submits a transaction whose coins are reserved. Returns whether it is new to the peer, or
-    /// the peer's refusal.
+    /// Those of the wallet's UTXOs that no other command has reserved.
+    fn free_coins(&self, unspent: &[CoinInfo], reserved: &Reserved) -> Vec<CoinInfo> {
+        let owner = self.wallet.secret.address();
+        unspent.iter().filter(|coin| reserved.is_free(&owner, coin)).copied().collect()
+    }
+
+    /// Replaces a lack of funds by [`LocalnetError::CoinsInUse`] if the reserved UTXOs would make
+    /// up for it.
+    fn explain_shortage(
+        &self,
+        error: LocalnetError,
+        build_with_reserved: impl FnOnce() -> Result<Tx, LocalnetError>,
+    ) -> LocalnetError {
+        if is_shortage(&error) && !build_with_reserved().is_err_and(|error| is_shortage(&error)) {
+            return self.coins_in_use();
+        }
+        error
+    }
+
+    /// Submits a transaction whose UTXOs are reserved. Returns whether it is new to the node, or
+    /// the node's refusal.
     async fn submit(
         &self,
         tx: &Tx,
     ) -> Result<Result<bool, (Refusal, LocalnetError)>, LocalnetError> {
-        match self.peer.client.submit(tx).await {
-            Ok(submitted) => {
-                // The payment is made, whether or not this can be noted.
-                let _ = self.reservations.keep(tx).await;
-                Ok(Ok(!submitted.known))
-            }
-            Err(error) if error.leaves_result_unknown() => {
-                Err(LocalnetError::UnknownResult { id: tx.id(), reason: error.to_string() })
-            }
+        match submit(self.peer, self.reservations, tx).await {
+            Ok(submitted) => Ok(Ok(!submitted.known)),
+            Err(error @ LocalnetError::UnknownResult { .. }) => Err(error),
             Err(error) => {
                 // Otherwise the reservation ends by itself.
                 let _ = self.reservations.release(&spent_coins(tx)).await;
-                Ok(Err((refusal(&error), self.peer.error(error))))
+                Ok(Err((refusal(&error), error)))
             }
         }
     }
 
-    /// A payment of the wallet to itself that combines its `count` largest coins, because a payment
-    /// cannot spend more.
+    /// A transaction of the wallet to itself that combines its `count` largest UTXOs, because a
+    /// transaction cannot spend more.
     fn combine(&self, coins: &[CoinInfo], count: usize) -> Result<Tx, LocalnetError> {
         let owner = self.wallet.secret.address();
         let mut builder = PaymentBuilder::new(self.peer.status.chain.id).fee(self.fee);
@@ -186,12 +197,36 @@ impl Spender<'_> {
     }
 }
 
-/// Whether a payment can spend the coin, at least at the peer that listed it.
+/// Submits a signed transaction. Once the node has accepted it, other commands avoid its UTXOs.
+pub(crate) async fn submit(
+    peer: &ReachablePeer,
+    reservations: &Reservations,
+    tx: &Tx,
+) -> Result<Submitted, LocalnetError> {
+    match peer.client.submit(tx).await {
+        Ok(submitted) => {
+            // The transaction is accepted, whether or not this can be noted.
+            let _ = reservations.keep(tx).await;
+            Ok(submitted)
+        }
+        Err(error) if error.leaves_result_unknown() => {
+            Err(LocalnetError::UnknownResult { id: tx.id(), reason: error.to_string() })
+        }
+        Err(error) => Err(peer.error(error)),
+    }
+}
+
+/// The error of a command that is interrupted after it has sent transaction `id`.
+pub(crate) fn unanswered(id: TxId) -> LocalnetError {
+    LocalnetError::UnknownResult { id, reason: "interrupted before the node answered".to_owned() }
+}
+
+/// Whether a transaction can spend the UTXO, at least at the node that listed it.
 pub(crate) fn is_spendable(coin: &CoinInfo) -> bool {
     !coin.spent_by_pending && (coin.mature || (coin.pending && coin.kind == OutputKind::Plain))
 }
 
-/// Takes the first coins that are together worth at least `needed`, or returns the sum of all.
+/// Takes the first UTXOs that are together worth at least `needed`, or returns the sum of all.
 pub(crate) fn take_until<'a>(
     coins: impl Iterator<Item = &'a CoinInfo>,
     needed: Amount,
@@ -208,12 +243,12 @@ pub(crate) fn take_until<'a>(
     Err(got)
 }
 
-/// The outpoint of a listed coin.
+/// The outpoint of a listed UTXO.
 pub(crate) const fn outpoint(coin: &CoinInfo) -> OutPoint {
     OutPoint { tx: coin.tx, index: coin.index }
 }
 
-/// Converts a listed coin of `owner` for [`PaymentBuilder::spend`].
+/// Converts a listed UTXO of `owner` for [`PaymentBuilder::spend`].
 pub(crate) fn to_coin(coin: &CoinInfo, owner: synod_ledger::Address) -> Coin {
     let output = Output { amount: coin.amount, to: owner, kind: coin.kind };
     Coin { output, height: coin.height.unwrap_or_default(), coinbase: coin.coinbase }
@@ -227,8 +262,10 @@ fn is_shortage(error: &LocalnetError) -> bool {
     matches!(error, LocalnetError::Funds { .. } | LocalnetError::Stake { .. })
 }
 
-fn refusal(error: &ClientError) -> Refusal {
-    let ClientError::Api(error) = error else { return Refusal::Final };
+fn refusal(error: &LocalnetError) -> Refusal {
+    let LocalnetError::Api { source: ClientError::Api(error), .. } = error else {
+        return Refusal::Final;
+    };
     match error.known_code() {
         Some(ErrorCode::TooMany) => Refusal::ChainTooLong,
         Some(
@@ -241,7 +278,7 @@ fn refusal(error: &ClientError) -> Refusal {
     }
 }
 
-/// The maximum number of coins that the API lists.
+/// The maximum number of UTXOs that the API lists.
 pub(crate) const COINS_MAX: u32 = 10_000;
 
 #[cfg(test)]

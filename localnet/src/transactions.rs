@@ -10,17 +10,17 @@ use synod_node::api::types::{
 use crate::error::LocalnetError;
 use crate::reach::ReachablePeer;
 
-/// A payment in a list.
+/// A transaction in a list.
 #[derive(Clone, Debug, Serialize)]
 pub struct ListedTransaction {
-    /// The payment's id.
+    /// The transaction's id.
     pub id: TxId,
     /// Whether it is confirmed.
     pub status: TransactionStatus,
     /// The height of its block.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height: Option<Height>,
-    /// The number of coins that it spends.
+    /// The number of UTXOs that it spends.
     pub inputs: usize,
     /// What it pays.
     pub outputs: Vec<OutputInfo>,
@@ -30,14 +30,14 @@ pub struct ListedTransaction {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct TransactionList {
-    /// The payments.
+    /// The transactions.
     pub transactions: Vec<ListedTransaction>,
-    /// Why further payments may exist, unless the list is complete.
+    /// Why further transactions may exist, unless the list is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partial: Option<Partial>,
 }
 
-/// Why a list of payments ends early.
+/// Why a list of transactions ends early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "reason")]
 pub enum Partial {
@@ -46,11 +46,11 @@ pub enum Partial {
         /// The highest block that was not searched.
         height: Height,
     },
-    /// The list has as many payments as were asked for, and there are more.
+    /// The list has as many transactions as were asked for, and there are more.
     Limit,
-    /// More payments are pending than the API lists.
+    /// More transactions are pending than the API lists.
     Mempool,
-    /// The peer has deleted the older blocks.
+    /// The node has deleted the older blocks.
     Pruned {
         /// The highest of them.
         height: Height,
@@ -58,15 +58,15 @@ pub enum Partial {
 }
 
 impl ReachablePeer {
-    /// Lists up to `limit` payments, pending ones first, then those of the last `blocks` blocks.
-    /// With an address, only payments from or to it are listed.
+    /// Lists up to `limit` transactions, pending ones first, then those of the last `blocks`
+    /// blocks. With an address, only transactions from or to it are listed.
     pub async fn transactions(
         &self,
         address: Option<Address>,
         blocks: u64,
         limit: usize,
     ) -> Result<TransactionList, LocalnetError> {
-        // One payment more tells whether the limit cuts the list.
+        // One transaction more tells whether the limit cuts the list.
         let wanted = limit.saturating_add(1);
         let mut found = self.pending_transactions(address, wanted).await?;
         let mut partial =
@@ -142,7 +142,7 @@ impl ReachablePeer {
             }
             let info = match self.client.transaction(entry.id).await {
                 Ok(info) => info,
-                // The payment has left the mempool in the meantime.
+                // The transaction has left the mempool in the meantime.
                 Err(ClientError::Api(ApiError { status: 404, .. })) => continue,
                 Err(error) => return Err(self.error(error)),
             };
@@ -163,11 +163,11 @@ impl ReachablePeer {
 
 /// The maximum number of blocks that the API lists at once.
 const BLOCKS_MAX: u64 = 500;
-/// The maximum number of pending payments that the API lists.
+/// The maximum number of pending transactions that the API lists.
 const PENDING_MAX: u32 = 10_000;
 
-/// Whether a payment pays the address or spends its coins. Without an address, this is true for
-/// every payment.
+/// Whether a transaction pays the address or spends its UTXOs. Without an address, this is true for
+/// every transaction.
 fn involves(payment: &PaymentInfo, address: Option<Address>) -> bool {
     let Some(address) = address else { return true };
     payment.outputs.iter().any(|output| output.to == address)

@@ -7,6 +7,7 @@
 //!
 //! Processes that create wallets at the same time take turns.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -35,7 +36,7 @@ const LOCK_FILE: &str = ".lock";
 const NAME_BYTES_MAX: usize = 32;
 
 /// A very low cost of Argon2, for test wallets only. A higher cost would not protect them, because
-/// their passphrase is stored next to them, and it would be slow: a network of 500 peers has more
+/// their passphrase is stored next to them, and it would be slow: a network of 500 nodes has more
 /// than 500 test wallets.
 const TEST_COST: KdfCost = KdfCost { memory_kib: 64, passes: 1, lanes: 1 };
 
@@ -127,6 +128,12 @@ impl Wallets {
             Some(text) => Ok(vec![self.resolve(text)?]),
             None => self.names()?.iter().map(|name| self.resolve(name)).collect(),
         }
+    }
+
+    /// The name of the wallet with each address. Wallets that cannot be read are left out.
+    pub fn names_by_address(&self) -> BTreeMap<Address, String> {
+        let names = self.names().unwrap_or_default().into_iter();
+        names.filter_map(|name| Some((self.load(&name).ok()?.address, name))).collect()
     }
 
     /// Stores a key as a new wallet, encrypted with `passphrase`.

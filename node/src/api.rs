@@ -8,6 +8,7 @@ mod access;
 mod balance;
 mod chain_events;
 pub mod client;
+mod conversions;
 mod error;
 mod error_bodies;
 mod error_code;

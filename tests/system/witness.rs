@@ -12,7 +12,7 @@ use crate::support::{Running, program, synod_in, wait};
 
 /// Each command that asks a peer, and the JSON pointer to that peer's name. `TX` is a transaction
 /// that the first peer lacks, `BLOCK` its block, and `FILE` a file.
-const NAMING_THE_PEER: [(&str, &str); 11] = [
+const NAMING_THE_PEER: [(&str, &str); 14] = [
     ("chain", "/peer"),
     ("mempool", "/peer"),
     ("put FILE --name drawing", "/peers/0"),
@@ -23,7 +23,10 @@ const NAMING_THE_PEER: [(&str, &str); 11] = [
     ("tx list", "/peer"),
     ("tx send --from bob --to carol --amount 1 --wait 1", "/peer"),
     ("tx show TX", "/peer"),
+    ("tx sign --from carol --to dave --amount 1 --out FILE.tx", "/peer"),
+    ("tx submit FILE.tx", "/peer"),
     ("wallet balance bob", "/peers/0/peer"),
+    ("wallet utxos bob", "/peer"),
 ];
 const BLOCK: &str = "block show BLOCK";
 const LOAD: &str = "load --rate 9 --duration 1s --clients 1 --settle 6s";

@@ -28,21 +28,22 @@ Example:
   synod fault partition peer1,peer2           # these two against all others
   synod fault partition 'peer1,peer2|peer3|rest'")]
     Partition {
-        /// The groups: lists of peers separated by |; `rest` means all peers not listed
+        /// The groups: lists of nodes separated by |; `rest` means all nodes not listed
         sides: String,
     },
     /// Remove all faults of links, clocks and behaviour, and restart suspended miners; killed and
-    /// paused peers stay so
+    /// paused nodes stay so
     #[command(after_help = "Example:\n  synod fault heal")]
     Heal {
-        /// A comma-separated list of peers, or all
-        #[arg(default_value = "all")]
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES", default_value = "all")]
         peers: String,
     },
-    /// Delay everything that peers send; 0ms removes the delay
+    /// Delay everything that nodes send; 0ms removes the delay
     #[command(after_help = "Example:\n  synod fault delay peer1,peer2 50ms --jitter 10ms")]
     Delay {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
         /// The delay of what each of them sends, such as 50ms
         #[arg(value_parser = units::duration)]
@@ -54,17 +55,19 @@ Example:
     /// Simulate packet loss, which delays data as TCP retransmissions do; 0 removes it
     #[command(after_help = "Example:\n  synod fault loss peer3 0.01")]
     Loss {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
         /// The share of lost packets, from 0 to 1
         #[arg(value_parser = units::share, allow_negative_numbers = true)]
         share: f64,
     },
-    /// Cut the link between two peers, or make it slow or lossy; without options it is repaired
+    /// Cut the link between two nodes, or make it slow or lossy; without options it is repaired
     #[command(after_help = "Example:\n  synod fault link peer1,peer2 --cut\n  synod fault link \
                             peer1,peer2 --delay 200ms")]
     Link {
-        /// The two peers, separated by a comma
+        /// The two nodes, separated by a comma
+        #[arg(value_name = "NODES")]
         peers: String,
         /// Close the connection, and refuse new ones
         #[arg(long, conflicts_with_all = ["delay", "loss"])]
@@ -76,25 +79,33 @@ Example:
         #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
         loss: f64,
     },
-    /// Limit the bandwidth of peers; `none` removes the limit
+    /// Limit the bandwidth of nodes; `none` removes the limit
     #[command(after_help = "Example:\n  synod fault bandwidth all 500k")]
     Bandwidth {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
         /// The limit in bytes per second, such as 500k or 2M
         #[arg(value_parser = parse_limit)]
         rate: Limit,
     },
-    /// Suspend mining or minting on peers until `synod fault heal`; they still follow the chain
-    #[command(after_help = "Example:\n  synod fault rest peer1,peer2")]
+    /// Suspend mining or minting on nodes until `synod fault heal`; they still follow the chain
+    #[command(after_help = "\
+Example:
+  synod fault rest peer1,peer2
+
+Validators do not mine, so under an engine with validators this changes nothing, and says so.
+`synod fault pause` stops a validator.")]
     Rest {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
     },
-    /// Make peers lose a share of their messages for good; without options they lose none
+    /// Make nodes lose a share of their messages for good; without options they lose none
     #[command(after_help = "Example:\n  synod fault omit peer2 --sent 0.3")]
     Omit {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
         /// The share of sent messages that are lost, from 0 to 1
         #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
@@ -103,10 +114,11 @@ Example:
         #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
         received: f64,
     },
-    /// Set the clocks of peers forward or back, or make them drift
+    /// Set the clocks of nodes forward or back, or make them drift
     #[command(after_help = "Example:\n  synod fault clock peer2 --ahead 30s --drift-ppm -200")]
     Clock {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
         /// The time by which the clocks are set forward
         #[arg(long, value_name = "TIME", default_value = "0s", value_parser = units::duration)]
@@ -118,47 +130,53 @@ Example:
         #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true)]
         drift_ppm: i64,
     },
-    /// Change the behaviour of peers until `synod fault heal`
+    /// Change the behaviour of nodes until `synod fault heal`
     #[command(after_help = "Example:\n  synod fault turn peer2 mute")]
     Turn {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
         /// accuse, corrupt, deny, exaggerate, grind, hoard, honest, multi-mint, mute, repeat,
         /// sabotage or selfish
         #[arg(value_parser = parse_behaviour)]
         behaviour: PeerBehaviour,
     },
-    /// Show the active faults of all peers
+    /// Show the active faults of all nodes
     #[command(after_help = "Example:\n  synod fault show")]
     Show,
-    /// Pause the processes of peers (SIGSTOP)
+    /// Pause the processes of nodes (SIGSTOP)
     #[command(after_help = "Example:\n  synod fault pause peer2")]
     Pause {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
     },
-    /// Continue paused peers (SIGCONT)
+    /// Continue paused nodes (SIGCONT)
     #[command(after_help = "Example:\n  synod fault resume peer2")]
     Resume {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
     },
-    /// Kill peers without warning (SIGKILL)
+    /// Kill nodes without warning (SIGKILL)
     #[command(after_help = "Example:\n  synod fault kill peer1,peer4")]
     Kill {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
     },
-    /// Kill peers and erase their chains; they keep their keys
+    /// Kill nodes and erase their chains; they keep their keys
     #[command(after_help = "Example:\n  synod fault wipe peer4\n  synod fault restart peer4")]
     Wipe {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
     },
-    /// Restart peers, including stopped and killed ones, and wait until they are ready
+    /// Restart nodes, including stopped and killed ones, and wait until they are ready
     #[command(after_help = "Example:\n  synod fault restart peer1,peer4")]
     Restart {
-        /// A comma-separated list of peers, or all
+        /// A comma-separated list of nodes, or all
+        #[arg(value_name = "NODES")]
         peers: String,
         /// How long to wait until they are ready
         #[arg(long, value_name = "TIME", default_value = "1m", value_parser = units::duration)]
@@ -182,7 +200,7 @@ fn parse_behaviour(text: &str) -> Result<PeerBehaviour, serde_json::Error> {
     serde_json::from_value(text.into())
 }
 
-/// What the peers of a fault must be for it to be given.
+/// What the nodes of a fault must be for it to be given.
 #[derive(Clone, Copy)]
 enum Need {
     /// Nothing, and all are reported.
@@ -256,11 +274,9 @@ impl FaultCommand {
             }
             Self::Omit { .. } => ("omit", Need::Nothing, "omissions changed:"),
             Self::Pause { .. } => ("pause", Need::Process, "paused"),
-            Self::Rest { .. } if has_validators => (
-                "rest",
-                Need::Answer,
-                "no effect, because validators do not mine; use `synod fault pause` to stop",
-            ),
+            Self::Rest { .. } if has_validators => {
+                ("rest", Need::Answer, "nothing to suspend, because validators do not mine:")
+            }
             Self::Rest { .. } => ("rest", Need::Answer, "mining suspended:"),
             Self::Resume { .. } => ("resume", Need::Process, "resumed"),
             Self::Turn { .. } => ("turn", Need::Nothing, "behaviour changed:"),
@@ -298,7 +314,7 @@ impl FaultCommand {
                 Action::Crash { at, peers: named(peers)?, tail: Tail::Kept }
             }
             Self::Link { ref peers, .. } if network.parse_peers(peers)?.len() != 2 => {
-                let message = format!("`{peers}`: a link has two peers, such as peer1,peer2");
+                let message = format!("`{peers}`: a link has two nodes, such as peer1,peer2");
                 return Err(CommandError::usage(message));
             }
             Self::Link { ref peers, cut, delay, loss } => {
@@ -366,9 +382,10 @@ async fn partition(
 
 async fn show(context: &Context, network: &Network) -> Result<(), CommandError> {
     let peers = network.faults().await?;
+    let has_validators = network.manifest().settings.consensus.has_validators();
     context.shell.result(&json!({ "peers": peers }), || {
         let header = [
-            "PEER",
+            "NODE",
             "CUT FROM",
             "#DELAY MS",
             "#JITTER MS",
@@ -391,7 +408,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
                 loss.to_string(),
                 bandwidth_bytes_per_s.to_string(),
                 faults.links.len().to_string(),
-                if faults.resting { "suspended" } else { "-" }.to_owned(),
+                if faults.resting && !has_validators { "suspended" } else { "-" }.to_owned(),
                 other_faults(faults),
             ]);
         }

@@ -1,19 +1,29 @@
-//! `synod tx`: sends payments, and shows payments and their status.
+//! `synod tx`: signs, submits and lists transactions, and shows what became of them.
+
+mod show;
 
 use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use synod_ledger::{Address, Amount};
+use synod_experiment::escape;
+use synod_ledger::{Address, Amount, Tx};
 use synod_localnet::LocalnetError;
-use synod_localnet::payments::{ConfirmationWait, PaymentOrder, PaymentReceipt, pay};
+use synod_localnet::payments::{
+    self, ConfirmationWait, PaymentOrder, PaymentReceipt, SignedPayment,
+};
+use synod_localnet::reach::ReachablePeer;
+use synod_localnet::transaction_file::TransactionFile;
 use synod_localnet::transactions::{ListedTransaction, Partial};
-use synod_node::api::types::{IdBeginning, TransactionInfo, TransactionStatus};
+use synod_localnet::utxos::UtxoName;
+use synod_localnet::wallets::{Named, UnlockedWallet};
 
+use self::show::ShowArgs;
 use super::context::{Context, PeerArg};
 use super::obstacles::explain_while;
-use super::signals::wait_for_signal;
+use super::signals::{is_interrupted, unless_interrupted, wait_for_signal};
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{render, short};
@@ -22,25 +32,46 @@ use crate::units::{self, counted};
 /// `synod tx`.
 #[derive(Debug, Subcommand)]
 pub(super) enum TxCommand {
-    /// Send a payment
+    /// Sign a transaction and submit it
     #[command(after_help = "\
 Example:
   synod tx send --from alice --to bob --amount 12.5
   synod tx send --from alice --to syn1... --amount 1 --fee 0.0001 --wait 3 --json
 
-`accepted` means that the peer has stored the payment on disk. Exit code 9 means that the
-payment was sent, but it is unknown whether it will be confirmed; check it later with
-`synod tx show`.")]
+The last line of the output is the transaction's id. `accepted` means that the node has stored
+the transaction on disk. Exit code 9 means that it was sent, but it is unknown whether it will be
+confirmed; check it later with `synod tx show`.")]
     Send(SendArgs),
-    /// Show a payment or coinbase, and verify its Merkle proof
-    #[command(after_help = "Example:\n  synod tx show 5f1c...")]
-    Show {
-        /// The transaction's id, or the beginning of it
-        id: IdBeginning,
-        #[command(flatten)]
-        peer: PeerArg,
-    },
-    /// List pending payments and those of the latest blocks
+    /// Sign a transaction and write it to a file, without submitting it
+    #[command(after_help = "\
+Example:
+  synod tx sign --from alice --to bob --amount 5 --out pay.tx
+  synod tx sign --from alice --spend 3fa1:0 --to bob --amount 5 --out honest.tx
+  synod tx sign --from alice --spend 3fa1:0 --to alice --amount 5 --out back.tx   # a double spend
+
+Signing reserves nothing, so two files can spend the same UTXO, also without --spend. A chain
+confirms at most one of them. What is left of the UTXOs returns to the wallet as change.")]
+    Sign(SignArgs),
+    /// Submit a transaction that `synod tx sign` has written to a file
+    #[command(after_help = "\
+Example:
+  synod tx submit honest.tx
+  synod tx submit honest.tx --peer peer1 --wait 1
+
+To submit a file again pays nothing more. Exit code 9 means that the transaction was sent, but it
+is unknown whether it will be confirmed; check it later with `synod tx show`.")]
+    Submit(SubmitFileArgs),
+    /// Show what became of a transaction and why, and verify its Merkle proof
+    #[command(after_help = "\
+Example:
+  synod tx show 5f1c...
+  synod tx show honest.tx --peer peer1
+
+A transaction is unknown, pending, confirmed, final, conflicted (another one spends the same
+UTXO) or reversed (conflicted after it was confirmed). Without --peer, the output also says what
+the other nodes know of a transaction that is not confirmed.")]
+    Show(ShowArgs),
+    /// List pending transactions and those of the latest blocks
     #[command(after_help = "Example:\n  synod tx list\n  synod tx list --wallet bob --blocks 500 \
                             --limit 50")]
     List(ListArgs),
@@ -49,6 +80,49 @@ payment was sent, but it is unknown whether it will be confirmed; check it later
 /// `synod tx send`.
 #[derive(Debug, Args)]
 pub(super) struct SendArgs {
+    #[command(flatten)]
+    order: OrderArgs,
+    #[command(flatten)]
+    submit: SubmitArgs,
+}
+
+/// `synod tx sign`.
+#[derive(Debug, Args)]
+pub(super) struct SignArgs {
+    #[command(flatten)]
+    order: OrderArgs,
+    /// Spend this UTXO, as `synod wallet utxos` lists it or with fewer digits; can be repeated
+    /// [default: those that `synod tx send` would choose]
+    #[arg(long, value_name = "ID:INDEX")]
+    spend: Vec<UtxoName>,
+    /// The file to write, which must not exist yet
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
+    #[command(flatten)]
+    peer: PeerArg,
+    #[command(flatten)]
+    passphrase: PassphraseArg,
+}
+
+/// `synod tx submit`.
+#[derive(Debug, Args)]
+pub(super) struct SubmitFileArgs {
+    /// The file with the signed transaction
+    file: PathBuf,
+    /// Wait for N confirmations, or only until the transaction is final if the engine has finality
+    #[arg(long, value_name = "N")]
+    wait: Option<u64>,
+    /// How long to wait for the confirmations [default: 5m, or 5s if the node reaches no quorum of
+    /// validators]
+    #[arg(long, value_name = "TIME", requires = "wait", value_parser = units::duration)]
+    timeout: Option<Duration>,
+    #[command(flatten)]
+    peer: PeerArg,
+}
+
+/// The options that say who pays how much to whom.
+#[derive(Debug, Args)]
+struct OrderArgs {
     /// The wallet that pays
     #[arg(long, value_name = "WALLET")]
     from: String,
@@ -61,14 +135,12 @@ pub(super) struct SendArgs {
     /// The fee in coins [default: the network's minimum]
     #[arg(long, allow_negative_numbers = true)]
     fee: Option<Amount>,
-    #[command(flatten)]
-    submit: SubmitArgs,
 }
 
 /// The options for submitting a transaction and waiting for its confirmation.
 #[derive(Debug, Args)]
 pub(super) struct SubmitArgs {
-    /// Wait for N confirmations, or only until the payment is final if the engine has finality
+    /// Wait for N confirmations, or only until the transaction is final if the engine has finality
     #[arg(long, value_name = "N")]
     wait: Option<u64>,
     /// How long to wait for the confirmations
@@ -83,16 +155,16 @@ pub(super) struct SubmitArgs {
 /// `synod tx list`.
 #[derive(Debug, Args)]
 pub(super) struct ListArgs {
-    /// Show only payments to or from this address
+    /// Show only transactions to or from this address
     #[arg(long, conflicts_with = "wallet")]
     address: Option<Address>,
-    /// Show only payments to or from this wallet
+    /// Show only transactions to or from this wallet
     #[arg(long)]
     wallet: Option<String>,
     /// The number of blocks to search, from the tip down
     #[arg(long, default_value_t = 100, value_name = "N")]
     blocks: u64,
-    /// The largest number of payments to show
+    /// The largest number of transactions to show
     #[arg(long, default_value_t = 20, value_name = "N")]
     limit: usize,
     #[command(flatten)]
@@ -109,7 +181,9 @@ impl SubmitArgs {
 pub(super) async fn run(context: &Context, command: TxCommand) -> Result<(), CommandError> {
     match command {
         TxCommand::Send(args) => send(context, args).await,
-        TxCommand::Show { id, peer } => show(context, id, &peer).await,
+        TxCommand::Sign(args) => unless_interrupted(sign(context, args)).await,
+        TxCommand::Submit(args) => submit(context, args).await,
+        TxCommand::Show(args) => show::run(context, args).await,
         TxCommand::List(args) => list(context, args).await,
     }
 }
@@ -117,34 +191,155 @@ pub(super) async fn run(context: &Context, command: TxCommand) -> Result<(), Com
 async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
     let interrupt = wait_for_signal();
     tokio::pin!(interrupt);
-    let prepare = async {
-        let to = context.wallets().resolve(&args.to)?.address;
-        let wallet = context.unlock(&args.from, &args.submit.passphrase)?;
-        Ok::<_, CommandError>((to, wallet, context.reach(&args.submit.peer).await?))
-    };
-    let (to, wallet, peer) = tokio::select! {
-        prepared = prepare => prepared?,
+    let preparing = args.order.prepare(context, &args.submit.peer, &args.submit.passphrase);
+    let Prepared { order, recipient, wallet, peer } = tokio::select! {
+        prepared = preparing => prepared?,
         () = &mut interrupt => return Err(LocalnetError::Interrupted.into()),
     };
-    let order = PaymentOrder { to, amount: args.amount, fee: args.fee };
     let progress = context.shell.confirmations();
     let wait = args.submit.confirmation_wait();
     let reservations = context.reservations();
-    let paying = pay(&peer, &wallet, &reservations, order, wait, interrupt, progress);
-    let receipt = explain_while(context.shell, &peer, paying).await?;
-    context.shell.result(&receipt, || receipt_text(&receipt));
+    let paying = payments::pay(&peer, &wallet, &reservations, order, wait, interrupt, progress);
+    let receipt = await_receipt(context, &peer, paying).await?;
+    context.shell.result(&receipt, || receipt_text(&receipt, &recipient));
     Ok(())
 }
 
-async fn show(context: &Context, id: IdBeginning, peer: &PeerArg) -> Result<(), CommandError> {
-    let peer = context.reach(peer).await?;
-    let id = peer.transaction_id(&id).await?;
-    let (info, is_proven) = peer.verified_transaction(id).await?;
-    let mut value = serde_json::to_value(&info).expect("the value can be serialised");
-    value["peer"] = json!(peer.name);
-    value["proof_verified"] = json!(is_proven);
-    context.shell.result(&value, || info_text(&info, is_proven));
+async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
+    let Prepared { order, recipient, wallet, peer } =
+        args.order.prepare(context, &args.peer, &args.passphrase).await?;
+    let SignedPayment { tx, fee, .. } =
+        payments::sign(&peer, &wallet, &context.reservations(), order, &args.spend).await?;
+    TransactionFile::create(&args.out, &tx)?;
+    let change = tx.outputs.get(1).map_or(Amount::ZERO, |output| output.amount);
+    let spends: Vec<_> = tx.inputs.iter().map(|input| input.coin).collect();
+    let file = args.out.to_string_lossy();
+    let value = json!({
+        "id": tx.id(),
+        "file": file,
+        "from": wallet.name,
+        "to": order.to,
+        "amount": order.amount,
+        "fee": fee,
+        "change": change,
+        "spends": spends,
+        "peer": peer.name,
+    });
+    context.shell.result(&value, || {
+        let spent = match spends.as_slice() {
+            [utxo] => format!("UTXO {}:{}", short(utxo.tx), utxo.index),
+            several => counted(several.len() as u64, "UTXO"),
+        };
+        format!(
+            "{} coins from {} to {recipient}, fee {fee}: signed, not submitted\n\
+             {} spends {spent} and returns {change} as change\n{}",
+            order.amount,
+            wallet.name,
+            escape::line(&file),
+            tx.id()
+        )
+    });
     Ok(())
+}
+
+async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandError> {
+    let (tx, peer) = unless_interrupted(read_for(context, &args.file, &args.peer)).await?;
+    let timeout = args.timeout.unwrap_or(TIMEOUT_DEFAULT);
+    let wait = args.wait.map(|confirmations| ConfirmationWait { confirmations, timeout });
+    let progress = context.shell.confirmations();
+    let reservations = context.reservations();
+    let submitting = payments::submit(&peer, &tx, &reservations, wait, wait_for_signal(), progress);
+    let mut receipt = tokio::select! {
+        receipt = await_receipt(context, &peer, submitting) => receipt?,
+        // Only the user can restore the quorum, and needs the prompt for that.
+        reason = quorum_lost(context, &peer), if wait.is_some() && args.timeout.is_none() => {
+            return Err(LocalnetError::UnknownResult { id: tx.id(), reason }.into());
+        }
+    };
+    let names = context.wallets().names_by_address();
+    if let Some(name) = tx.inputs.first().and_then(|input| names.get(&input.key.address())) {
+        receipt.from.clone_from(name);
+    }
+    let recipient = names.get(&receipt.to).cloned().unwrap_or_else(|| receipt.to.to_string());
+    context.shell.result(&receipt, || receipt_text(&receipt, &recipient));
+    Ok(())
+}
+
+/// How long `tx submit` waits for confirmations: as long as `tx send`.
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(300);
+
+/// What is needed to sign a transaction.
+struct Prepared {
+    order: PaymentOrder,
+    /// The recipient's wallet, or else its address.
+    recipient: String,
+    wallet: UnlockedWallet,
+    peer: ReachablePeer,
+}
+
+impl OrderArgs {
+    async fn prepare(
+        &self,
+        context: &Context,
+        peer: &PeerArg,
+        passphrase: &PassphraseArg,
+    ) -> Result<Prepared, CommandError> {
+        let Named { wallet: name, address } = context.wallets().resolve(&self.to)?;
+        Ok(Prepared {
+            order: PaymentOrder { to: address, amount: self.amount, fee: self.fee },
+            recipient: name.unwrap_or_else(|| address.to_string()),
+            wallet: context.unlock(&self.from, passphrase)?,
+            peer: context.reach(peer).await?,
+        })
+    }
+}
+
+/// Reads a signed transaction, and reaches a node of its chain.
+async fn read_for(
+    context: &Context,
+    path: &Path,
+    peer: &PeerArg,
+) -> Result<(Tx, ReachablePeer), CommandError> {
+    let file = TransactionFile::read(path)?;
+    let peer = context.reach(peer).await?;
+    Ok((file.on_chain_of(&peer)?, peer))
+}
+
+/// Waits for a transaction, and tells the user what is in its way.
+async fn await_receipt(
+    context: &Context,
+    peer: &ReachablePeer,
+    work: impl Future<Output = Result<PaymentReceipt, LocalnetError>>,
+) -> Result<PaymentReceipt, LocalnetError> {
+    let mut result = explain_while(context.shell, peer, work).await;
+    if let Err(LocalnetError::UnknownResult { reason, .. }) = &mut result
+        && !is_interrupted()
+        && let Some(lack) = lack_of_quorum(context, peer).await
+    {
+        *reason = format!("{reason}\n{lack}");
+    }
+    result
+}
+
+/// Returns, with the reason, once the node reaches too few validators to confirm anything.
+async fn quorum_lost(context: &Context, peer: &ReachablePeer) -> String {
+    loop {
+        tokio::time::sleep(QUORUM_CHECK_INTERVAL).await;
+        if let Some(lack) = lack_of_quorum(context, peer).await {
+            return format!("it is pending at {}\n{lack}", peer.name);
+        }
+    }
+}
+
+/// The time between two checks for a quorum. A block that was under way when a fault began has
+/// arrived before the first.
+const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+async fn lack_of_quorum(context: &Context, peer: &ReachablePeer) -> Option<String> {
+    let network = context.network().ok()?;
+    // A node that hangs must not hold up the command.
+    let asking = network.lack_of_quorum(&peer.name);
+    tokio::time::timeout(QUORUM_CHECK_INTERVAL, asking).await.ok()?
 }
 
 async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
@@ -160,10 +355,12 @@ async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
         Some(Partial::Blocks { height }) => {
             format!("\nthe blocks up to height {height} were not searched; raise --blocks")
         }
-        Some(Partial::Limit) => "\nthere are more payments; raise --limit".to_owned(),
-        Some(Partial::Mempool) => format!("\nmore payments are pending than {} lists", peer.name),
+        Some(Partial::Limit) => "\nthere are more transactions; raise --limit".to_owned(),
+        Some(Partial::Mempool) => {
+            format!("\nmore transactions are pending than {} lists", peer.name)
+        }
         Some(Partial::Pruned { height }) => format!(
-            "\n{} has pruned the blocks up to height {height}, whose payments are missing",
+            "\n{} has pruned the blocks up to height {height}, whose transactions are missing",
             peer.name
         ),
         None => String::new(),
@@ -172,10 +369,11 @@ async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn receipt_text(receipt: &PaymentReceipt) -> String {
+fn receipt_text(receipt: &PaymentReceipt, recipient: &str) -> String {
+    let fee = receipt.fee.map(|fee| format!(", fee {fee}")).unwrap_or_default();
     let mut text = format!(
-        "{} coins from {} to {}, fee {}: {} by {}",
-        receipt.amount, receipt.from, receipt.to, receipt.fee, receipt.status, receipt.peer
+        "{} coins from {} to {recipient}{fee}: {} by {}",
+        receipt.amount, receipt.from, receipt.status, receipt.peer
     );
     match receipt.height {
         Some(height) if !receipt.validators.is_empty() => {
@@ -192,55 +390,12 @@ fn receipt_text(receipt: &PaymentReceipt) -> String {
     text
 }
 
-fn info_text(info: &TransactionInfo, is_proven: bool) -> String {
-    let mut text = format!("transaction    {}\n", info.id);
-    let status = match info.status {
-        TransactionStatus::Confirmed => "confirmed",
-        TransactionStatus::Conflicted => "conflicted: another payment spent one of its coins",
-        TransactionStatus::Pending => "pending",
-    };
-    let _ = writeln!(text, "status         {status}");
-    if let (Some(block), Some(height)) = (info.block, info.height) {
-        let _ = writeln!(
-            text,
-            "block          {block} at height {height}, {}",
-            counted(info.confirmations, "confirmation")
-        );
-    }
-    for abandoned in &info.taken_back {
-        let block = short(abandoned.block);
-        let height = abandoned.height;
-        let _ =
-            writeln!(text, "taken back     its confirmation in block {block} at height {height}");
-    }
-    if is_proven {
-        let _ = writeln!(text, "merkle proof   valid for the block's root");
-    }
-    if let Some(fee) = info.fee {
-        let _ = writeln!(text, "fee            {fee}");
-    }
-    let _ = writeln!(text, "size           {} bytes", info.bytes);
-    for input in info.payment.iter().flat_map(|payment| &payment.inputs) {
-        let tx = input.coin.tx;
-        let index = input.coin.index;
-        let owner = input.key.address();
-        let amount = input.amount.map(|amount| format!("{amount} of ")).unwrap_or_default();
-        let _ = writeln!(text, "spends         {amount}{owner} in {tx}:{index}");
-    }
-    let payment_outputs = info.payment.iter().flat_map(|payment| &payment.outputs);
-    for output in payment_outputs.chain(info.coinbase.iter().flat_map(|coinbase| &coinbase.outputs))
-    {
-        let _ = writeln!(text, "pays           {} to {}", output.amount, output.to);
-    }
-    text.trim_end().to_owned()
-}
-
 fn list_table(context: &Context, transactions: &[ListedTransaction]) -> String {
     let mut table = context.shell.table(&["ID", "STATUS", "#HEIGHT", "#INPUTS", "#AMOUNT", "TO"]);
     for tx in transactions {
         let height = tx.height.map_or("-".to_owned(), |height| height.to_string());
         let status = if tx.height.is_some() { "confirmed" } else { "pending" };
-        // The first output is the payment. A second one is usually the change.
+        // The first output pays the recipient. A second one is usually the change.
         let (amount, to) = tx.outputs.first().map_or_else(Default::default, |output| {
             (output.amount.to_string(), output.to.to_string())
         });
@@ -270,7 +425,7 @@ mod tests {
             from: "alice".into(),
             to: Address(Bytes([1; 20])),
             amount: Amount(1_250_000_000),
-            fee: Amount(1_000),
+            fee: Some(Amount(1_000)),
             peer: "peer1".into(),
             status: "confirmed",
             confirmations: 3,
@@ -278,11 +433,11 @@ mod tests {
             height: Some(Height(7)),
             validators: Vec::new(),
         };
-        let text = receipt_text(&receipt);
-        assert!(text.starts_with("12.5 coins from alice to syn1"), "{text}");
-        assert!(
-            text.contains("fee 0.00001: confirmed by peer1 in block 7, 3 confirmations"),
-            "{text}"
+        let expected = format!(
+            "12.5 coins from alice to bob, fee 0.00001: confirmed by peer1 in block 7, 3 \
+             confirmations\n{}",
+            "0".repeat(64)
         );
+        assert_eq!(receipt_text(&receipt, "bob"), expected);
     }
 }

@@ -1,4 +1,5 @@
-//! `synod wallet`: creates, lists, imports and exports wallets, and shows their balances.
+//! `synod wallet`: creates, lists, imports and exports wallets, and shows their balances and
+//! UTXOs.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -7,11 +8,13 @@ use clap::Subcommand;
 use serde::Serialize;
 use serde_json::json;
 use synod_experiment::escape;
-use synod_ledger::{Address, SecretKey};
+use synod_ledger::{Address, OutputKind, SecretKey};
 use synod_localnet::LocalnetError;
 use synod_localnet::balances::{BalanceAnswer, balances};
+use synod_localnet::utxos::UtxoList;
 use synod_localnet::wallets::{Named, is_test, new_key, new_key_file, parse_key_file};
 use synod_machine::{Bytes, text};
+use synod_node::api::types::CoinInfo;
 use synod_scenario::input;
 use zeroize::Zeroizing;
 
@@ -19,7 +22,8 @@ use super::context::{Context, PeerArg};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{render, write_remark};
+use crate::shell::{render, short, write_remark};
+use crate::units::counted;
 
 /// `synod wallet`.
 #[derive(Debug, Subcommand)]
@@ -42,20 +46,37 @@ pub(super) enum WalletCommand {
         /// The wallet's name
         name: String,
     },
-    /// Show the balance of wallets or an address, as reported by one peer or all peers
+    /// Show the balance of wallets or an address, as reported by one node or all nodes
     #[command(after_help = "\
 Example:
   synod wallet balance                    # all wallets
-  synod wallet balance bob --all          # as reported by every peer
+  synod wallet balance bob --all          # as reported by every node
   synod wallet balance syn1... --peer peer2 --json")]
     Balance {
         /// A wallet's name or an address [default: all wallets]
         name: Option<String>,
         #[command(flatten)]
         peer: PeerArg,
-        /// Query every peer
+        /// Query every node
         #[arg(long, conflicts_with = "peer")]
         all: bool,
+    },
+    /// List the unspent outputs (UTXOs) of a wallet or an address, largest first
+    #[command(after_help = "\
+Example:
+  synod wallet utxos alice
+  synod wallet utxos bob --peer peer2 --limit 100
+
+A UTXO is named by the transaction that created it and the index of the output. Pass that name to
+`synod tx sign --spend`.")]
+    Utxos {
+        /// A wallet's name or an address
+        name: String,
+        /// The largest number of UTXOs to show
+        #[arg(long, default_value_t = 20, value_name = "N")]
+        limit: usize,
+        #[command(flatten)]
+        peer: PeerArg,
     },
     /// Import a wallet from an encrypted key file or an unencrypted secret key
     #[command(after_help = "\
@@ -115,6 +136,7 @@ pub(super) async fn run(context: &Context, command: WalletCommand) -> Result<Exi
         }
         WalletCommand::New { name, passphrase } => new(context, &name, &passphrase),
         WalletCommand::Show { name } => show(context, &name),
+        WalletCommand::Utxos { name, limit, peer } => utxos(context, &name, limit, &peer).await,
         WalletCommand::Import { name, key_file, secret_file, passphrase } => {
             import(context, &name, key_file.as_deref(), secret_file.as_deref(), &passphrase)
         }
@@ -190,7 +212,7 @@ async fn balance(
     let mut wallets = Vec::new();
     if all {
         let mut peers = context.reach_all().await?;
-        // Light peers have no balances.
+        // Light clients have no balances.
         peers.retain(|peer| peer.as_ref().map_or(true, |peer| !peer.status.light));
         for Named { wallet, address } in named {
             wallets.push(Balances { wallet, address, peers: balances(&peers, address).await });
@@ -215,7 +237,7 @@ async fn balance(
 fn balance_table(context: &Context, wallets: &[Balances]) -> String {
     let mut header = vec![
         "WALLET",
-        "PEER",
+        "NODE",
         "#HEIGHT",
         "#BALANCE",
         "#SPENDABLE",
@@ -255,6 +277,53 @@ fn balance_table(context: &Context, wallets: &[Balances]) -> String {
         }
     }
     render(&table)
+}
+
+async fn utxos(
+    context: &Context,
+    name: &str,
+    limit: usize,
+    peer: &PeerArg,
+) -> Result<(), CommandError> {
+    let Named { wallet, address } = context.wallets().resolve(name)?;
+    let peer = context.reach(peer).await?;
+    let UtxoList { utxos, total, .. } = peer.utxos(address, limit).await?;
+    let mut value =
+        json!({ "address": address, "peer": peer.name, "utxos": utxos, "total": total });
+    if let Some(wallet) = wallet {
+        value["wallet"] = json!(wallet);
+    }
+    context.shell.result(&value, || {
+        let mut summary = format!("{name} has {} at {}", counted(total, "UTXO"), peer.name);
+        if total > utxos.len() as u64 {
+            summary += "; raise --limit to see more";
+        }
+        if utxos.is_empty() {
+            return summary;
+        }
+        let mut table = context.shell.table(&["UTXO", "#AMOUNT", "#HEIGHT", "STATE"]);
+        for utxo in &utxos {
+            table.add_row([
+                format!("{}:{}", short(utxo.tx), utxo.index),
+                utxo.amount.to_string(),
+                utxo.height.map_or("-".to_owned(), |height| height.to_string()),
+                utxo_state(utxo).to_owned(),
+            ]);
+        }
+        format!("{}\n{summary}", render(&table))
+    });
+    Ok(())
+}
+
+fn utxo_state(utxo: &CoinInfo) -> &'static str {
+    match utxo.kind {
+        _ if utxo.spent_by_pending => "spent by a pending transaction",
+        OutputKind::Stake => "staked",
+        OutputKind::Unbonding if !utxo.mature => "unlocking",
+        OutputKind::Plain if utxo.pending => "pending",
+        OutputKind::Plain if !utxo.mature => "immature",
+        OutputKind::Plain | OutputKind::Unbonding => "spendable",
+    }
 }
 
 fn import(

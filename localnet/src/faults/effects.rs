@@ -1,4 +1,4 @@
-//! What each action does on real nodes: to their processes, and to the faults of each peer.
+//! What each action does on real nodes: to their processes, and to the faults of each node.
 
 use std::collections::BTreeSet;
 
@@ -14,13 +14,13 @@ use crate::network::Network;
 use crate::settings::Gossip;
 
 impl Network {
-    /// Executes an action on the peers of this machine.
+    /// Executes an action on the nodes of this machine.
     pub(crate) async fn apply(&mut self, action: &Action) -> Result<(), LocalnetError> {
         let indices = self.own(&indices_in(action));
         match action {
             Action::Crash { .. } => self.kill_all(&indices).await?,
             Action::Forge { .. } | Action::Reap { .. } => {
-                return Err(LocalnetError::unreal("actions", "it needs a simulated peer's memory"));
+                return Err(LocalnetError::unreal("actions", "it needs a simulated node's memory"));
             }
             Action::Heal { .. } => {
                 self.change_faults(action).await?;
@@ -53,7 +53,7 @@ impl Network {
 pub(super) struct Effect<'a> {
     action: &'a Action,
     ids: Vec<&'a str>,
-    /// The peers that the action names.
+    /// The nodes that the action names.
     named: BTreeSet<usize>,
     /// Single messages of gossipsub cannot be lost, so its cuts stall the connections instead.
     has_gossipsub: bool,
@@ -71,7 +71,7 @@ impl<'a> Effect<'a> {
         }
     }
 
-    /// The faults of the peer at `index` after the action.
+    /// The faults of the node at `index` after the action.
     pub(super) fn on(&self, index: usize, mut faults: Faults) -> Faults {
         let is_named = self.named.contains(&index);
         match *self.action {
@@ -105,14 +105,14 @@ impl<'a> Effect<'a> {
         faults
     }
 
-    /// Whether the action can change the faults of a peer.
+    /// Whether the action can change the faults of a node.
     pub(super) fn concerns(&self, index: usize) -> bool {
         use Action::{Cut, Heal, Partition, Reconnect};
         self.named.contains(&index)
             || matches!(self.action, Cut { .. } | Heal { .. } | Partition { .. } | Reconnect { .. })
     }
 
-    /// Whether the action ends all faults of a peer.
+    /// Whether the action ends all faults of a node.
     pub(super) fn is_repair_of(&self, index: usize) -> bool {
         matches!(self.action, Action::Heal { .. })
             || matches!(self.action, Action::Repair { .. }) && self.named.contains(&index)

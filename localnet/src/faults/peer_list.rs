@@ -1,17 +1,17 @@
-//! Parses lists of peers and partitions.
+//! Parses lists of nodes and partitions.
 
 use std::collections::BTreeMap;
 
-/// Why a list of peers or a partition is invalid.
+/// Why a list of nodes or a partition is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerListError {
     /// The partition has only one side.
     #[error("a partition needs at least two sides, such as peer1,peer2|rest")]
     OneSide,
-    /// A peer is on no side of the partition.
+    /// A node is on no side of the partition.
     #[error("{peer} is on no side; add it to a side, or append `|rest`")]
     Left {
-        /// The peer's name.
+        /// The node's name.
         peer: String,
     },
     /// A name in the list is empty.
@@ -20,23 +20,23 @@ pub enum PeerListError {
         /// The list.
         text: String,
     },
-    /// A peer is named twice.
+    /// A node is named twice.
     #[error("{peer} is named twice")]
     Twice {
-        /// The peer's name.
+        /// The node's name.
         peer: String,
     },
-    /// No peer has this name.
-    #[error("no peer is called {peer}; the peers are {known}")]
+    /// No node has this name.
+    #[error("no node is called {peer}; the nodes are {known}")]
     Unknown {
         /// The name.
         peer: String,
-        /// The names of all peers.
+        /// The names of all nodes.
         known: String,
     },
 }
 
-/// The indices in `names` of the peers in a list, such as `peer1,peer3` or `all`, in ascending
+/// The indices in `names` of the nodes in a list, such as `peer1,peer3` or `all`, in ascending
 /// order.
 pub(super) fn parse_peers(text: &str, names: &[&str]) -> Result<Vec<usize>, PeerListError> {
     if text == "all" {
@@ -54,10 +54,10 @@ pub(super) fn parse_peers(text: &str, names: &[&str]) -> Result<Vec<usize>, Peer
     Ok(indices)
 }
 
-/// The side of each peer of `names` in a partition, such as `peer1,peer2|peer3|rest`.
+/// The side of each node of `names` in a partition, such as `peer1,peer2|peer3|rest`.
 ///
-/// If the text is a single list, all peers that are not in the list form the second side. Every
-/// peer must be on a side, because a peer without a side would relay blocks between the sides.
+/// If the text is a single list, all nodes that are not in the list form the second side. Every
+/// node must be on a side, because a node without a side would relay blocks between the sides.
 pub(super) fn parse_sides(text: &str, names: &[&str]) -> Result<Vec<usize>, PeerListError> {
     let mut parts: Vec<&str> = text.split('|').map(str::trim).collect();
     if parts.len() == 1 {
@@ -90,7 +90,7 @@ pub(super) fn parse_sides(text: &str, names: &[&str]) -> Result<Vec<usize>, Peer
     Ok(side_of_each)
 }
 
-/// Stands for all peers that are not listed.
+/// Stands for all nodes that are not listed.
 const REST: &str = "rest";
 
 /// The index of `name` in `names`. `text` is the list that contains `name`, for the error message.

@@ -33,6 +33,7 @@ impl Network {
     /// The side on which commands act, in step: the one with a quorum of validators, or else that
     /// of the first node that answers.
     pub async fn side(&self) -> Result<Side, LocalnetError> {
+        self.check_play()?;
         let mut sides = self.sides().await?;
         let with_quorum = sides.iter().position(|side| side.check_quorum(self).is_ok());
         let side = sides.swap_remove(with_quorum.unwrap_or(0));
@@ -42,7 +43,6 @@ impl Network {
 
     /// All sides, that of the first node first. It is an error if no node answers.
     pub(crate) async fn sides(&self) -> Result<Vec<Side>, LocalnetError> {
-        self.check_play()?;
         let answers = self.reach_all().await?;
         let reached: Vec<(usize, &ReachablePeer)> = (answers.iter().enumerate())
             .filter_map(|(index, answer)| Some((index, answer.as_ref().ok()?)))
@@ -102,7 +102,7 @@ impl Side {
     }
 
     /// Checks that the side has enough validators to decide a block, if the engine has any.
-    pub(super) fn check_quorum(&self, network: &Network) -> Result<(), LocalnetError> {
+    pub(crate) fn check_quorum(&self, network: &Network) -> Result<(), LocalnetError> {
         let all = network.manifest().settings.validator_count();
         if all == 0 {
             return Ok(());

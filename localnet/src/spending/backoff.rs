@@ -1,6 +1,6 @@
-//! How long a payment waits for coins that other payments are spending.
+//! How long a transaction waits for UTXOs that other transactions are spending.
 //!
-//! Payments from one coin take turns, because each needs the change of the one before. The last
+//! Transactions from one UTXO take turns, because each needs the change of the one before. The last
 //! waits long, above all on a busy machine or with slow links. So it gives up only when the queue
 //! has stopped moving.
 
@@ -9,18 +9,18 @@ use std::time::Duration;
 use synod_ledger::OutPoint;
 use tokio::time::Instant;
 
-/// How long the coins may stay the same: several blocks of a usual test network.
+/// How long the UTXOs may stay the same: several blocks of a usual devnet.
 const STANDSTILL_MAX: Duration = Duration::from_secs(10);
-/// How long other payments may keep taking the change.
+/// How long other transactions may keep taking the change.
 const WAIT_MAX: Duration = Duration::from_secs(120);
-/// The first pause before the coins are requested again. Each further pause is twice as long.
+/// The first pause before the UTXOs are requested again. Each further pause is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(800);
 
-/// The pauses between the attempts of one payment.
+/// The pauses between the attempts of one transaction.
 pub(super) struct Backoff {
     began: Instant,
-    /// The coins of the last attempt, and since when the wallet has had them.
+    /// The UTXOs of the last attempt, and since when the wallet has had them.
     coins: Vec<OutPoint>,
     changed: Instant,
     pause: Duration,
@@ -31,7 +31,7 @@ impl Backoff {
         Self { began: now, coins: Vec::new(), changed: now, pause: PAUSE_MIN }
     }
 
-    /// The pause after an attempt with these coins, or `None` if it was the last.
+    /// The pause after an attempt with these UTXOs, or `None` if it was the last.
     pub(super) fn next_pause(&mut self, coins: Vec<OutPoint>, now: Instant) -> Option<Duration> {
         if coins != self.coins {
             (self.coins, self.changed) = (coins, now);

@@ -16,7 +16,7 @@ use crate::fault_files;
 use crate::handle::View;
 use crate::net::{self, PeerId};
 
-/// Returns the injected faults of this peer.
+/// Returns the injected faults of this node.
 #[utoipa::path(
     get,
     path = "/v1/faults",
@@ -30,7 +30,7 @@ pub(in crate::api) async fn faults(State(api): State<Api>) -> Result<Json<Faults
     Ok(Json(api.handle.query(|view| to_api(&view.node.faults, view.node.mining_paused)).await?))
 }
 
-/// Replaces the injected faults of this peer, also for its next starts. An empty object removes all
+/// Replaces the injected faults of this node, also for its next starts. An empty object removes all
 /// faults.
 #[utoipa::path(
     put,

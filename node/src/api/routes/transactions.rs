@@ -1,4 +1,4 @@
-//! Payments: submitting and finding them, balances, and the mempool.
+//! Transactions: submitting and finding them, balances, and the mempool.
 
 use std::time::{Duration, Instant};
 
@@ -21,29 +21,29 @@ use crate::api::types::{
 use crate::api::{Api, balance, hex, lookup, views};
 use crate::handle::{Acknowledged, ChainView, SubmitError, View};
 
-/// Submits a payment. The answer is 202 once the payment is on this peer's disk, even if it was
-/// submitted before; `known` tells which.
+/// Submits a transaction. The answer is 202 once the transaction is on this node's disk, even if it
+/// was submitted before; `known` tells which.
 #[utoipa::path(
     post,
     path = "/v1/transactions",
     tag = "transactions",
     request_body = SubmitRequest,
     responses(
-        (status = 202, description = "The payment is on this peer's disk", body = Submitted),
+        (status = 202, description = "The transaction is on this node's disk", body = Submitted),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
         (
             status = 409,
-            description = "Contradicts this peer's current state: `tx_conflict`, …",
+            description = "Contradicts this node's current state: `tx_conflict`, …",
             body = ErrorBody
         ),
-        (status = 413, description = "The payment is too long", body = ErrorBody),
+        (status = 413, description = "The transaction is too long", body = ErrorBody),
         (status = 415, description = "Not sent as JSON", body = ErrorBody),
         (
             status = 422,
-            description = "Invalid payment: `malformed`, `tx_signature`, …",
+            description = "Invalid transaction: `malformed`, `tx_signature`, …",
             body = ErrorBody
         ),
-        (status = 429, description = "Too many unconfirmed payments", body = ErrorBody),
+        (status = 429, description = "Too many unconfirmed transactions", body = ErrorBody),
         (
             status = 503,
             description = "The node is loading or stopping, or it stopped before the result was \
@@ -67,21 +67,21 @@ pub(in crate::api) async fn submit(
     Ok((StatusCode::ACCEPTED, Json(result?)))
 }
 
-/// Submits several payments in order. The answer has `{"id", "known"}` or `{"error"}` for each
-/// payment.
+/// Submits several transactions in order. The answer has `{"id", "known"}` or `{"error"}` for each
+/// transaction.
 #[utoipa::path(
     post,
     path = "/v1/transactions/batch",
     tag = "transactions",
     request_body = BatchRequest,
     responses(
-        (status = 200, description = "The result of each payment", body = Vec<BatchOutcome>),
+        (status = 200, description = "The result of each transaction", body = Vec<BatchOutcome>),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
         (status = 413, description = "The body is too long", body = ErrorBody),
         (status = 415, description = "Not sent as JSON", body = ErrorBody),
         (
             status = 422,
-            description = "Not a list of strings, or too many payments",
+            description = "Not a list of strings, or too many transactions",
             body = ErrorBody
         )
     )
@@ -92,7 +92,7 @@ pub(in crate::api) async fn submit_batch(
 ) -> Result<Json<Vec<BatchOutcome>>, Failure> {
     let got = request.transactions.len();
     if got > BATCH_MAX {
-        let message = format!("expected up to {BATCH_MAX} payments, got {got}");
+        let message = format!("expected up to {BATCH_MAX} transactions, got {got}");
         return Err(Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "batch_too_large", message));
     }
     let decoded = api
@@ -103,7 +103,7 @@ pub(in crate::api) async fn submit_batch(
     // At once, because each look-up takes up to a second while the node reorganises.
     let outcomes = join_all(decoded.into_iter().map(|tx| {
         let submitted =
-            tx.map(|tx| (tx.id(), results.next().expect("each payment has one result")));
+            tx.map(|tx| (tx.id(), results.next().expect("each transaction has one result")));
         async {
             let result = match submitted {
                 Ok((id, result)) => accept_if_confirmed(&api, id, result).await,
@@ -119,7 +119,7 @@ pub(in crate::api) async fn submit_batch(
     Ok(Json(outcomes.await))
 }
 
-/// Returns a payment or coinbase with its status, content and Merkle proof.
+/// Returns a transaction, which may be a coinbase, with its status, content and Merkle proof.
 #[utoipa::path(
     get,
     path = "/v1/transactions/{id}",
@@ -131,12 +131,12 @@ pub(in crate::api) async fn submit_batch(
         (
             status = 404,
             description = "No such transaction: `unknown_transaction`; or no peer has sent it to \
-                this light peer: `unread`",
+                this light client: `unread`",
             body = ErrorBody
         ),
         (
             status = 409,
-            description = "A light peer without an overlay to find transactions: `no_overlay`",
+            description = "A light client without an overlay to find transactions: `no_overlay`",
             body = ErrorBody
         ),
         (
@@ -155,13 +155,13 @@ pub(in crate::api) async fn transaction(
         Failure::new(
             StatusCode::NOT_FOUND,
             ErrorCode::UnknownTransaction.name(),
-            format!("this peer has no transaction {id}"),
+            format!("this node has no transaction {id}"),
         )
-        .hint("it may not have reached this peer yet")
+        .hint("it may not have reached this node yet")
     })
 }
 
-/// Returns the balance and coins of an address, after the last block of the main chain. Any valid
+/// Returns the balance and UTXOs of an address, after the last block of the main chain. Any valid
 /// address has a balance, which may be 0.
 #[utoipa::path(
     get,
@@ -169,9 +169,9 @@ pub(in crate::api) async fn transaction(
     tag = "transactions",
     params(("address" = String, Path, description = "The address, `syn1…`"), CoinPage),
     responses(
-        (status = 200, description = "Balance and coins", body = AddressInfo),
+        (status = 200, description = "Balance and UTXOs", body = AddressInfo),
         (status = 400, description = "Not an address", body = ErrorBody),
-        (status = 409, description = "A light peer: `light`", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
         (
             status = 503,
             description = "The node is stopping, or loading its chain: `unsettled`",
@@ -187,9 +187,9 @@ pub(in crate::api) async fn address(
     let first = usize::try_from(page.skip.unwrap_or_default()).unwrap_or(usize::MAX);
     let page =
         first..first.saturating_add(page.coins.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize);
-    // Only a settled peer has coins, pending payments and a snapshot on disk that belong together.
-    // The coins are read on another thread, with a clone that shares memory with the original. They
-    // are read again if the replica replaces them meanwhile.
+    // Only a settled node has UTXOs, pending transactions and a snapshot on disk that belong
+    // together. The UTXOs are read on another thread, with a clone that shares memory with the
+    // original. They are read again if the replica replaces them meanwhile.
     let read_view = |view: &View<'_>| {
         let ChainView::Full(full) = &view.chain_view else {
             return Err(Failure::light("balances"));
@@ -216,7 +216,7 @@ pub(in crate::api) async fn address(
     Err(Failure::unsettled())
 }
 
-/// Lists unconfirmed payments, highest fee rate first, and observed double spends.
+/// Lists unconfirmed transactions, highest fee rate first, and observed double spends.
 #[utoipa::path(
     get,
     path = "/v1/mempool",
@@ -225,7 +225,7 @@ pub(in crate::api) async fn address(
     responses(
         (status = 200, description = "The mempool", body = MempoolInfo),
         (status = 400, description = "Invalid query", body = ErrorBody),
-        (status = 409, description = "A light peer: `light`", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
@@ -236,12 +236,12 @@ pub(in crate::api) async fn mempool(
     let limit = query.limit.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize;
     let read_view = move |view: &View<'_>| match &view.chain_view {
         ChainView::Full(full) => Ok(views::mempool(full.mempool, view.chain, limit)),
-        ChainView::Light(_) => Err(Failure::light("unconfirmed payments")),
+        ChainView::Light(_) => Err(Failure::light("unconfirmed transactions")),
     };
     Ok(Json(api.handle.query(read_view).await??))
 }
 
-/// Tells whether this peer would accept a payment, and why not. Nothing is stored or sent.
+/// Tells whether this node would accept a transaction, and why not. Nothing is stored or sent.
 #[utoipa::path(
     post,
     path = "/v1/transactions/check",
@@ -250,12 +250,12 @@ pub(in crate::api) async fn mempool(
     responses(
         (
             status = 200,
-            description = "Whether the payment would be accepted, with its fee or the reason",
+            description = "Whether the transaction would be accepted, with its fee or the reason",
             body = CheckedPayment
         ),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
-        (status = 409, description = "A light peer: `light`", body = ErrorBody),
-        (status = 422, description = "Not a payment: `malformed`", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
+        (status = 422, description = "Not a transaction: `malformed`", body = ErrorBody),
         (
             status = 503,
             description = "The node is stopping, or loading its chain: `unsettled`",
@@ -271,13 +271,13 @@ pub(in crate::api) async fn check(
     let id = tx.id();
     for _ in 0..ATTEMPTS_MAX {
         let read_view = |view: &View<'_>| match &view.chain_view {
-            ChainView::Light(_) => Err(Failure::light("unconfirmed payments")),
+            ChainView::Light(_) => Err(Failure::light("unconfirmed transactions")),
             ChainView::Full(full) => Ok(view.settled.then(|| full.state.clone())),
         };
         if let Some(mut state) = api.handle.query(read_view).await?? {
             let archive = api.handle.archive();
             let payment = tx.clone();
-            // The coins that are not in memory are among those of their owners.
+            // The UTXOs that are not in memory are among those of their owners.
             let loaded = api.scan(move || {
                 for input in payment.inputs.iter().filter(|input| input.coin.tx != payment.id()) {
                     if state.is_loaded(&input.coin) {
@@ -301,12 +301,12 @@ pub(in crate::api) async fn check(
                     ChainView::Full(full) => {
                         full.mempool.examine(&state, view.chain.rules(), &payment)
                     }
-                    ChainView::Light(_) => unreachable!("a peer does not become light"),
+                    ChainView::Light(_) => unreachable!("a node does not become light"),
                 };
                 let fee_min = api.handle.query(|view| view.chain.rules().params.fee_min).await?;
                 let (fee, reason) = match api.handle.query(examine).await? {
                     Ok(fee) => (Some(fee), None),
-                    // The payment itself has spent the coins.
+                    // The transaction itself has spent the UTXOs.
                     Err(_) if lookup::is_confirmed(&api, id).await? => (None, None),
                     Err(error) => {
                         let fee = if let TxError::FeeTooLow { got, .. } = &error {
@@ -331,7 +331,7 @@ pub(in crate::api) async fn check(
     Err(Failure::unsettled())
 }
 
-/// Returns the encoding of a payment or coinbase, as `POST /v1/transactions` takes it.
+/// Returns the encoding of a transaction, as `POST /v1/transactions` takes it.
 #[utoipa::path(
     get,
     path = "/v1/transactions/{id}/raw",
@@ -366,8 +366,8 @@ pub(in crate::api) async fn raw(
     Ok(Json(RawTransaction { transaction: hex::encode(&bytes) }))
 }
 
-/// Lists the payments and rewards of an address, newest first, with the amount, the height and the
-/// other side of each.
+/// Lists the transactions and rewards of an address, newest first, with the amount, the height and
+/// the other side of each.
 ///
 /// The first request after a long time reads the blocks since then, which can take a while: then
 /// the answer is 503 `indexing`, and the same request goes on. A list that lacks the
@@ -380,7 +380,7 @@ pub(in crate::api) async fn raw(
     responses(
         (status = 200, description = "The transactions", body = HistoryPage),
         (status = 400, description = "Not an address, or an invalid query", body = ErrorBody),
-        (status = 409, description = "A light peer: `light`", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
         (
             status = 503,
             description = "The node is stopping, or still reads old blocks: `indexing`",
@@ -403,8 +403,8 @@ pub(in crate::api) async fn history(
         })?;
     let limit = query.limit.unwrap_or(LIST_DEFAULT).clamp(1, HISTORY_MAX) as usize;
     let deadline = Instant::now() + INDEXING_TIME_MAX;
-    // The pending payments and the blocks must be of one moment, or a payment between them would be
-    // missing.
+    // The pending transactions and the blocks must be of one moment, or a transaction between them
+    // would be missing.
     let (height, tip, mut transactions, confirmed) = loop {
         if Instant::now() > deadline {
             let message = "the node is still reading old blocks for this list";
@@ -447,7 +447,7 @@ pub(in crate::api) async fn history(
     }))
 }
 
-pub(super) fn decode(text: &str) -> Result<Tx, Failure> {
+pub(in crate::api) fn decode(text: &str) -> Result<Tx, Failure> {
     let bytes = hex::decode(text).ok_or_else(|| {
         let message = "`transaction` is not valid hexadecimal";
         Failure::new(
@@ -459,8 +459,8 @@ pub(super) fn decode(text: &str) -> Result<Tx, Failure> {
     Ok(synod_peer::codec::decode_payment(&bytes)?)
 }
 
-/// Turns the refusal of a payment that is already confirmed into success. The mempool refuses such
-/// a payment because its coins are spent, but the payment itself has spent them.
+/// Turns the refusal of a transaction that is already confirmed into success. The mempool refuses
+/// such a transaction because its UTXOs are spent, but the transaction itself has spent them.
 async fn accept_if_confirmed(
     api: &Api,
     id: TxId,
@@ -498,13 +498,13 @@ fn count_result(api: &Api, result: &Result<Submitted, Failure>) {
 const HISTORY_MAX: u32 = 1_000;
 /// How long a request for the history reads old blocks.
 const INDEXING_TIME_MAX: Duration = Duration::from_secs(5);
-/// The maximum number of payments in a batch.
+/// The maximum number of transactions in a batch.
 const BATCH_MAX: usize = 1_000;
 /// How often, and at which interval, a balance is requested until the node is settled: about five
 /// seconds in all, which is longer than a restart.
 const ATTEMPTS_MAX: usize = if cfg!(test) { 50 } else { 500 };
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// The default number of coins or payments in a list, which fill one or two screens.
+/// The default number of UTXOs or transactions in a list, which fill one or two screens.
 const LIST_DEFAULT: u32 = 100;
-/// The maximum number of coins or payments in a list, which take a few megabytes of JSON.
+/// The maximum number of UTXOs or transactions in a list, which take a few megabytes of JSON.
 const LIST_MAX: u32 = 10_000;

@@ -1,0 +1,218 @@
+//! `synod tx show`: says what became of a transaction, and why.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use clap::Args;
+use clap::builder::{PathBufValueParser, TypedValueParser as _};
+use serde_json::{Value, json};
+use synod_ledger::Address;
+use synod_localnet::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
+use synod_node::api::types::{AbandonedBlock, IdBeginning, TransactionInfo, TransactionStatus};
+
+use super::read_for;
+use crate::cli::context::{Context, PeerArg};
+use crate::error::CommandError;
+use crate::shell::short;
+use crate::units::counted;
+
+/// `synod tx show`.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct ShowArgs {
+    /// The transaction's id or its beginning, or a file that `synod tx sign` has written
+    #[arg(value_name = "ID|FILE", value_parser = PathBufValueParser::new().try_map(Subject::parse))]
+    transaction: Subject,
+    #[command(flatten)]
+    peer: PeerArg,
+}
+
+/// How the user names the transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Subject {
+    File(PathBuf),
+    Id(IdBeginning),
+}
+
+impl Subject {
+    /// What can be an id is one, so that a file in the current folder never changes its meaning.
+    fn parse(path: PathBuf) -> Result<Self, &'static str> {
+        let text = path.to_string_lossy();
+        if let Ok(id) = text.parse() {
+            return Ok(Self::Id(id));
+        }
+        if text.contains(['.', '/']) || path.exists() {
+            return Ok(Self::File(path));
+        }
+        Err("expected an id, its first hexadecimal digits, or a file")
+    }
+}
+
+pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), CommandError> {
+    // A user who names a node wants its view alone.
+    let network = if args.peer.peer.is_none() { context.network().ok() } else { None };
+    let (report, peer) = match &args.transaction {
+        Subject::File(path) => {
+            let (tx, peer) = read_for(context, path, &args.peer).await?;
+            (Inquiry::new(&peer, network.as_ref()).by_content(&tx).await?, peer)
+        }
+        Subject::Id(id) => {
+            let peer = context.reach(&args.peer).await?;
+            (Inquiry::new(&peer, network.as_ref()).by_id(id).await?, peer)
+        }
+    };
+    context.shell.result(&to_json(&report, &peer.name), || {
+        let mut lines = outcome_lines(&report, &peer.name);
+        lines.extend(content_lines(&report.info, &context.wallets().names_by_address()));
+        let lines = lines.iter().map(|(label, text)| format!("{label:<15}{text}"));
+        lines.collect::<Vec<_>>().join("\n")
+    });
+    Ok(())
+}
+
+fn to_json(report: &TransactionReport, node: &str) -> Value {
+    let mut value = json!(report.info);
+    value["peer"] = json!(node);
+    value["proof_verified"] = json!(report.is_proven);
+    value["outcome"] = json!(report.outcome);
+    if report.outcome == Outcome::Unknown {
+        value["status"] = json!(report.outcome);
+    }
+    if let Some(conflict) = &report.conflict {
+        value["conflict"] = json!(conflict);
+    }
+    if let Some(refusal) = &report.refusal {
+        value["refusal"] = json!(refusal);
+    }
+    if !report.other_nodes.is_empty() {
+        value["other_nodes"] = json!(report.other_nodes);
+    }
+    value
+}
+
+/// A label and its text.
+type Line = (&'static str, String);
+
+fn outcome_lines(report: &TransactionReport, node: &str) -> Vec<Line> {
+    let info = &report.info;
+    let mut lines = vec![("transaction", info.id.to_string()), ("status", status(report, node))];
+    if let (Some(block), Some(height)) = (info.block, info.height) {
+        let confirmations = counted(info.confirmations, "confirmation");
+        lines.push(("block", format!("{block} at height {height}, {confirmations}")));
+    }
+    if report.is_proven {
+        lines.push(("merkle proof", "valid for the block's root".to_owned()));
+    }
+    match (&report.conflict, &report.refusal) {
+        (Some(conflict), _) => lines.push(("conflict", describe_conflict(conflict))),
+        (None, Some(refusal)) => lines.push(("obstacle", refusal.clone())),
+        (None, None) => {}
+    }
+    let mut abandoned: BTreeMap<AbandonedBlock, Vec<&str>> = BTreeMap::new();
+    let others = report.other_nodes.iter().map(|other| (other.peer.as_str(), &other.taken_back));
+    for (name, blocks) in others.chain([(node, &info.taken_back)]) {
+        for block in blocks {
+            abandoned.entry(*block).or_default().push(name);
+        }
+    }
+    for (AbandonedBlock { height, block }, names) in abandoned {
+        let text = format!("block {} at height {height}, by {}", short(block), list(names));
+        lines.push(("taken back", text));
+    }
+    // The outcome is that of one node. The others matter where they disagree.
+    for (status, text) in [
+        (TransactionStatus::Confirmed, "confirmed"),
+        (TransactionStatus::Pending, "pending"),
+        (TransactionStatus::Conflicted, "conflicted"),
+    ] {
+        let nodes = report.other_nodes.iter().filter(|other| other.status == status);
+        let names: Vec<&str> = nodes.map(|other| other.peer.as_str()).collect();
+        if !names.is_empty() && (status != info.status || report.outcome == Outcome::Unknown) {
+            lines.push(("other nodes", format!("{text} at {}", list(names))));
+        }
+    }
+    lines
+}
+
+fn status(report: &TransactionReport, node: &str) -> String {
+    let text = match report.outcome {
+        Outcome::Confirmed => "confirmed, but not final: a reorganisation could still reverse it",
+        Outcome::Conflicted if report.conflict.is_some() => {
+            "conflicted: another transaction spends the same UTXO"
+        }
+        Outcome::Conflicted if report.info.coinbase.is_some() => {
+            "conflicted: its block is not on the main chain"
+        }
+        Outcome::Conflicted => "conflicted: one of its UTXOs is spent, or is not on this chain",
+        Outcome::Final if report.is_proven => "confirmed and final: nothing can reverse it",
+        Outcome::Final => "final: validators have executed it, and its block is on the way",
+        Outcome::Pending if report.info.decided => "pending: decided, but not yet in a block",
+        Outcome::Pending => return format!("pending: it waits for a block at {node}"),
+        Outcome::Reversed => "reversed: it was confirmed, but a reorganisation replaced its block",
+        Outcome::Unknown => return format!("unknown: {node} has not seen it"),
+    };
+    text.to_owned()
+}
+
+fn describe_conflict(conflict: &Conflict) -> String {
+    let state = match conflict.height {
+        Some(height) if conflict.is_final => format!("final in block {height}"),
+        Some(height) => format!("confirmed in block {height}"),
+        None => "pending".to_owned(),
+    };
+    let utxo = format!("{}:{}", short(conflict.utxo.tx), conflict.utxo.index);
+    format!("{} also spends {utxo}, and is {state}", short(conflict.id))
+}
+
+fn content_lines(info: &TransactionInfo, wallets: &BTreeMap<Address, String>) -> Vec<Line> {
+    let owner = |address: Address| match wallets.get(&address) {
+        Some(wallet) => format!("{wallet} ({address})"),
+        None => address.to_string(),
+    };
+    let mut lines = Vec::from_iter(info.fee.map(|fee| ("fee", fee.to_string())));
+    lines.push(("size", format!("{} bytes", info.bytes)));
+    for input in info.payment.iter().flat_map(|payment| &payment.inputs) {
+        let utxo = format!("{}:{}", short(input.coin.tx), input.coin.index);
+        let amount = input.amount.map(|amount| format!(", worth {amount},")).unwrap_or_default();
+        lines.push(("spends", format!("{utxo}{amount} of {}", owner(input.key.address()))));
+    }
+    let paid = info.payment.iter().flat_map(|payment| &payment.outputs);
+    for output in paid.chain(info.coinbase.iter().flat_map(|coinbase| &coinbase.outputs)) {
+        lines.push(("pays", format!("{} to {}", output.amount, owner(output.to))));
+    }
+    lines
+}
+
+/// Lists a few nodes, and counts the rest.
+fn list(mut names: Vec<&str>) -> String {
+    // Of two numbered names, the shorter one has the lower number.
+    names.sort_unstable_by_key(|name| (name.len(), *name));
+    match names.split_at_checked(NAMES_MAX) {
+        Some((first, rest)) if !rest.is_empty() => {
+            format!("{} and {} more", first.join(", "), rest.len())
+        }
+        Some(_) | None => names.join(", "),
+    }
+}
+
+/// The number of names that fit into a line.
+const NAMES_MAX: usize = 5;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hexadecimal_digits_are_an_id_and_a_path_is_a_file() {
+        let parse = |text: &str| Subject::parse(text.into());
+        assert_eq!(parse("cafe..."), Ok(Subject::Id("cafe".parse().expect("four digits"))));
+        assert_eq!(parse("./cafe"), Ok(Subject::File("./cafe".into())));
+        assert_eq!(parse("cafe.tx"), Ok(Subject::File("cafe.tx".into())));
+        assert!(parse("coffee").is_err());
+    }
+
+    #[test]
+    fn a_long_list_of_nodes_is_cut() {
+        assert_eq!(list(vec!["p10", "p4", "p3", "p2", "p1"]), "p1, p2, p3, p4, p10");
+        assert_eq!(list(vec!["a", "b", "c", "d", "e", "f"]), "a, b, c, d, e and 1 more");
+    }
+}
