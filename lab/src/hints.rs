@@ -76,9 +76,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::UnknownWallet { .. } => "`synod wallet list` shows the wallets",
         E::Unreal { .. } => "run the scenario in the simulator, or change these fields",
         E::TransactionFile { .. } => "`synod tx sign` writes a new file for this network",
-        E::Utxo { wallet, .. } => {
-            return Some(format!("`synod wallet utxos {wallet}` lists its UTXOs"));
-        }
+        E::Utxo { .. } => "`synod wallet utxos WALLET` lists what a wallet can spend",
         E::SnapshotName { .. } | E::WalletName { .. } => {
             "use at most 32 letters, digits, `-` and `_`; an address is not a name"
         }
