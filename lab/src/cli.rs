@@ -55,7 +55,8 @@ use signals::unless_interrupted;
 
 /// Run, attack and compare peer-to-peer overlays and blockchains, on real sockets or in a simulator
 #[derive(Debug, Parser)]
-#[command(name = "synod", version, propagate_version = true, arg_required_else_help = true)]
+#[command(name = "synod", version = env!("SYNOD_VERSION"))]
+#[command(propagate_version = true, arg_required_else_help = true)]
 #[command(after_help = EXAMPLES)]
 struct Cli {
     #[command(flatten)]
@@ -66,12 +67,12 @@ struct Cli {
 
 const EXAMPLES: &str = "\
 Example:
-  synod up                                            # starts five peers; Ctrl-C stops them
+  synod up                                            # starts five nodes; Ctrl-C stops them
   synod tx send --from alice --to bob --amount 12.5   # in another terminal
   synod wallet balance bob --all
 
 Exit codes: 0 success, 1 failed or refused, 2 wrong command line, 3 wrong configuration, 4
-network not in the required state, 5 a check failed, 6 peer unreachable, 7 wallet, key or funds,
+network not in the required state, 5 a check failed, 6 node unreachable, 7 wallet, key or funds,
 8 interrupted, 9 unknown result, 10 the output could not be written.";
 
 #[derive(Debug, Args)]
@@ -85,29 +86,31 @@ struct Global {
         default_value = ".synod/net",
         value_name = "DIR"
     )]
+    #[arg(help_heading = "Global options")]
     dir: PathBuf,
     /// Print results and errors as JSON on standard output
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = "Global options")]
     json: bool,
     /// When to use colours; `auto` respects NO_COLOR
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
+    #[arg(help_heading = "Global options")]
     color: Color,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Start the local network, or one on several machines; create it if it does not exist
+    /// Start a network of real nodes, on this machine or on several; create it if needed
     Up(up::UpArgs),
-    /// Stop every peer of the network
+    /// Stop every node of the network
     #[command(after_help = "Example:\n  synod down")]
     Down,
-    /// Show the height, tip, connections and hash rate of every peer
+    /// Show the height, tip, connections and hash rate of every node
     Status(status::StatusArgs),
     /// Show the network, or a recording, as a live page in the browser
     View(view::ViewArgs),
-    /// Show a peer's log
+    /// Show a node's log
     Logs(logs::LogsArgs),
-    /// Run one peer in the foreground, or create the files of a new peer
+    /// Run one node in the foreground, or create the files of a new node
     Node(node::NodeArgs),
     /// Print an invitation, with which a node on another machine joins the network
     #[command(after_help = "Example:\n  synod invite > invitation.toml")]
@@ -123,7 +126,7 @@ enum Command {
         after_help = "Example:\n  synod wallet balance\n  synod wallet new frank"
     )]
     Wallet(wallet::WalletCommand),
-    /// Send, show and list payments
+    /// Send, show and list transactions
     #[command(
         subcommand,
         after_help = "Example:\n  synod tx send --from alice --to bob --amount 12.5 --wait 3\n  \
@@ -142,56 +145,55 @@ enum Command {
     Block(chain::BlockCommand),
     /// Show the latest blocks of the chain, or the tree of all branches
     Chain(chain::ChainArgs),
-    /// Show unconfirmed payments and detected double spends
+    /// Show unconfirmed transactions and detected double spends
     Mempool(chain::MempoolArgs),
-    /// Share a file, which peers can find by name, keywords or hash
+    /// Share a file, which nodes can find by name, keywords or hash
     Put(discover::PutArgs),
     /// Find and fetch shared files, and compare the cost of each lookup and search protocol
     Find(discover::FindArgs),
-    /// Show a peer's connections or its overlay routing tables
+    /// Show a node's connections or its overlay routing tables
     Peers(overlay::PeersArgs),
-    /// Show the routing tables of the overlays as a graph
+    /// Show the routing tables of the DHTs and other overlays as a graph
     Overlay(overlay::OverlayArgs),
-    /// Send payments at a steady rate and measure throughput and latency
+    /// Send transactions at a steady rate and measure throughput and latency
     Load(load::LoadArgs),
     /// Act as a merchant: deliver after enough confirmations and report double spends
     Merchant(merchant::MerchantArgs),
-    /// Attack the local network with dishonest nodes and report the result
+    /// Attack the local network with Byzantine nodes and report the result
     #[command(
         subcommand,
         after_help = "Example:\n  synod attack double-spend --strategy majority --share 0.6 \
                       --confirmations 2"
     )]
     Attack(attack::AttackCommand),
-    /// Make blocks at once, on a network that was created with --mine
+    /// Make blocks on demand, on a devnet (`synod up --mine`)
     #[command(after_help = "Example:\n  synod mine\n  synod mine 6 --to bob")]
     Mine(play::MineArgs),
-    /// Replace the last blocks by a longer branch, on a network that was created with --mine
+    /// Replace the last blocks of a devnet by a longer branch
     #[command(
         after_help = "Example:\n  synod reorg --depth 3\n  synod reorg --depth 1 --replace 5f1c..."
     )]
     Reorg(play::ReorgArgs),
-    /// Pay coins of a test wallet to an address and confirm the payment, on a network that was
-    /// created with --mine
+    /// Send test coins to an address on a devnet, and confirm them at once
     #[command(after_help = "Example:\n  synod fund bob 100\n  synod fund syn1... 0.5")]
     Fund(play::FundArgs),
-    /// Move the chain's time, on a network that was created with --mine
+    /// Show the time of a devnet's chain, or move it forward
     #[command(subcommand, after_help = "Example:\n  synod time forward 1h\n  synod time show")]
     Time(play::TimeCommand),
-    /// Save the state of a network that was created with --mine, and return to it
+    /// Save the state of a devnet, and return to it
     #[command(
         subcommand,
         after_help = "Example:\n  synod snapshot save paid\n  synod snapshot revert paid"
     )]
     Snapshot(play::SnapshotCommand),
-    /// Partition the network, degrade links, and pause, kill or restart peers
+    /// Partition the network, degrade links, and pause, kill or restart nodes
     #[command(
         subcommand,
         after_help = "Example:\n  synod fault partition peer1,peer2\n  synod fault delay all \
                       50ms\n  synod fault heal"
     )]
     Fault(fault::FaultCommand),
-    /// Write what happened to a network as a scenario, to run it again in either host
+    /// Export a network and its faults as a scenario, to run it again, simulated or real
     #[command(subcommand, after_help = "Example:\n  synod scenario export > episode.toml")]
     Scenario(scenario::ScenarioCommand),
     /// Run scenarios in the simulator, and replay failures
@@ -200,15 +202,15 @@ enum Command {
         after_help = "Example:\n  synod sim list\n  synod sim run pow-small\n  synod sim schema"
     )]
     Sim(sim::SimCommand),
-    /// Run a prepared experiment on consensus, gossip, search, forks, faults, load or attacks
+    /// Run a built-in experiment on consensus, gossip, search, forks, faults, load or attacks
     Compare(experiment::CompareArgs),
-    /// Run or resume an experiment, which a file describes as a grid of parameters
+    /// Run or resume an experiment: a grid of parameters from a file
     Run(experiment::RunArgs),
-    /// Write the tables, plots and web pages of finished experiments again
+    /// Regenerate the tables, plots and web pages of finished experiments
     Report(experiment::ReportArgs),
     /// Show statistically significant differences between two runs of an experiment
     Diff(experiment::DiffArgs),
-    /// Simulate many small networks with random faults, and check the safety and liveness of each
+    /// Check safety and liveness under random faults, by deterministic simulation testing
     Swarm(swarm::SwarmArgs),
     /// Run, break and draw the classic protocols: generals, Paxos, clocks, elections, replication
     /// and more
@@ -218,7 +220,7 @@ enum Command {
     /// Run performance benchmarks on this machine
     #[command(subcommand, after_help = "Example:\n  synod bench all\n  synod bench connect --json")]
     Bench(bench::BenchCommand),
-    /// Create a crate with a protocol of your own, which has all commands of this program
+    /// Create a crate for a protocol of your own, with all commands of this program
     #[command(
         subcommand,
         after_help = "Example:\n  synod new engine raffle\n  synod new overlay whisper"
@@ -296,7 +298,7 @@ fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
             let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
             let runtime =
                 runtime.map_err(|error| CommandError::io("the async runtime".as_ref(), error))?;
-            // The command runs on the main thread, because peers stop when the thread that started
+            // The command runs on the main thread, because nodes stop when the thread that started
             // them ends.
             let result = runtime.block_on(dispatch_async(&context, command));
             // A thread that still waits for a file's lock must not keep an interrupted command.

@@ -139,13 +139,14 @@ impl CommandError {
                 ));
             }
             Self::Experiment { .. } => {
-                "`synod compare consensus --print` prints a valid experiment; docs/how-to/run-experiments.md \
-                 describes the fields"
+                "`synod compare consensus --print` prints a valid experiment; \
+                 docs/reference/experiment-fields.md describes the fields"
             }
             Self::Localnet(error) => return hints::hint(error),
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
             Self::Scenario { source, .. } if source.to_string().contains("links.regions") => {
-                "docs/how-to/run-a-scenario-on-real-nodes.md has the formats of latencies, under \"Your own measurements\""
+                "docs/how-to/run-a-scenario-on-real-nodes.md has the formats of latencies, \
+                 under \"Your own measurements\""
             }
             Self::Scenario { .. } => "`synod sim schema` describes the fields of a scenario",
             Self::ScenarioNotFound { .. } => {

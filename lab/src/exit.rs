@@ -10,7 +10,7 @@ use synod_node::api::client::ClientError;
 pub enum Exit {
     /// 0: success.
     Ok = 0,
-    /// 1: a failure without a more specific code, such as a payment that a peer refused.
+    /// 1: a failure without a more specific code, such as a transaction that a node refused.
     Generic = 1,
     /// 2: the command line is wrong.
     Usage = 2,
@@ -22,7 +22,7 @@ pub enum Exit {
     /// 5: a check failed, such as that of a Merkle proof, of a benchmark's bound, or of safety and
     /// liveness.
     Check = 5,
-    /// 6: a peer could not be reached, or its answer was invalid.
+    /// 6: a node could not be reached, or its answer was invalid.
     Network = 6,
     /// 7: a wallet, key or passphrase is missing or wrong, or the funds are insufficient.
     User = 7,

@@ -9,17 +9,17 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
     use LocalnetError as E;
     let hint = match error {
         E::AlreadyRunning { .. } => {
-            "`synod status` shows its peers; `synod fault restart PEER` starts a single one"
+            "`synod status` shows its nodes; `synod fault restart NODE` starts a single one"
         }
         E::Busy { .. } => "wait until it ends; `synod down` stops the network",
         E::Api { source: ClientError::Api(error), .. } => return error.hint.clone(),
         E::Api { source: ClientError::Unreachable { .. }, .. } => {
-            "`synod status` shows which peers are running"
+            "`synod status` shows which nodes are running"
         }
         E::CoinsInUse { .. } => "nothing was paid; try again after the next block",
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
-        E::Conflicted { .. } => "`synod mempool` shows the conflicting payments",
+        E::Conflicted { .. } => "`synod mempool` shows the conflicting transactions",
         E::Contradiction { .. } => "to create another network, use another --dir",
         E::ForeignDirectory { .. } | E::NetworkExists { .. } => {
             "use --dir with an empty or new directory"
@@ -44,17 +44,17 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             "`synod up` creates one; --dir or SYNOD_DIR selects another directory"
         }
         E::NotLoopback { .. } => {
-            "attacks only run on networks that `synod up` created and that listen where it has put them"
+            "attacks only run on networks that `synod up` created, at the addresses that it chose"
         }
         E::NoPeerAnswers { .. } | E::NotRunning { .. } => {
-            "`synod up` or `synod fault restart PEER` starts peers"
+            "`synod up` or `synod fault restart NODE` starts nodes"
         }
-        E::NotShared { .. } => "`synod find HASH` shows which peers share it",
-        E::TooFewPeers { .. } => "`synod fault restart PEER` starts a peer again",
+        E::NotShared { .. } => "`synod find HASH` shows which nodes share it",
+        E::TooFewPeers { .. } => "`synod fault restart NODE` starts a node again",
         E::Paused { peer } => return Some(format!("`synod fault resume {peer}` continues it")),
-        E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs PEER` shows the whole log",
+        E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs NODE` shows the whole log",
         E::StoresDamaged { running: 0, .. } => {
-            "check the disk. If another peer has a whole store, move the damaged files store.* \
+            "check the disk. If another node has an intact store, move the damaged files store.* \
              away, and `synod up` fetches the chain from it. Otherwise restore the whole network \
              from a snapshot or a copy"
         }
@@ -62,7 +62,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
             return Some(format!(
                 "check the disk, and move the files store.* out of each such folder. After `synod \
-                 fault restart {}`, the chain is fetched from the other peers. Never give a \
+                 fault restart {}`, the chain is fetched from the other nodes. Never give a \
                  validator an older copy of its store, because it could vote twice",
                 names.join(",")
             ));
@@ -70,7 +70,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::Schema { .. } => "use the version of synod that created the network, or another --dir",
         E::InterruptedAfterSend { id } | E::UnknownResult { id, .. } => {
             return Some(format!(
-                "`synod tx show {id}` shows its status; another payment could pay twice"
+                "`synod tx show {id}` shows its status; another transaction could pay twice"
             ));
         }
         E::UnknownWallet { .. } => "`synod wallet list` shows the wallets",

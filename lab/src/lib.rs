@@ -10,9 +10,12 @@ extern crate self as synod_lab;
 
 pub mod check;
 pub mod cli;
+// A part of `build.rs`, whose tests cargo would not run.
+#[cfg(test)]
+mod commit;
 mod error;
 mod exit;
-// A part of `build.rs`, whose tests cargo would not run.
+// Another part of `build.rs`.
 #[cfg(test)]
 mod fetch_head;
 mod hints;

@@ -2,7 +2,7 @@
 //! terminals.
 //!
 //! All output passes through this module, which makes control characters visible. No text of a user
-//! or a peer can therefore give commands to a terminal.
+//! or a node can therefore give commands to a terminal.
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};

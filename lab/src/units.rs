@@ -11,9 +11,9 @@ use synod_machine::Decimal;
 use synod_scenario::input;
 use synod_sim::model::{ModelError, Rate, Span};
 
-/// The highest accepted rate, in payments per second.
+/// The highest accepted rate, in transactions per second.
 const RATE_MAX: f64 = 100_000.0;
-/// The lowest accepted rate: one payment in 32 years, a time that still can be counted.
+/// The lowest accepted rate: one transaction in 32 years, a time that still can be counted.
 const RATE_MIN: f64 = 1e-9;
 
 /// Parses a duration such as `250ms`, `2 s`, `1.5min` or `1h 30m`.
@@ -31,7 +31,7 @@ pub(crate) fn positive_duration(text: &str) -> Result<Duration, ModelError> {
 pub(crate) fn positive_amount(text: &str) -> Result<Amount, String> {
     let amount: Amount = text.parse().map_err(|error: ParseAmountError| error.to_string())?;
     if amount == Amount::ZERO {
-        Err("a payment must be more than 0".to_owned())
+        Err("the amount must be more than 0".to_owned())
     } else {
         Ok(amount)
     }
@@ -58,7 +58,7 @@ pub(crate) fn non_negative_number(text: &str) -> Result<f64, ModelError> {
     number(text).ok_or_else(|| wrong("a number of at least 0, such as 0.5 or 20", text))
 }
 
-/// Parses a rate in payments per second.
+/// Parses a rate in transactions per second.
 pub(crate) fn rate(text: &str) -> Result<f64, ModelError> {
     let rate = number(text).filter(|rate| (RATE_MIN..=RATE_MAX).contains(rate));
     rate.ok_or_else(|| wrong("a number per second from 1e-9 to 100000, such as 50 or 0.5", text))

@@ -1,4 +1,4 @@
-//! `synod attack`: attacks a local network with dishonest nodes, or simulates attacks and compares
+//! `synod attack`: attacks a local network with Byzantine nodes, or simulates attacks and compares
 //! them with theory.
 
 mod double_spend;
@@ -34,14 +34,14 @@ pub(super) enum AttackCommand {
     /// Pay a merchant and reverse the payment with a conflicting one
     #[command(name = "double-spend")]
     DoubleSpend(Box<double_spend::DoubleSpendArgs>),
-    /// Make colluding validators vote for two blocks at the same height, in the network itself
+    /// Make colluding validators vote for two blocks at the same height, in the running network
     Equivocation(equivocation::EquivocationArgs),
-    /// Flood a peer with payments, requests or connections, and measure the service for an honest
-    /// client
+    /// Flood a node with transactions, requests or connections, and measure the service for an
+    /// honest client
     Flood(flood::FloodArgs),
-    /// Make a peer choose its blocks such that it wins the next one, too (needs pos)
+    /// Stake grinding: make a node choose blocks after which it wins again (needs pos)
     Grinding(Box<grinding::GrindingArgs>),
-    /// Make a peer mint on every branch with the same stake (needs pos)
+    /// Make a node mint on every branch with the same stake (needs pos)
     #[command(name = "nothing-at-stake")]
     NothingAtStake(nothing_at_stake::NothingAtStakeArgs),
     /// Withhold blocks to earn more than a fair share of the rewards (needs pow)
@@ -105,14 +105,15 @@ impl PageArg {
 
 /// The options that name the attacker's wallet and the merchant.
 #[derive(Debug, Args)]
+#[command(next_help_heading = "Attacker and victim")]
 struct RolesArgs {
-    /// The attacker's wallet, whose coins are spent twice
+    /// The attacker's wallet, which pays for the attack
     #[arg(long, value_name = "WALLET", default_value = "erin")]
     from: String,
     /// The merchant's wallet or address
     #[arg(long, value_name = "WALLET|ADDRESS", default_value = "bob")]
     merchant: String,
-    /// The merchant's peer [default: the last full peer]
+    /// The merchant's node [default: the last full node]
     #[arg(long, value_name = "PEER")]
     peer: Option<String>,
     #[command(flatten)]
@@ -166,7 +167,7 @@ fn status_table(
     attackers: &[String],
     halted: &[String],
 ) -> String {
-    let mut table = shell.table(&["PEER", "TO THE MERCHANT", "TO THE ATTACKER"]);
+    let mut table = shell.table(&["NODE", "TO THE MERCHANT", "TO THE ATTACKER"]);
     for status in statuses {
         let peer = match &status.peer {
             peer if attackers.contains(peer) => format!("{peer} (attacker)"),

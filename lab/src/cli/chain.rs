@@ -1,5 +1,5 @@
 //! `synod chain`, `synod block` and `synod mempool`: show the chain and its branches, a block, and
-//! pending payments.
+//! pending transactions.
 
 mod tree;
 
@@ -68,9 +68,9 @@ impl FromStr for BlockArg {
 #[command(after_help = "\
 Example:
   synod chain --limit 5
-  synod chain --tree --depth 30     # all branches, with the tip of each peer")]
+  synod chain --tree --depth 30     # all branches, with the tip of each node")]
 pub(super) struct ChainArgs {
-    /// Show the tree of all branches, with the tip of each peer
+    /// Show the tree of all branches, with the tip of each node
     #[arg(long)]
     tree: bool,
     /// With --tree: the number of heights to show, from the tip down
@@ -90,7 +90,7 @@ pub(super) struct ChainArgs {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod mempool --peer peer3")]
 pub(super) struct MempoolArgs {
-    /// The maximum number of payments to show
+    /// The maximum number of transactions to show
     #[arg(long, default_value_t = 20, value_name = "N")]
     limit: u32,
     #[command(flatten)]
@@ -115,7 +115,7 @@ pub(super) async fn chain(context: &Context, args: ChainArgs) -> Result<Exit, Co
             note = format!("\n{} has pruned the blocks up to height {}", peer.name, last - 1);
         } else {
             value["partial"] = json!(Partial::Limit);
-            note = format!("\na peer lists no more blocks at once; go on with --before {last}");
+            note = format!("\na node lists no more blocks at once; go on with --before {last}");
         }
     }
     let violation = peer.violation();
@@ -134,7 +134,7 @@ async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandE
     Ok(show(context, value, violation.as_ref(), || tree::draw(&tree)))
 }
 
-/// Prints a result, and the safety violation if peers report one. Returns the exit code.
+/// Prints a result, and the safety violation if nodes report one. Returns the exit code.
 fn show(
     context: &Context,
     mut value: Value,
@@ -188,8 +188,8 @@ fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
             [height, short(block.id), payments, bytes, seconds, miner].map(Cell::new).to_vec(),
         );
     }
-    let maker = if blocks.iter().any(|block| block.maker.is_some()) { "MAKER" } else { "MINER" };
-    let header = ["#HEIGHT", "ID", "#PAYMENTS", "#BYTES", "#SECONDS", maker];
+    let maker = if blocks.iter().any(|block| block.maker.is_some()) { "PRODUCER" } else { "MINER" };
+    let header = ["#HEIGHT", "ID", "#TXS", "#BYTES", "#INTERVAL (s)", maker];
     layout::table(context.shell, &header, &rows, &[maker])
 }
 
@@ -215,7 +215,8 @@ fn block_text(context: &Context, info: &BlockInfo) -> String {
     if info.transactions.is_empty() {
         return text.trim_end().to_owned();
     }
-    let mut table = context.shell.table(&["#INDEX", "PAYMENT", "#INPUTS", "#OUTPUTS", "#BYTES"]);
+    let mut table =
+        context.shell.table(&["#INDEX", "TRANSACTION", "#INPUTS", "#OUTPUTS", "#BYTES"]);
     for tx in &info.transactions {
         let inputs = tx.payment.inputs.len().to_string();
         let outputs = tx.payment.outputs.len().to_string();
@@ -232,12 +233,12 @@ fn block_text(context: &Context, info: &BlockInfo) -> String {
 
 fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
     let mut text = format!(
-        "{} payments are pending at {peer}, {} bytes in total; the minimum fee is {}",
+        "{} transactions are pending at {peer}, {} bytes in total; the minimum fee is {}",
         info.payments, info.bytes, info.fee_min
     );
     if !info.entries.is_empty() {
         let mut table = context.shell.table(&[
-            "PAYMENT",
+            "TRANSACTION",
             "#FEE",
             "#BYTES",
             "#INPUTS",
@@ -247,7 +248,7 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
         for entry in &info.entries {
             let inputs = entry.inputs.to_string();
             let outputs = entry.outputs.to_string();
-            let submitted = if entry.pinned { "this peer" } else { "another peer" };
+            let submitted = if entry.pinned { "this node" } else { "another node" };
             let id = entry.id.to_string();
             table.add_row([
                 id,
@@ -268,7 +269,7 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
         let seen = short(conflict.seen);
         let _ = write!(
             text,
-            "\n  coin {}:{}: {kept} was accepted first, {seen} was refused",
+            "\n  UTXO {}:{}: {kept} was accepted first, {seen} was refused",
             conflict.coin.tx, conflict.coin.index
         );
     }

@@ -57,12 +57,12 @@ pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
         Choice {
             value: Gossip::Chord,
             name: "chord",
-            help: "A broadcast along Chord's fingers, with one message for each peer",
+            help: "A broadcast along Chord's fingers, with one message for each node",
         },
         Choice {
             value: Gossip::Flood,
             name: "flood",
-            help: "Each peer forwards new items to all its neighbours",
+            help: "Each node forwards new items to all its neighbours",
         },
         Choice {
             value: Gossip::Gossipsub,
@@ -72,7 +72,7 @@ pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
         Choice {
             value: Gossip::Kadcast,
             name: "kadcast",
-            help: "A broadcast down Kademlia's buckets, to three peers of each",
+            help: "A broadcast down Kademlia's buckets, to three nodes of each",
         },
         Choice {
             value: Gossip::Mesh,
@@ -82,7 +82,7 @@ pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
         Choice {
             value: Gossip::Plumtree,
             name: "plumtree",
-            help: "A spanning tree of the connections, which announcements repair",
+            help: "Plumtree: a spanning tree of the connections, repaired by lazy announcements",
         },
     ])
 }
@@ -96,9 +96,9 @@ pub(super) fn payments() -> impl TypedValueParser<Value = PaymentRoute> {
         Choice {
             value: PaymentRoute::Batches,
             name: "batches",
-            help: "To all peers, many in one message",
+            help: "To all nodes, many in one message",
         },
-        Choice { value: PaymentRoute::Gossip, name: "gossip", help: "To all peers, one by one" },
+        Choice { value: PaymentRoute::Gossip, name: "gossip", help: "To all nodes, one by one" },
         Choice {
             value: PaymentRoute::Leader,
             name: "leader",
@@ -112,14 +112,13 @@ pub(super) fn lottery() -> impl TypedValueParser<Value = Lottery> {
         Choice {
             value: Lottery::Epoch,
             name: "epoch",
-            help: "From one seed for 64 blocks, to which each producer adds one bit; new stake \
-                   counts after 192 blocks",
+            help: "One seed for 64 blocks, to which each producer adds a bit; new stake counts \
+                   after 192 blocks",
         },
         Choice {
             value: Lottery::Parent,
             name: "parent",
-            help: "From the last block, whose producer can grind it; new stake counts after 32 \
-                   blocks",
+            help: "The last block, which its producer can grind; new stake counts after 32 blocks",
         },
     ])
 }
@@ -129,15 +128,19 @@ pub(super) fn mine() -> impl TypedValueParser<Value = MineWhen> {
         Choice {
             value: MineWhen::OnDemand,
             name: "on-demand",
-            help: "When `synod mine` or `POST /v1/mine` asks for them",
+            help: "On demand, by `synod mine` or `POST /v1/mine`",
         },
-        Choice { value: MineWhen::Payments, name: "payments", help: "For each payment, at once" },
+        Choice {
+            value: MineWhen::Payments,
+            name: "payments",
+            help: "One block for each transaction",
+        },
     ])
 }
 
 pub(super) fn transport() -> impl TypedValueParser<Value = Transport> {
     choice(&[
-        Choice { value: Transport::Both, name: "both", help: "Peers connect over TCP or QUIC" },
+        Choice { value: Transport::Both, name: "both", help: "Nodes connect over TCP or QUIC" },
         Choice {
             value: Transport::Quic,
             name: "quic",
@@ -158,7 +161,7 @@ pub(super) fn flood_kind() -> impl TypedValueParser<Value = FloodKind> {
         Choice {
             value: FloodKind::Transactions,
             name: "transactions",
-            help: "Valid payments between the attacker's own coins",
+            help: "Valid transactions from the attacker to itself",
         },
     ])
 }

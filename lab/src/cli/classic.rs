@@ -85,39 +85,40 @@ struct RunArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "of")]
     example: Option<PathBuf>,
     /// Fail-stop: crash nodes. Where the protocol has a disk, they return after 30 s by default
-    #[arg(long, value_name = "NODES[@WHEN][+FOR]")]
+    #[arg(long, value_name = "NODES[@WHEN][+FOR]", help_heading = "Faults")]
     crash: Vec<String>,
     /// Let each crash erase the node's disk
-    #[arg(long = "wipe", alias = "amnesia")]
+    #[arg(long = "wipe", alias = "amnesia", help_heading = "Faults")]
     amnesia: bool,
     /// Omission: these nodes fail to send half of their messages
-    #[arg(long, value_name = "NODES")]
+    #[arg(long, value_name = "NODES", help_heading = "Faults")]
     omit: Option<String>,
-    /// Timing: let nodes stand still, for 1 s by default
-    #[arg(long, value_name = "NODES[@WHEN][+FOR]")]
+    /// Timing: pause nodes, for 1 s by default
+    #[arg(long, value_name = "NODES[@WHEN][+FOR]", help_heading = "Faults")]
     pause: Vec<String>,
-    /// Byzantine: these nodes lie; a number means the last so many
+    /// Make these nodes Byzantine; a number N means the last N
     #[arg(long = "byzantine", alias = "traitors", value_name = "NODES|N")]
+    #[arg(help_heading = "Faults")]
     traitors: Option<String>,
     /// Cut nodes off from the others, for 30 s by default
-    #[arg(long, value_name = "NODES[@WHEN][+FOR]")]
+    #[arg(long, value_name = "NODES[@WHEN][+FOR]", help_heading = "Faults")]
     partition: Vec<String>,
     /// The share of messages that are lost
-    #[arg(long, value_name = "SHARE")]
+    #[arg(long, value_name = "SHARE", help_heading = "Faults")]
     loss: Option<String>,
     /// The time that a message takes [default: 5ms..15ms]
     #[arg(long, value_name = "TIME[..TIME]")]
     delay: Option<String>,
     /// Let messages overtake each other, also where the protocol needs their order
-    #[arg(long)]
+    #[arg(long, help_heading = "Faults")]
     reorder: bool,
     /// Let these messages arrive in this order, such as bob:p2:prepare,alice:p2:accept
     #[arg(long, value_name = "FROM:TO[:KIND],…")]
     arrivals: Option<String>,
     /// Let each clock run fast or slow by up to this share
-    #[arg(long, value_name = "SHARE")]
+    #[arg(long, value_name = "SHARE", help_heading = "Faults")]
     drift: Option<String>,
-    /// For the logical clocks: stamp the run of another classic, or of a scenario
+    /// For the logical clocks: add timestamps to the run of another classic, or of a scenario
     #[arg(long, value_name = "NAME|FILE", conflicts_with_all = ["is_broken", "seeds"])]
     of: Option<String>,
 }
@@ -125,7 +126,7 @@ struct RunArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Output")]
 struct OutputArgs {
-    /// Draw every step, and not only the story and the first messages
+    /// Draw every step, not only the main events and the first messages
     #[arg(long)]
     full: bool,
     /// Write the diagram to this file

@@ -1,5 +1,5 @@
 //! What most commands share: the output, the network's directory and its wallets, and access to
-//! peers.
+//! nodes.
 
 use std::path::PathBuf;
 
@@ -21,10 +21,10 @@ pub(super) struct Context {
     pub(super) dir: PathBuf,
 }
 
-/// The option that selects a peer.
+/// The option that selects a node.
 #[derive(Debug, clap::Args)]
 pub(super) struct PeerArg {
-    /// The peer to query, by name or by API address such as 127.0.0.1:8001 [default: one with the
+    /// The node to query, by name or by API address such as 127.0.0.1:8001 [default: one with the
     /// best chain]
     #[arg(long, value_name = "PEER")]
     pub(super) peer: Option<String>,
@@ -40,7 +40,7 @@ impl PeerArg {
 impl Context {
     /// Opens the network in the directory.
     pub(super) fn network(&self) -> Result<Network, CommandError> {
-        process::raise_open_files(); // Some commands connect to every peer at once.
+        process::raise_open_files(); // Some commands connect to every node at once.
         Ok(Network::open(&self.dir, &program()?)?)
     }
 
@@ -49,7 +49,7 @@ impl Context {
         Wallets::of(&self.dir)
     }
 
-    /// The coins of these wallets that payments are being made with.
+    /// The UTXOs of these wallets that other commands are about to spend.
     pub(super) fn reservations(&self) -> Reservations {
         Reservations::of(&self.dir)
     }
@@ -67,7 +67,7 @@ impl Context {
         Ok(wallets.unlock(wallet, passphrase.read(wallet)?.as_bytes())?)
     }
 
-    /// Replaces the address of a peer on another machine by its name, so that it gets the token.
+    /// Replaces the address of a node on another machine by its name, so that it gets the token.
     pub(super) fn by_name(&self, selected: &PeerArg) -> PeerArg {
         let name = selected.address().and_then(|address| {
             let address = address.trim_start_matches("http://").trim_end_matches('/');
@@ -77,7 +77,7 @@ impl Context {
         PeerArg { peer: name.or_else(|| selected.peer.clone()) }
     }
 
-    /// Connects to the API of the selected peer, or else of the witness.
+    /// Connects to the API of the selected node, or else of the witness.
     pub(super) async fn reach(&self, selected: &PeerArg) -> Result<ReachablePeer, CommandError> {
         let selected = &self.by_name(selected);
         if let Some(address) = selected.address() {
@@ -90,20 +90,20 @@ impl Context {
         })
     }
 
-    /// Connects to the APIs of all peers. Fails if none answers.
+    /// Connects to the APIs of all nodes. Fails if none answers.
     pub(super) async fn reach_all(
         &self,
     ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, CommandError> {
         Ok(self.network()?.reach_all().await?)
     }
 
-    /// Returns the peers that answer. Fails if none does.
+    /// Returns the nodes that answer. Fails if none does.
     pub(super) async fn reachable(&self) -> Result<Vec<ReachablePeer>, CommandError> {
         Ok(self.reach_all().await?.into_iter().filter_map(Result::ok).collect())
     }
 }
 
-/// The path of this program. The peers' processes run the same program.
+/// The path of this program. The nodes' processes run the same program.
 pub(super) fn program() -> Result<PathBuf, CommandError> {
     process::check_visible()?;
     std::env::current_exe().map_err(|error| CommandError::io("synod".as_ref(), error))

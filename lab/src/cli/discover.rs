@@ -40,13 +40,13 @@ pub(super) struct PutArgs {
     /// The file to share, up to 16 MiB
     #[arg(required_unless_present = "remove", conflicts_with = "remove")]
     file: Option<PathBuf>,
-    /// The name under which peers find the file [default: the file's name]
+    /// The name under which nodes find the file [default: the file's name]
     #[arg(long, conflicts_with = "remove")]
     name: Option<String>,
     /// Keywords for searches, in addition to the words of the name
     #[arg(long, default_value = "", value_name = "WORDS", conflicts_with = "remove")]
     keywords: String,
-    /// The number of peers that store a copy
+    /// The number of nodes that store a copy
     #[arg(
         long,
         default_value_t = 1,
@@ -55,7 +55,7 @@ pub(super) struct PutArgs {
         conflicts_with = "remove"
     )]
     copies: u16,
-    /// Stop sharing the file with this hash, or the beginning of it, on all peers
+    /// Stop sharing the file with this hash, or the beginning of it, on all nodes
     #[arg(long, value_name = "HASH")]
     remove: Option<IdBeginning>,
     #[command(flatten)]
@@ -71,12 +71,13 @@ Example:
   synod find 5b1f... --mode flood --ttl 3 --out notes.txt
   synod find block 12 --mode chord           # the block at height 12
 
-A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or payment, or
-the beginning of one; any other query is a list of keywords. Without --peer, a peer that has no
-such item searches. The first result is fetched and checked against its hash. Messages
-and bytes are totals of all peers, without maintenance traffic. Hops and queried peers are counted
-by the querying peer. With libp2p's Kademlia, hops and bytes are unknown, and messages are the
-requests that it reports.")]
+A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or transaction, or
+the beginning of one. Any other query is a list of keywords. Without --peer, a node that lacks the
+item searches. The first result is fetched and checked against its hash.
+
+Messages and bytes are totals of all nodes, without maintenance traffic. Hops and queried peers are
+counted by the node that searches. With libp2p's Kademlia, hops and bytes are unknown, and messages
+are the requests that it reports.")]
 pub(super) struct FindArgs {
     /// The keywords or the hash to search for
     #[arg(required_unless_present = "name", conflicts_with = "name")]
@@ -138,7 +139,7 @@ struct ModeResult {
 #[derive(Debug, Serialize)]
 struct Fetched {
     item: ItemInfo,
-    /// The name of the peer that sent the content, or its peer id.
+    /// The name of the node that sent the content, or its peer id.
     from: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<String>,
@@ -177,15 +178,15 @@ pub(super) async fn put(context: &Context, args: PutArgs) -> Result<(), CommandE
     Ok(())
 }
 
-/// Waits for the overlays of peers that have just started.
+/// Waits for the overlays of nodes that have just started.
 async fn wait_formed(context: &Context) {
-    // A peer given by its address can be used without a network directory.
+    // A node given by its address can be used without a network directory.
     if let Ok(network) = context.network() {
         network.wait_formed(Duration::MAX).await;
     }
 }
 
-/// Returns `copies` peers: `first` and its successors in the network's list. Those beyond a
+/// Returns `copies` nodes: `first` and its successors in the network's list. Those beyond a
 /// partition come last.
 async fn peers_from(
     context: &Context,
@@ -201,7 +202,7 @@ async fn peers_from(
     let index = peers.iter().position(is_first);
     match index {
         Some(index) => peers.rotate_left(index),
-        // `first` may also be a peer outside this network's directory.
+        // `first` may also be a node outside this network's directory.
         None => peers.insert(0, first.clone()),
     }
     peers.sort_by_key(|peer| first.is_apart_from(&peer.name));
@@ -212,14 +213,14 @@ async fn peers_from(
     Ok(peers)
 }
 
-/// Reads a file that is to be shared. A longer one than peers accept is not read.
+/// Reads a file that is to be shared. A longer one than nodes accept is not read.
 fn read_content(file: &Path) -> Result<Vec<u8>, CommandError> {
     let to_error = |error| CommandError::io(file, error);
     let bytes = fs::metadata(file).map_err(to_error)?.len();
     if bytes > CONTENT_BYTES_MAX {
         let file = file.display();
         return Err(CommandError::usage(format!(
-            "{file} has {bytes} bytes; peers share at most {CONTENT_BYTES_MAX}"
+            "{file} has {bytes} bytes; nodes share at most {CONTENT_BYTES_MAX}"
         )));
     }
     input::read(file, CONTENT_BYTES_MAX).map_err(to_error)
@@ -234,7 +235,7 @@ const FURTHER_HITS: u16 = 16;
 
 pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, CommandError> {
     let chosen = context.reach(&args.peer).await?;
-    // A peer given by its address can be queried without a network directory.
+    // A node given by its address can be queried without a network directory.
     let all = context.reachable().await.unwrap_or_default();
     let peer_names: BTreeMap<String, String> =
         all.iter().map(|peer| (peer.status.peer_id.clone(), peer.name.clone())).collect();

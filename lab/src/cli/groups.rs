@@ -6,7 +6,7 @@ pub(super) struct Group {
     pub(super) commands: &'static [&'static str],
 }
 
-pub(super) const GROUPS: [Group; 7] = [
+pub(super) const GROUPS: [Group; 8] = [
     Group {
         heading: "Network",
         commands: &[
@@ -14,13 +14,8 @@ pub(super) const GROUPS: [Group; 7] = [
             "scenario",
         ],
     },
-    Group {
-        heading: "Ledger",
-        commands: &[
-            "wallet", "tx", "stake", "block", "chain", "mempool", "mine", "reorg", "fund", "time",
-            "snapshot",
-        ],
-    },
+    Group { heading: "Ledger", commands: &["wallet", "tx", "stake", "block", "chain", "mempool"] },
+    Group { heading: "Devnets", commands: &["mine", "reorg", "fund", "time", "snapshot"] },
     Group { heading: "Overlays", commands: &["put", "find", "peers", "overlay"] },
     Group { heading: "Attacks", commands: &["attack", "merchant"] },
     Group { heading: "Simulation", commands: &["sim", "swarm", "classic", "tour"] },
@@ -84,7 +79,7 @@ mod tests {
         for line in ["synod", "synod -h", "synod --help", "synod help"] {
             let text = help(line).to_string();
             for part in [
-                "\nUsage: synod [OPTIONS] <COMMAND>\n\nNetwork:\n  up           Start the local",
+                "\nUsage: synod [OPTIONS] <COMMAND>\n\nNetwork:\n  up           Start a network",
                 "\n\nOther:\n  new          Create a crate",
                 "\n\nOptions:\n      --dir <DIR>",
                 "\n\nExample:\n",

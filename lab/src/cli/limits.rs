@@ -18,8 +18,8 @@ pub(super) fn check_sync_size(size: SyncSize, bound: MemoryBound) -> Result<(), 
     let blocks = size.empty.saturating_add(size.full);
     let payments = size.full.saturating_mul(size.payments);
     check("`--empty` and `--full-blocks`", blocks, SYNC_BLOCKS_MAX, "blocks together")?;
-    check("`--payments`", size.payments, SYNC_BLOCK_PAYMENTS_MAX, "payments in a block")?;
-    check("`--full-blocks`", payments, SYNC_PAYMENTS_MAX, "payments in all blocks")?;
+    check("`--payments`", size.payments, SYNC_BLOCK_PAYMENTS_MAX, "transactions in a block")?;
+    check("`--full-blocks`", payments, SYNC_PAYMENTS_MAX, "transactions in all blocks")?;
     bound.check(&MemoryNeed::of_chain(blocks, payments)).map_err(CommandError::usage)
 }
 
@@ -35,9 +35,9 @@ fn check(options: &str, got: usize, max: usize, things: &str) -> Result<(), Comm
 const ATTACK_CELLS_MAX: usize = 10_000;
 /// More than Bitcoin's chain has.
 const SYNC_BLOCKS_MAX: usize = 2_000_000;
-/// So many payments of 199 bytes fit into the benchmark's blocks of 1 MiB.
+/// So many transactions of 199 bytes fit into the benchmark's blocks of 1 MiB.
 const SYNC_BLOCK_PAYMENTS_MAX: usize = 5_250;
-/// Each payment halves a coin. After some more, the coins no longer cover the fee.
+/// Each transaction halves a UTXO. After some more, the UTXOs no longer cover the fee.
 const SYNC_PAYMENTS_MAX: usize = 3_000_000;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `synod load`: sends payments at a steady rate and measures throughput and latency.
+//! `synod load`: sends transactions at a steady rate and measures throughput and latency.
 
 use std::fs::File;
 use std::io::Write;
@@ -35,54 +35,58 @@ Example:
   synod load --rate 100 --duration 60s --transaction-bytes 512
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
 
-Payments are scheduled at a fixed rate, even if the network is slow. A latency is measured from
-the scheduled time. A payment without an answer counts as `unknown`, not as `accepted`. Small
-coins are combined. If the wallets have fewer coins than the clients and the rate need, payments
-divide them first.")]
+Transactions are sent on a fixed schedule, even if the network is slow, and latency counts from the
+scheduled time. Throughput counts what is confirmed within --duration, so a run should last many
+block times. A transaction without an answer counts as `unknown`, not as `accepted`.
+
+Small UTXOs are combined. If the wallets have too few UTXOs for the clients and the rate, they are
+split first.")]
 pub(super) struct LoadArgs {
-    /// The number of payments per second, or `max` for as many as the network takes
+    /// The number of transactions per second (tx/s), or `max` to saturate the network
     #[arg(long, value_parser = rate, allow_negative_numbers = true)]
     rate: Rate,
-    /// The maximum number of payments in one request; payments never wait for a request to fill
+    /// The maximum number of transactions in one request; none waits for a request to fill
     #[arg(long, value_name = "N", default_value_t = load::BATCH_MAX as u16)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=load::BATCH_MAX as i64))]
     batch: u16,
-    /// How long to send payments, such as 60s or 5m
+    /// How long to send transactions, such as 60s or 5m
     #[arg(long, value_name = "TIME", value_parser = units::positive_duration)]
     duration: Duration,
-    /// The number of concurrent clients that send the payments
+    /// The number of concurrent clients that send the transactions
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..=1_000))]
     clients: u16,
     /// The wallets that pay each other [default: the network's test wallets]
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
+    #[arg(help_heading = "Transactions")]
     wallets: Vec<String>,
-    /// The amount of each payment, in coins
+    /// The amount of each transaction, in coins
     #[arg(long, default_value = "0.01", allow_negative_numbers = true)]
-    #[arg(value_parser = units::positive_amount)]
+    #[arg(value_parser = units::positive_amount, help_heading = "Transactions")]
     amount: Amount,
-    /// The fee of each payment, in coins [default: the network's minimum]
-    #[arg(long, allow_negative_numbers = true)]
+    /// The fee of each transaction, in coins [default: the network's minimum]
+    #[arg(long, allow_negative_numbers = true, help_heading = "Transactions")]
     fee: Option<Amount>,
-    /// Pad each payment to this size with small outputs, which cost up to 0.008 coins
+    /// Pad each transaction to this size with small outputs, which cost up to 0.008 coins
     #[arg(long, value_name = "N", value_parser = transaction_bytes, allow_negative_numbers = true)]
+    #[arg(help_heading = "Transactions")]
     transaction_bytes: Option<u32>,
     /// How long to wait for the last confirmations after sending
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = units::duration)]
     settle: Duration,
-    /// Write every acknowledged payment to this file, one JSON object per line
-    #[arg(long, value_name = "FILE")]
+    /// Write every acknowledged transaction to this file, one JSON object per line
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     out: Option<PathBuf>,
-    /// Plot throughput and latency second by second, with the faults marked, in files whose names
-    /// begin with this one: SVG, PDF and CSV
-    #[arg(long, value_name = "NAME")]
+    /// Plot throughput and latency over time, with the faults marked, as SVG, PDF and CSV files
+    /// whose names begin with NAME
+    #[arg(long, value_name = "NAME", help_heading = "Output")]
     timeline: Option<PathBuf>,
     #[command(flatten)]
     peer: PeerArg,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Transactions")]
     passphrase: PassphraseArg,
 }
 
-/// Payments per second; `None` is `max`.
+/// Transactions per second; `None` is `max`.
 #[derive(Clone, Copy, Debug)]
 struct Rate(Option<f64>);
 
@@ -125,7 +129,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     // Without a schedule, the bar counts seconds.
     let scheduled = plan.rate.map(|rate| load::Schedule::new(rate, plan.duration).count());
     let bar = context.shell.bar(scheduled.unwrap_or(plan.duration.as_secs()));
-    bar.set_message("preparing coins and signatures");
+    bar.set_message("preparing UTXOs and signatures");
     let start = OnceLock::new();
     let on_progress = |progress: load::LoadProgress| {
         let seconds = start.get_or_init(SystemTime::now).elapsed().unwrap_or_default().as_secs();
@@ -160,7 +164,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     })
 }
 
-/// The actions of the network's journal. A peer that is named by its address has none.
+/// The actions of the network's journal. A node that is named by its address has none.
 fn faults_since(
     context: &Context,
     peer: &PeerArg,
@@ -205,7 +209,7 @@ fn text(context: &Context, report: &LoadReport) -> String {
     let mut lines = vec![
         format!("scheduled   {}", report.scheduled),
         format!(
-            "accepted    {} ({:.1} per second) in {:.1} s",
+            "accepted    {} ({:.1} tx/s) in {:.1} s",
             report.accepted,
             report.accepted_rate,
             report.elapsed_ms as f64 / 1_000.0
@@ -219,9 +223,7 @@ fn text(context: &Context, report: &LoadReport) -> String {
     ));
     lines.push(format!("not sent    {}", report.not_sent));
     lines.push(format!("confirmed   {}", report.confirmed));
-    if report.rate.is_none() {
-        lines.push(format!("capacity    {:.0} confirmed per second", report.confirmed_rate));
-    }
+    lines.push(format!("throughput  {:.1} tx/s confirmed while sending", report.confirmed_rate));
     lines.extend(report.machines.iter().map(machine_line));
     lines.extend(report.limit.map(|limit| limit_text(limit).to_owned()));
     lines.extend(report.interrupted.then(|| "interrupted before the load's end".to_owned()));
@@ -250,11 +252,11 @@ fn machine_line(machine: &MachineLoad) -> String {
 const fn limit_text(limit: LoadLimit) -> &'static str {
     match limit {
         LoadLimit::Coins => {
-            "payments waited for blocks to confirm their coins; use a smaller --amount, more \
+            "transactions waited for blocks to confirm their UTXOs; use a smaller --amount, more \
              --wallets, or a network with faster or larger blocks"
         }
         LoadLimit::Processor => {
-            "the load itself took most of a core, so the network may carry more than this"
+            "the load generator took most of a core, so the network's throughput may be higher"
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `synod logs`: shows the log of a peer.
+//! `synod logs`: shows the log of a node.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::error::CommandError;
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod logs peer1\n  synod logs peer2 -f")]
 pub(super) struct LogsArgs {
-    /// The peer's name
+    /// The node's name
+    #[arg(value_name = "NODE")]
     peer: String,
     /// Keep printing new lines, until Ctrl-C
     #[arg(short, long)]

@@ -16,21 +16,22 @@ use crate::error::CommandError;
 use crate::shell::{write_line, write_remark};
 use crate::units::counted;
 
-/// The options of `synod up` that say where the peers run.
+/// The options of `synod up` that say where the nodes run.
 #[derive(Debug, Args)]
+#[command(next_help_heading = "Several machines")]
 pub(super) struct PlacementArgs {
-    /// Spread the peers over machines that `ssh` reaches. The file has one destination in each
+    /// Spread the nodes over machines that `ssh` reaches. The file has one destination in each
     /// line, with an optional number of nodes and a region
     #[arg(long, value_name = "FILE", conflicts_with_all = ["on", "sbatch", "copy_of"])]
     hosts: Option<PathBuf>,
-    /// Where the peers run [default: where they last ran, or here]
+    /// Where the nodes run [default: where they last ran, or here]
     #[arg(long, value_enum, value_name = "WHERE", conflicts_with = "copy_of")]
     on: Option<Location>,
     /// An option for Slurm's sbatch, such as --sbatch=--nodes=10; can be repeated
     #[arg(long, value_name = "OPTION", allow_hyphen_values = true)]
     sbatch: Vec<String>,
-    /// Give up a machine that has failed for good: its peers go on from the stores with which they
-    /// were sent there; can be repeated
+    /// Give up a machine that has failed for good: its nodes continue with the stores that they had
+    /// before they moved there; can be repeated
     #[arg(long, value_name = "MACHINE")]
     pub(super) abandon: Vec<String>,
 }
@@ -74,13 +75,13 @@ pub(super) async fn supervise(args: MachineArgs) -> Result<(), CommandError> {
     Ok(supervisor::run(&program()?, args.job.as_deref(), print, wait_for_signal()).await?)
 }
 
-/// A machine's line below the table of peers.
+/// A machine's line below the table of nodes.
 pub(super) fn status_line(machine: &MachineStatus) -> String {
     let MachineStatus { name, state, address, peers, .. } = machine;
     let line = match (&machine.error, machine.clock) {
         (Some(error), _) => format!("machine {name} has FAILED with {}: {error}", peers.join(", ")),
         (None, Some(clock)) => {
-            let peers = counted(peers.len() as u64, "peer");
+            let peers = counted(peers.len() as u64, "node");
             format!("machine {name} runs {peers} at {address}; {}", clock_text(clock))
         }
         (None, None) => format!("machine {name} is {state}"),
@@ -104,7 +105,7 @@ pub(super) fn warn_of_silent(network: &Network) {
 pub(super) fn note_set_aside(dir: &Path) {
     for path in set_aside(dir) {
         let text = format!(
-            "{} has an older store, which its peer no longer uses; delete it if you do not need it",
+            "{} has an older store, which its node no longer uses; delete it if you do not need it",
             path.display()
         );
         write_remark("note", &escape::line(&text));

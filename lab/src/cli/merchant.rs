@@ -25,8 +25,8 @@ Example:
   synod merchant --address bob --confirmations 0 --peer peer5 --json
   synod merchant --address bob --confirmations auto --share 0.2 --risk 0.001
 
-While the peer is away, for example because it restarts, the merchant waits for it. Without
---peer, it changes to another peer if that has a better chain. With --json each line is a JSON
+While the node is away, for example because it restarts, the merchant waits for it. Without
+--peer, it changes to another node if that has a better chain. With --json each line is a JSON
 value: first the events, then the totals.")]
 pub(super) struct MerchantArgs {
     /// The merchant's wallet or address
@@ -141,7 +141,7 @@ async fn trade(
     }
 }
 
-/// Prints the events at one peer until it is replaced. Waits while the peer is away.
+/// Prints the events at one node until it is replaced. Waits while the node is away.
 async fn trade_at(
     shell: Shell,
     peer: &str,
@@ -197,7 +197,7 @@ fn text(event: &MerchantEvent) -> String {
         }
         MerchantEvent::Shaken { id } => {
             format!(
-                "shaken     {}  the chain took back its confirmations; waiting again",
+                "shaken     {}  a reorganisation undid its confirmations; waiting again",
                 short(id)
             )
         }
@@ -205,12 +205,12 @@ fn text(event: &MerchantEvent) -> String {
             format!("UNDONE     {}  {amount} coins lost: a double spend was confirmed", short(id))
         }
         MerchantEvent::Warned { id, rival } => {
-            format!("warning    {}  payment {} spends the same coin", short(id), short(rival))
+            format!("warning    {}  payment {} spends the same UTXO", short(id), short(rival))
         }
     }
 }
 
-/// The interval between queries to the peer.
+/// The interval between queries to the node.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The interval between queries to a peer that does not answer.
+/// The interval between queries to a node that does not answer.
 const AWAY_INTERVAL: Duration = Duration::from_secs(1);

@@ -16,21 +16,21 @@ use crate::quote::quote_path;
 /// `synod new`.
 #[derive(Debug, Subcommand)]
 pub(super) enum NewCommand {
-    /// Create a crate with a process for `synod classic` that works, a test and a README
+    /// Create a crate with a working protocol for `synod classic`, a test and a README
     #[command(after_help = "Example:\n  synod new classic ringleader\n  cd ringleader && cargo \
                             run -- classic ringleader")]
     Classic(NewArgs),
-    /// Create a crate with a consensus engine that works, a test and a README
+    /// Create a crate with a working consensus engine, a test and a README
     #[command(after_help = "Example:\n  synod new engine raffle\n  cd raffle && cargo run -- up \
                             --consensus raffle")]
     Engine {
         #[command(flatten)]
         args: NewArgs,
-        /// Begin with a protocol that only orders, and knows nothing of coins or stores
+        /// Begin with an ordering protocol, which leaves the ledger and storage to synod
         #[arg(long)]
         ordering: bool,
     },
-    /// Create a crate with a search protocol that works, a test and a README
+    /// Create a crate with a working search protocol, a test and a README
     #[command(after_help = "Example:\n  synod new overlay whisper\n  cd whisper && cargo run -- \
                             up --search whisper")]
     Overlay(NewArgs),
@@ -219,6 +219,17 @@ fn camel_case(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_command_in_a_readme_has_a_line_of_its_own() {
+        for Template { name, readme, .. } in [CLASSIC, ENGINE, ORDERING, OVERLAY] {
+            let block = readme.split("```").nth(1).expect("the README has commands");
+            for line in block.lines().skip(1) {
+                assert!(line.starts_with("$ cargo "), "{name}: {line}");
+                assert_eq!(line.matches("$ ").count(), 1, "{name}: {line}");
+            }
+        }
+    }
 
     #[test]
     fn a_name_that_would_not_compile_is_refused() {

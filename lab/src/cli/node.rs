@@ -1,4 +1,4 @@
-//! `synod node` runs one peer in the foreground; `synod node init` creates the files of a peer that
+//! `synod node` runs one node in the foreground; `synod node init` creates the files of a node that
 //! joins a network.
 
 use std::collections::BTreeSet;
@@ -35,11 +35,11 @@ use crate::shell::{Shell, write_remark};
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(after_help = EXAMPLE, after_long_help = LONG_HELP)]
 pub(super) struct NodeArgs {
-    /// The peer's configuration file
+    /// The node's configuration file
     #[arg(long, value_name = "FILE", required = true)]
     config: Option<PathBuf>,
-    /// Run as a light peer: store headers only, fetch blocks and payments from others, and do not
-    /// mine
+    /// Run as a light client: store headers only, fetch blocks and transactions from others, and do
+    /// not mine
     #[arg(long)]
     light: bool,
     /// Stop when the process with this id ends
@@ -53,7 +53,7 @@ const EXAMPLE: &str = "\
 Example:
   synod node init --out carl --name carl     # joins the network in --dir
   synod node --config carl/node.toml
-  synod node --config carl/node.toml --light # as a light peer, which stores headers only
+  synod node --config carl/node.toml --light # as a light client, which stores headers only
 
 `synod node --help` lists all configuration fields.";
 
@@ -68,7 +68,7 @@ The configuration is a TOML file. Relative paths start at its folder. `name` and
 required, and `address` and `hash_rate` too if there is a [mining] section. All other fields are
 shown with their defaults:
 
-  name = \"carl\"                        # the peer's name
+  name = \"carl\"                        # the node's name
   genesis = \"genesis.toml\"             # the chain's genesis file
   data = \"data\"                        # the folder for its key, its database and run.json
   listen = [\"/ip4/127.0.0.1/tcp/0\"]    # addresses for peers: tcp/PORT or udp/PORT/quic-v1; port \
@@ -77,13 +77,12 @@ shown with their defaults:
   api = \"127.0.0.1:0\"                  # the address of its HTTP API
   faults = false                       # whether the API can inject link faults
   light = false                        # whether it stores headers only and fetches blocks and \
-                         payments from others
+                         transactions from others
   prune = false                        # whether it deletes old blocks, which no reorganisation \
                          can reach
-  mine = \"on-demand\"                   # when it makes blocks on a chain to play with, or \
-                         payments
-  mine_after = []                      # with payments: ids of peers whose block it waits for
-  [mining]                             # without this section the peer does not mine
+  mine = \"on-demand\"                   # when it makes blocks on a devnet; or \"payments\"
+  mine_after = []                      # with \"payments\": ids of peers whose block it waits for
+  [mining]                             # without this section the node does not mine
   address = \"syn1...\"                  # receives the block rewards
   hash_rate = 50000                    # hashes per second of all threads together; 0 disables \
                          mining
@@ -94,10 +93,10 @@ shown with their defaults:
   neighbours_min = 4                   # below this number of neighbours it searches for more
   connections_max = 64                 # the maximum number of connections
   discover = true                      # whether it searches for peers that are not in `bootstrap`
-  gossip = \"gossipsub\"                 # gossip protocol, the same for all peers: gossipsub, \
+  gossip = \"gossipsub\"                 # gossip protocol, the same for all nodes: gossipsub, \
                          mesh, flood, chord, kadcast or plumtree
-  # payments = \"gossip\"                # or batches or leader, the same for all peers; \
-                         default: the engine's own route
+  # payments = \"gossip\"                # or batches or leader, the same for all nodes; \
+                         default: the engine's own
   # trusted_block = \"ID\"               # a new node follows no chain that lacks this block
   gossip_signed = true                 # whether it signs its gossip messages
   kad_public = true                    # whether it answers the public Kademlia protocol \
@@ -110,14 +109,13 @@ shown with their defaults:
                          /ip4/ADDRESS/tcp/PORT/p2p/PEER
   ledger = true                        # whether it publishes its part of the blocks and \
                          transactions in its DHTs
-  round_ms = 1000                      # the interval of their upkeep; the same on all peers of a \
-                         network
+  round_ms = 1000                      # the interval of their maintenance, the same on all nodes
   search = []                          # search protocols to join: flood, index, superpeer, added \
                          ones";
 
 #[derive(Debug, Subcommand)]
 enum NodeCommand {
-    /// Create the configuration, key and genesis file of a peer that joins a network
+    /// Create the configuration, key and genesis file of a node that joins a network
     Init(InitArgs),
 }
 
@@ -130,7 +128,7 @@ Example:
                         /ip4/127.0.0.1/tcp/4001/p2p/12D3KooW...
   synod node --config carl/node.toml")]
 struct InitArgs {
-    /// The new peer's directory
+    /// The new node's directory
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
     /// Join the network in this directory [default: the value of --dir]
@@ -144,26 +142,27 @@ struct InitArgs {
     bootstrap: Vec<Multiaddr>,
     #[command(flatten)]
     role: RoleArgs,
-    /// The transport protocol of the peer's connections
+    /// The transport protocol of the node's connections
     #[arg(long, default_value = "tcp", value_parser = choices::transport())]
     transport: Transport,
-    /// The gossip protocol for blocks and payments [default: the network's, or gossipsub if it is
-    /// unknown]
+    /// The gossip protocol for blocks and transactions [default: the network's, or gossipsub if it
+    /// is unknown]
     #[arg(long, value_parser = choices::gossip())]
     gossip: Option<Gossip>,
-    /// How payments reach those who make blocks [default: the network's, or the engine's own route
-    /// if it is unknown]
+    /// The dissemination of transactions: how they reach the nodes that make blocks [default: the
+    /// network's, or the engine's own if it is unknown]
     #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
     payments: Option<synod_consensus::PaymentRoute>,
 }
 
-/// What a new peer is called, and what it does.
+/// What a new node is called, and what it does.
 #[derive(Debug, Args)]
 pub(super) struct RoleArgs {
-    /// The peer's name [default: the directory's name]
+    /// The node's name [default: the directory's name]
     #[arg(long)]
     name: Option<String>,
-    /// Create a light peer, which stores headers only and fetches blocks and payments from others
+    /// Create a light client, which stores headers only and fetches blocks and transactions from
+    /// others
     #[arg(long, conflicts_with = "miner")]
     light: bool,
     /// Mine, and pay the rewards to this wallet or address [default: no mining]
@@ -175,7 +174,7 @@ pub(super) struct RoleArgs {
 }
 
 impl RoleArgs {
-    /// A peer that listens on loopback.
+    /// A node that listens on loopback.
     pub(super) fn peer(
         &self,
         context: &Context,
@@ -229,7 +228,7 @@ pub(super) fn serve(
         process::end_with(supervisor).map_err(StartError::System)?;
     }
     process::raise_open_files();
-    // Fields can have the text of other peers, which must not add lines to the log.
+    // Fields can have the text of other nodes, which must not add lines to the log.
     let fields = debug_fn(|line, field, value| {
         if field.name() != "message" {
             write!(line, "{field}=")?;
@@ -246,7 +245,7 @@ pub(super) fn serve(
     if light {
         if config.adversary.is_some() {
             return Err(CommandError::Usage {
-                message: "`--light`: a light peer cannot run the `adversary` that its \
+                message: "`--light`: a light client cannot run the `adversary` that its \
                           configuration sets"
                     .to_owned(),
             });
@@ -323,7 +322,7 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
         "api": peer.config.api,
     });
     context.shell.result(&result, || {
-        format!("Start the peer with\n  synod node --config {}", quote_path(&peer.path))
+        format!("Start the node with\n  synod node --config {}", quote_path(&peer.path))
     });
     Ok(())
 }

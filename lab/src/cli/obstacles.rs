@@ -1,4 +1,4 @@
-//! Tells why a payment is not confirmed yet, while a command waits for it.
+//! Tells why a transaction is not confirmed yet, while a command waits for it.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
@@ -50,7 +50,7 @@ fn note(shell: Shell, text: &str) {
     let _ = writeln!(out, "{clear}{}", escape::line(text));
 }
 
-/// The time between two questions to the peer. A healthy pBFT network has confirmed the payment
+/// The time between two questions to the node. A healthy pBFT network has confirmed the transaction
 /// before the first.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// After this many block times without a block, any reason is worth a line.

@@ -21,7 +21,7 @@ use crate::shell::{render, write_remark};
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod peers --peer peer3\n  synod peers --peer peer3 --table")]
 pub(super) struct PeersArgs {
-    /// Show the peer's overlay routing tables instead of its connections
+    /// Show the node's overlay routing tables instead of its connections
     #[arg(long)]
     table: bool,
     #[command(flatten)]
@@ -52,7 +52,7 @@ fn parse_mode(text: &str) -> Result<FindMode, String> {
     mode.ok_or_else(|| format!("expected one of: {}", names.join(", ")))
 }
 
-/// Waits until the overlays of peers that have just started have formed, or warns that they have
+/// Waits until the overlays of nodes that have just started have formed, or warns that they have
 /// not.
 pub(super) async fn wait_formed(network: &Network, limit: Duration) {
     let lacking = Vec::from_iter(network.wait_formed(limit).await).join(", ");
@@ -93,7 +93,7 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
     Ok(())
 }
 
-/// The peers' names by peer id. Empty if there is no network directory.
+/// The nodes' names by peer id. Empty if there is no network directory.
 fn peer_names(context: &Context) -> BTreeMap<String, String> {
     let Ok(network) = context.network() else { return BTreeMap::new() };
     network.peers().iter().map(|entry| (entry.peer_id.clone(), entry.name.clone())).collect()
@@ -116,7 +116,7 @@ fn table_text(
     }
     let own = overlays.own.id.to_string();
     let index = overlays.index.map_or(String::new(), |index| match index.server {
-        true => format!("\nindex: this peer is a server with {} items", index.items),
+        true => format!("\nindex: this node is a server with {} items", index.items),
         false => format!("\nindex: registered with {} servers", index.registrations),
     });
     format!(

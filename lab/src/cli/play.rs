@@ -1,5 +1,4 @@
-//! Commands for networks to play with: blocks on demand, reorganisations, money, time and
-//! snapshots.
+//! Commands for devnets: blocks on demand, reorganisations, funds, time and snapshots.
 
 use std::time::Duration;
 
@@ -27,7 +26,7 @@ pub(super) struct MineArgs {
     #[arg(default_value_t = 1, value_name = "BLOCKS")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000))]
     blocks: u32,
-    /// Who gets the rewards: a wallet or an address [default: the peer that makes the blocks]
+    /// Who gets the rewards: a wallet or an address [default: the node that makes the blocks]
     #[arg(long, value_name = "WALLET|ADDRESS")]
     to: Option<String>,
 }
@@ -38,9 +37,9 @@ pub(super) struct ReorgArgs {
     /// The number of blocks to replace
     #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u64).range(1..))]
     depth: u64,
-    /// Confirm a double spend of this payment, which returns its coins to the payer; the payer must
-    /// be a test wallet
-    #[arg(long, value_name = "PAYMENT")]
+    /// Confirm a double spend of this transaction, which returns its coins to the payer; the payer
+    /// must be a test wallet
+    #[arg(long, value_name = "TX")]
     replace: Option<IdBeginning>,
 }
 
@@ -58,7 +57,7 @@ pub(super) struct FundArgs {
 /// `synod time`.
 #[derive(Debug, Subcommand)]
 pub(super) enum TimeCommand {
-    /// Set the time of the next block forward, on all peers or on none
+    /// Move the time of the next block forward; fails unless all nodes can follow
     #[command(after_help = "Example:\n  synod time forward 1h")]
     Forward {
         /// By how much, such as 1h or 30d
@@ -73,14 +72,14 @@ pub(super) enum TimeCommand {
 /// `synod snapshot`.
 #[derive(Debug, Subcommand)]
 pub(super) enum SnapshotCommand {
-    /// Save the state and the faults of all peers
+    /// Save the state and the faults of all nodes
     #[command(after_help = "Example:\n  synod snapshot save paid")]
     Save {
         /// The snapshot's name
         name: String,
     },
-    /// Bring all peers back to a saved state, with the chain's time and the faults; payments since
-    /// then are dropped and listed
+    /// Bring all nodes back to a saved state, with the chain's time and the faults; transactions
+    /// since then are dropped and listed
     #[command(after_help = "Example:\n  synod snapshot revert paid")]
     Revert {
         /// The snapshot's name
@@ -122,14 +121,14 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
         }
         () = wait_for_signal() => {
             report(context, &side, &json!({ "blocks": blocks, "interrupted": true }), || {
-                format!("{}\ninterrupted; other peers may still lack these", block_lines(&blocks))
+                format!("{}\ninterrupted; other nodes may still lack these", block_lines(&blocks))
             });
             Ok(Exit::Interrupted)
         }
     }
 }
 
-/// How long `mine` waits after a signal for the blocks that it has asked for. A peer makes them
+/// How long `mine` waits after a signal for the blocks that it has asked for. A node makes them
 /// anyway, so the user should learn of them.
 const ANSWER_TIME_MAX: Duration = Duration::from_millis(1_500);
 
@@ -207,7 +206,7 @@ pub(super) async fn snapshot(
     Ok(())
 }
 
-/// Prints the result of a command that has acted on a side, and the peers that it has left out.
+/// Prints the result of a command that has acted on a side, and the nodes that it has left out.
 fn report<T: Serialize>(context: &Context, side: &Side, result: &T, text: impl FnOnce() -> String) {
     #[derive(Serialize)]
     struct Report<'a, T> {
@@ -242,7 +241,7 @@ fn reorg_text(result: &Reorganised) -> String {
     let mut text = format!("replaced {}:\n", counted(count as u64, "block"));
     text += &block_lines(&result.blocks);
     if let Some(id) = result.double_spend {
-        text += &format!("\nthe payment was replaced by {id}");
+        text += &format!("\nthe transaction was replaced by {id}");
     }
     text
 }
@@ -254,11 +253,11 @@ fn describe(snapshot: &Snapshot) -> String {
 fn returned_text(returned: &Returned) -> String {
     let mut text = format!("back at {}", describe(&returned.snapshot));
     if !returned.dropped.is_empty() {
-        text += "\ndropped payments:";
+        text += "\ndropped transactions:";
         returned.dropped.iter().for_each(|id| text += &format!("\n  {id}"));
     }
     text
 }
 
-/// How long the peers may take to start again.
+/// How long the nodes may take to start again.
 const RETURN_TIME_MAX: Duration = Duration::from_secs(60);

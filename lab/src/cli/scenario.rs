@@ -20,9 +20,9 @@ Example:
   synod sim run episode.toml
   synod up --dir again --scenario episode.toml
 
-The scenario ends 30 seconds after its last fault. Payments are not part of it.")]
+The scenario ends 30 seconds after its last fault. Transactions are not part of it.")]
     Export,
-    /// Submit the payments and execute the actions of a network's scenario, for `synod up`
+    /// Submit the transactions and execute the actions of a network's scenario, for `synod up`
     #[command(
         hide = true,
         after_help = "Example:\n  synod scenario play --config net/scenario.toml"

@@ -5,7 +5,7 @@
 //!
 //! - If it has nothing to clean up and no partial results, it does nothing about signals. The
 //!   listener ends the process with [`Exit::Interrupted`].
-//! - If it waits for peers, it also awaits [`wait_for_signal`], and then cleans up.
+//! - If it waits for nodes, it also awaits [`wait_for_signal`], and then cleans up.
 //! - If it computes, it does so on [`workers`], and prints what they have finished.
 
 pub(crate) mod workers;

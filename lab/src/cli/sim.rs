@@ -58,11 +58,12 @@ pub(super) enum SimCommand {
 
 /// The options that override settings of a scenario.
 #[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Changes to the scenario")]
 struct Overrides {
     /// The number of nodes [default: the scenario's]
     #[arg(long = "nodes", alias = "peers", value_name = "N")]
     peers: Option<u32>,
-    /// Encode and decode every message and record, as real peers do; slower, with the same results
+    /// Encode and decode every message and record, as real nodes do; slower, with the same results
     #[arg(long)]
     codec: bool,
     /// Give any field of the scenario another value, such as links.delay=80ms or
@@ -115,7 +116,7 @@ fn list(context: &Context, folder: Option<&Path>) -> Result<Exit, CommandError> 
         })
         .collect();
     context.shell.result(&rows, || {
-        let mut table = context.shell.table(&["SCENARIO", "#PEERS", "#BLOCKS", "ABOUT"]);
+        let mut table = context.shell.table(&["SCENARIO", "#NODES", "#BLOCKS", "ABOUT"]);
         for ScenarioFile { scenario, .. } in &files {
             let blocks =
                 scenario.stop.blocks.map_or_else(|| "-".to_owned(), |blocks| blocks.to_string());
@@ -144,7 +145,7 @@ fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
     if first <= last { Ok(first..=last) } else { Err(invalid()) }
 }
 
-/// The beginning of a scenario's trace: the events of its first so many peers.
+/// The beginning of a scenario's trace: the events of its first `peers` nodes.
 pub(super) fn first_events(
     path: &Path,
     seed: u64,

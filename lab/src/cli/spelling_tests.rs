@@ -1,7 +1,7 @@
 //! Tests that a thing has one name and a name one meaning in all commands, and that earlier
 //! spellings work but are not shown.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{CommandFactory as _, Parser as _};
 
@@ -265,4 +265,33 @@ fn every_hidden_spelling_of_an_option_is_tested() {
             }
         }
     }
+}
+
+/// The most options that a reader finds at a glance.
+const OPTIONS_PER_HEADING_MAX: usize = 14;
+
+#[test]
+fn a_long_list_of_options_has_headings() {
+    for (path, command) in all_commands() {
+        let mut counts: BTreeMap<Option<&str>, usize> = BTreeMap::new();
+        for option in command.get_arguments() {
+            let is_built_in = matches!(option.get_long(), Some("help" | "version"));
+            if !option.is_positional() && !option.is_hide_set() && !is_built_in {
+                *counts.entry(option.get_help_heading()).or_default() += 1;
+            }
+        }
+        for (heading, count) in counts {
+            assert!(count <= OPTIONS_PER_HEADING_MAX, "`{path}`: {count} options in {heading:?}");
+        }
+    }
+}
+
+#[test]
+fn the_version_names_the_commit_if_it_is_known() {
+    let number = env!("CARGO_PKG_VERSION");
+    let expected = match super::COMMIT {
+        "unknown" => format!("synod {number}\n"),
+        commit => format!("synod {number} ({commit})\n"),
+    };
+    assert_eq!(Cli::command().render_version(), expected);
 }

@@ -26,12 +26,16 @@ Example:
   synod stake lock --wallet alice --amount 100
   synod stake lock --wallet alice --amount 100 --wait 1 --json
 
-The stake becomes active a few blocks later (see `synod stake show`). It only produces blocks if
-a peer mints with the wallet's key.")]
+New stake counts after 192 blocks, or 32 with `synod up --lottery parent`; the parameter
+`stake_depth` changes that. `synod stake show` then lists it as active. It only produces blocks if a
+node mints with the wallet's key.")]
     Lock(ChangeArgs),
-    /// Start to unlock a wallet's stake, which can be spent a few blocks later and slashed until
-    /// then
-    #[command(after_help = "Example:\n  synod stake unlock --wallet alice --amount 40 --wait 1")]
+    /// Start to unlock a wallet's stake, which can be slashed until it becomes spendable
+    #[command(after_help = "\
+Example:
+  synod stake unlock --wallet alice --amount 40 --wait 1
+
+The coins can be spent after 256 blocks; the parameter `unbonding` changes that.")]
     Unlock(ChangeArgs),
     /// Show the locked, active, unlocking and slashed stake of wallets
     #[command(after_help = "\
@@ -114,7 +118,7 @@ async fn show(context: &Context, name: Option<&str>, peer: &PeerArg) -> Result<(
 fn show_table(context: &Context, stakes: &[StakeStatus]) -> String {
     let mut table = context.shell.table(&[
         "WALLET",
-        "PEER",
+        "NODE",
         "#LOCKED",
         "#ACTIVE",
         "#SHARE",

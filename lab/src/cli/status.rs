@@ -1,4 +1,4 @@
-//! `synod status`: shows the state of every peer in a table.
+//! `synod status`: shows the state of every node in a table.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ pub(super) struct StatusArgs {
     watch: bool,
 }
 
-/// Shows the status. Without `--watch`, the exit code is [`Exit::Check`] if the peers report a
+/// Shows the status. Without `--watch`, the exit code is [`Exit::Check`] if the nodes report a
 /// safety violation.
 pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, CommandError> {
     let network = context.network()?;
@@ -72,11 +72,11 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
     }
     let table = layout::table(shell, &header, &rows, &OPTIONAL_COLUMNS);
     let agreement = match (network.tip, network.height_max) {
-        (Some(_), Some(height)) => format!("all peers agree on the tip at height {height}"),
+        (Some(_), Some(height)) => format!("all nodes agree on the tip at height {height}"),
         (None, Some(_)) => {
-            "the peers have different tips; `synod chain --tree` shows the branches".to_owned()
+            "the nodes have different tips; `synod chain --tree` shows the branches".to_owned()
         }
-        (_, None) => "no peer answers".to_owned(),
+        (_, None) => "no node answers".to_owned(),
     };
     let lines: Vec<String> = std::iter::once(agreement)
         .chain(network.cut.then(|| CUT.to_owned()))
@@ -91,7 +91,7 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
 /// neither.
 fn consensus_line(network: &NetworkStatus) -> Option<String> {
     let statuses = || network.peers.iter().filter_map(|peer| peer.status.as_ref());
-    // The peers with the longest chain know best.
+    // The nodes with the longest chain know best.
     let ahead = statuses().filter(|status| Some(status.height) == network.height_max);
     let rounds = ahead.filter_map(|status| {
         let engine = status.engine.as_ref()?;
@@ -110,11 +110,11 @@ fn consensus_line(network: &NetworkStatus) -> Option<String> {
 
 const CUT: &str = "links are cut: `synod fault show` lists them, `synod fault heal` repairs them";
 const HEADER: [&str; 10] =
-    ["PEER", "STATE", "ADDRESS", "API", "#HEIGHT", "TIP", "#PEERS", "#MEMPOOL", "#HASHES/S", "#UP"];
+    ["NODE", "STATE", "ADDRESS", "API", "#HEIGHT", "TIP", "#PEERS", "#MEMPOOL", "#HASHES/S", "#UP"];
 /// The columns that a narrow terminal does not get, the least important first.
 const OPTIONAL_COLUMNS: [&str; 6] = ["ADDRESS", "UP", "HASHES/S", "API", "MEMPOOL", "PEERS"];
 
-/// A node that has joined on its own is known only by what the peers see of it.
+/// A node that has joined on its own is known only by what its peers see of it.
 fn joined_row(node: &JoinedNode) -> Vec<Cell> {
     let JoinedNode { peer_id, address, height, peers, .. } = node;
     let name = format!("…{}", &peer_id[peer_id.len().saturating_sub(8)..]);
@@ -205,6 +205,6 @@ mod tests {
         let lines: Vec<&str> = text.lines().collect();
         assert!(lines[0].starts_with("PEER   STATE    ADDRESS  API"), "{text}");
         assert!(lines[1].starts_with("peer1  stopped  -        127.0.0.1:8001"), "{text}");
-        assert_eq!(lines.last(), Some(&"no peer answers"));
+        assert_eq!(lines.last(), Some(&"no node answers"));
     }
 }

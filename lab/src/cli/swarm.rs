@@ -27,12 +27,15 @@ Example:
   synod swarm --consensus mysticeti --seeds 50 --whole
   synod swarm --overlay chord --seeds 500
 
-Each seed determines a random network of a few peers, with its links, load and faults. After the
-faults end, the chain must grow and all peers must agree on its tip. An independent ledger
-checks every block. With validators, some runs have as many faulty ones as the engine tolerates.
-With --overlay there is no chain: after the faults end, lookups must find the right peers, and
-searches all holders of an item. Each failure is printed with the command that replays it. The
-exit code is 5 if a run failed.")]
+This is deterministic simulation testing. Each seed determines a random network of a few nodes, with
+its links, load and faults. With validators, some runs have as many faulty ones as the engine
+tolerates.
+
+An independent ledger checks every block (safety). After the faults end, the chain must grow and all
+nodes must agree on its tip (liveness). With --overlay there is no chain: lookups must then find the
+right nodes, and searches all holders of an item.
+
+Each failure is printed with the command that replays it. The exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
     /// The consensus engine
     #[arg(long, alias = "engine", value_name = "ENGINE", default_value = "pow")]
@@ -41,7 +44,7 @@ pub(super) struct SwarmArgs {
     /// Test an overlay or a search protocol instead of a blockchain
     #[arg(long, conflicts_with = "consensus", value_parser = super::choices::overlay())]
     overlay: Option<Overlay>,
-    /// The gossip of all runs [default: a random one for each]
+    /// The gossip protocol of all runs [default: a random one for each]
     #[arg(long, conflicts_with = "overlay", value_parser = super::choices::simulated_gossip())]
     gossip: Option<String>,
     /// Run every seed to its end. Otherwise the few longest runs are cut short
@@ -96,9 +99,9 @@ struct ChainTotals {
     events: u64,
     /// The number of blocks made.
     blocks: u64,
-    /// The number of acknowledged payments.
+    /// The number of acknowledged transactions.
     payments: u64,
-    /// The number of forged items that peers refused.
+    /// The number of forged items that nodes refused.
     forged_refused: u64,
     /// The number of runs in which each kind of event occurred, such as a view change, a crash or a
     /// reorganisation.
@@ -228,7 +231,7 @@ impl SwarmReport {
         let took = format_duration(Duration::from_secs_f64(self.wall_seconds));
         let slowest = format_duration(self.slowest.wall);
         let mut lines = vec![format!(
-            "{}\n\n{}{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}",
+            "{}\n\n{}{} seeds in {took}, {:.1} per second, the slowest (seed {}) in {slowest}",
             render(&table),
             if self.interrupted { "interrupted after " } else { "" },
             self.runs,
@@ -260,7 +263,7 @@ impl ChainTotals {
             runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
         let mut lines = vec![
             format!(
-                "{} events, {} blocks, {} payments, {} forged items refused",
+                "{} events, {} blocks, {} transactions, {} forged items refused",
                 formatted(self.events),
                 formatted(self.blocks),
                 formatted(self.payments),

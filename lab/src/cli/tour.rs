@@ -47,9 +47,9 @@ enum Topic {
     DoubleSpend,
     /// pBFT replaces a leader that has crashed
     ViewChange,
-    /// Bullshark reads a commit from the edges of its DAG
+    /// Bullshark derives a commit from the edges of its DAG
     DagCommit,
-    /// Chord finds the node of a key by its fingers
+    /// A lookup in the Chord DHT follows finger tables to the node that holds a key
     Lookup,
 }
 

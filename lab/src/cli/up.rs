@@ -46,11 +46,11 @@ use crate::units::{self, counted};
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:
-  synod up                                   # five peers and a live status table; Ctrl-C stops \
-                        them
+  synod up                                   # five nodes and a live table; Ctrl-C stops them
   synod up --nodes 25 --hash-rate 20k --detach
   synod up --consensus pbft --nodes 7 --validators 4
   synod up --consensus pos
+  synod up --consensus jolteon --param timeout_ms=500
   synod up --nodes 20 --dht chord,kademlia --search all
   synod up --nodes 6 --dht kademlia --light-clients 1
   synod up --consensus pbft --nodes 4 --adversary peer1=equivocator
@@ -59,92 +59,119 @@ Example:
   synod up --hosts hosts.txt --nodes 30      # on machines that `ssh` reaches
   synod up --on slurm --nodes 500 --sbatch=--nodes=10
   synod up --dir /tmp/fast --block-time 500ms
-  synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # for tests; see `synod help mine`
+  synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # a devnet for your tests
 
 The first `up` creates the network's directory; later ones continue the same chain. The wallets
 alice, bob, carol, dave and erin are for tests: everyone who can read the directory can spend
 their coins.")]
 pub(super) struct UpArgs {
-    /// The number of peers [default: 5]
+    /// The number of nodes [default: 5]
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: Option<u16>,
     /// The consensus engine [default: pow]
     #[arg(long, value_name = "ENGINE", value_parser = choices::consensus())]
     consensus: Option<Consensus>,
-    /// The number of light peers, which store headers only and fetch blocks from others; needs
+    /// The number of light clients, which store headers only and fetch blocks from others; needs
     /// --dht [default: 0]
     #[arg(long, aliases = ["light", "light-peers"], value_name = "N")]
+    #[arg(help_heading = "Networking and overlays")]
     light_clients: Option<usize>,
     /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
-    #[arg(default_missing_value = "true")]
+    #[arg(default_missing_value = "true", help_heading = "Consensus")]
     prune: Option<bool>,
-    /// From what stakes draw the next producer, with --consensus pos [default: epoch]
-    #[arg(long, value_parser = choices::lottery())]
+    /// With --consensus pos: the source of randomness that chooses the next block producer
+    /// [default: epoch]
+    #[arg(long, value_parser = choices::lottery(), help_heading = "Consensus")]
     lottery: Option<Lottery>,
     /// Disable slashing: with --consensus pos, signing two blocks of one slot costs no stake
-    #[arg(long)]
+    #[arg(long, help_heading = "Consensus")]
     no_slasher: bool,
-    /// Set a parameter of the engine; can be repeated. An unknown name lists the known ones
+    /// Set a parameter of the engine, such as timeout_ms=500 for jolteon; can be repeated.
+    /// docs/reference/parameters.md has the parameters of every engine, and an unknown name lists
+    /// those of this one
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = units::assignment)]
+    #[arg(help_heading = "Consensus")]
     params: Vec<(String, String)>,
-    /// The number of validators, unless --consensus is pow or pos [default: all peers, up to 128]
-    #[arg(long, value_name = "N")]
+    /// The number of validators, unless --consensus is pow or pos [default: all nodes, up to 128]
+    #[arg(long, value_name = "N", help_heading = "Consensus")]
     validators: Option<usize>,
-    /// Make a peer dishonest until a later `up` changes its behaviour; can be repeated. With pow:
-    /// selfish-miner. With pos: grinder, multi-minter. With pbft: colluder, equivocating-primary,
-    /// equivocating-voter, equivocator, forger, lying-changer, lying-donor, replayer, selective,
-    /// silent, slow. With other engines: replayer, silent, slow, twins, and their own. With
-    /// overlays: saboteur. `honest` ends the behaviour
-    #[arg(long = "adversary", value_name = "PEER=BEHAVIOUR", value_parser = adversary)]
+    /// Make a node Byzantine, such as peer1=silent, until a later `up` sets it to `honest`; can be
+    /// repeated
+    ///
+    /// With pow: selfish-miner.
+    ///
+    /// With pos: grinder, multi-minter.
+    ///
+    /// With pbft: colluder, equivocating-primary, equivocating-voter, equivocator, forger,
+    /// lying-changer, lying-donor, replayer, selective, silent, slow.
+    ///
+    /// With other engines: replayer, silent, slow, twins, and their own.
+    ///
+    /// With overlays: saboteur.
+    ///
+    /// docs/reference/adversaries.md describes them.
+    #[arg(long = "adversary", value_name = "NODE=BEHAVIOUR", value_parser = adversary)]
+    #[arg(help_heading = "Consensus")]
     adversaries: Vec<(String, String)>,
-    /// The hash rate of each peer in hashes per second, with --consensus pow [default: 50k]
+    /// The hash rate of each node in hashes per second, with --consensus pow [default: 50k]
     #[arg(long, value_name = "RATE", value_parser = parse_hash_rate)]
+    #[arg(help_heading = "Consensus")]
     hash_rate: Option<u64>,
     /// The average time between blocks [default: 2s]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    #[arg(help_heading = "Consensus")]
     block_time: Option<Duration>,
-    /// Make this a network to play with, whose blocks are made at once [default: none, or payments
-    /// with --seed]
+    /// Make this a devnet, which makes blocks at once when they are needed [default: no devnet, or
+    /// `payments` with --seed]
     #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
+    #[arg(help_heading = "Devnet")]
     mine: Option<MineWhen>,
-    /// Derive all keys from a number, so that payments and blocks have the same ids every time;
-    /// makes this a network to play with
-    #[arg(long, value_name = "N")]
+    /// Derive all keys from a number, so that transactions and blocks have the same ids every time;
+    /// makes this a devnet
+    #[arg(long, value_name = "N", help_heading = "Devnet")]
     seed: Option<u64>,
-    /// The API's port of the first peer of a network to play with; the others have the next ones
+    /// The API port of a devnet's first node; the other nodes take the following ports
     /// [default: random]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(help_heading = "Devnet")]
     api_port: Option<u16>,
-    /// Begin with the state of another network to play with, or of one of its snapshots, on other
-    /// ports
+    /// Start from a copy of another devnet, or of one of its snapshots, on other ports
     #[arg(long, alias = "from", value_name = "FOLDER")]
     #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
+    #[arg(help_heading = "Devnet")]
     copy_of: Option<PathBuf>,
     /// The transport protocol; link faults need tcp [default: tcp]
     #[arg(long, value_parser = choices::transport())]
+    #[arg(help_heading = "Networking and overlays")]
     transport: Option<Transport>,
-    /// The gossip protocol for blocks and payments [default: gossipsub]
+    /// The gossip protocol for blocks and transactions [default: gossipsub]
     #[arg(long, value_parser = choices::gossip())]
+    #[arg(help_heading = "Networking and overlays")]
     gossip: Option<Gossip>,
-    /// How payments reach those who make blocks [default: batches]
+    /// The dissemination of transactions: how they reach the nodes that make blocks [default:
+    /// batches]
     #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
+    #[arg(help_heading = "Networking and overlays")]
     payments: Option<PaymentRoute>,
-    /// The distributed hash tables: a list of chord, kademlia (libp2p's) and kademlia-lab
+    /// The distributed hash tables (DHTs): a list of chord, kademlia (libp2p's) and kademlia-lab
     /// (synod's), or all, or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = dht)]
+    #[arg(help_heading = "Networking and overlays")]
     dht: Option<KindList<DhtKind>>,
     /// The search protocols: a list of flood, superpeer, index and added overlays; all, for those
     /// three; or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = search)]
+    #[arg(help_heading = "Networking and overlays")]
     search: Option<KindList<SearchKind>>,
-    /// Regions of Amazon Web Services, which the peers take in turn, or none; links get their
-    /// latencies [default: none]
+    /// Emulate the latencies between these AWS regions, which the nodes take in turn; or none
+    /// [default: none]
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    #[arg(help_heading = "Networking and overlays")]
     regions: Option<Vec<String>>,
     /// Create the network of a scenario, from a file or `synod sim list`, and leave it running with
-    /// its payments and its faults on schedule
+    /// its transactions and its faults on schedule
     #[arg(long, value_name = "FILE|NAME", conflicts_with_all = [
         "nodes", "consensus", "light_clients", "prune", "lottery", "no_slasher", "params",
         "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
@@ -157,20 +184,20 @@ pub(super) struct UpArgs {
     /// A TOML file with settings; options override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    #[command(flatten)]
-    machines: PlacementArgs,
     /// Return when the network is ready and leave it running in the background
     #[arg(long)]
     detach: bool,
     /// Open the network's live page in the browser; with --detach, use `synod view`
     #[arg(long, conflicts_with = "detach")]
     open: bool,
-    /// Stop the network when the process that runs this command ends, however it ends
+    /// Stop the network when the parent process ends, even if it is killed
     #[arg(long, conflicts_with = "detach")]
     with_parent: bool,
-    /// How long to wait for the machines, for all peers to start, and for them to connect
+    /// How long to wait for the machines, for all nodes to start, and for them to connect
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = units::duration)]
     timeout: Duration,
+    #[command(flatten)]
+    machines: PlacementArgs,
 }
 
 /// The result of `up`.
@@ -180,7 +207,7 @@ struct UpReport {
     created: bool,
     #[serde(serialize_with = "path_text")]
     dir: PathBuf,
-    /// The peers whose ports were replaced, because other programs use the old ones.
+    /// The nodes whose ports were replaced, because other programs use the old ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     new_ports: Vec<String>,
     /// The address of the live page, while this command runs.
@@ -224,14 +251,14 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
     tokio::pin!(signal);
     lock.note_start(!args.detach).map_err(|error| CommandError::io(network.dir(), error))?;
     let ready = tokio::select! {
-        biased; // After a signal, no further peer starts.
+        biased; // After a signal, no further node starts.
         () = &mut signal => Err(LocalnetError::Interrupted),
         result = start(context, &mut network, &args, &placement, real_scenario.as_ref()) => result,
     };
     let damage = match ready {
         Ok(damage) => damage.map(CommandError::from),
         Err(error) => {
-            // Stop the peers that did start. If that fails too, only the first error is reported.
+            // Stop the nodes that did start. If that fails too, only the first error is reported.
             let _ = stop(&mut network).await;
             return Err(error.into());
         }
@@ -281,7 +308,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         }
     };
     if !lock.is_in(network.dir()) {
-        // The peers of a removed directory end on their own, and another network may have taken its
+        // The nodes of a removed directory end on their own, and another network may have taken its
         // place.
         return Ok(());
     }
@@ -298,7 +325,7 @@ async fn stop(network: &mut Network) -> Result<(), LocalnetError> {
     Ok(())
 }
 
-/// Creates or opens the network. To write the files of hundreds of peers takes seconds, so a worker
+/// Creates or opens the network. To write the files of hundreds of nodes takes seconds, so a worker
 /// does it. If a signal cuts it short, the next `up` removes or completes what it has left.
 fn prepare(
     dir: PathBuf,
@@ -341,11 +368,11 @@ pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
     machines::warn_of(&result.uncollected);
     machines::note_set_aside(&context.dir);
     let mut text = match result.stopped.len() {
-        0 if !result.uncollected.is_empty() => "no peer could be stopped".to_owned(),
-        0 => "no peer was running".to_owned(),
-        count if result.killed.is_empty() => format!("stopped {count} peers"),
+        0 if !result.uncollected.is_empty() => "no node could be stopped".to_owned(),
+        0 => "no node was running".to_owned(),
+        count if result.killed.is_empty() => format!("stopped {count} nodes"),
         count => format!(
-            "stopped {count} peers; these did not react and were killed: {}",
+            "stopped {count} nodes; these did not react and were killed: {}",
             result.killed.join(", ")
         ),
     };
@@ -457,10 +484,10 @@ fn parse_kinds<T: Copy + Ord>(
     Ok(KindList(kinds))
 }
 
-/// Parses `PEER=BEHAVIOUR`. The peer's name is checked later, when the settings are complete.
+/// Parses `NODE=BEHAVIOUR`. The node's name is checked later, when the settings are complete.
 fn adversary(text: &str) -> Result<(String, String), String> {
     let (peer, behaviour) =
-        text.split_once('=').ok_or("expected PEER=BEHAVIOUR, such as peer3=equivocator")?;
+        text.split_once('=').ok_or("expected NODE=BEHAVIOUR, such as peer3=equivocator")?;
     let known: std::collections::BTreeSet<&str> = adversaries().collect();
     if !known.contains(behaviour) {
         let known = Vec::from_iter(known);
@@ -472,7 +499,7 @@ fn adversary(text: &str) -> Result<(String, String), String> {
     Ok((peer.to_owned(), behaviour.to_owned()))
 }
 
-/// Starts the peers. If only those with damaged stores fail, returns the error that names them.
+/// Starts the nodes. If only those with damaged stores fail, returns the error that names them.
 async fn start(
     context: &Context,
     network: &mut Network,
@@ -489,10 +516,10 @@ async fn start(
     let total = network.peers().len();
     let show = |progress| {
         bar.set_message(match progress {
-            StartProgress::Starting { ready } => format!("{ready} of {total} peers started"),
+            StartProgress::Starting { ready } => format!("{ready} of {total} nodes started"),
             StartProgress::Connecting(connectivity) => {
                 let tip = if connectivity.agree { " and agree on the tip" } else { "" };
-                format!("{} of {total} peers are connected{tip}", connectivity.connected)
+                format!("{} of {total} nodes are connected{tip}", connectivity.connected)
             }
         });
     };
@@ -503,7 +530,7 @@ async fn start(
         Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
         Err(error) => return Err(error),
     };
-    // A scenario's clock runs already, and an overlay may wait for a damaged peer in vain.
+    // A scenario's clock runs already, and an overlay may wait for a damaged node in vain.
     if real_scenario.is_none() && damage.is_none() {
         bar.set_message("the overlays are forming");
         overlay::wait_formed(network, args.timeout).await;
@@ -537,7 +564,7 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
     let mut text = format!(
         "{} of {} is running. Directory: {}, chain: {}, {}.\n",
         if started.created { "The new network" } else { "The network" },
-        counted(network.peers().len() as u64, "peer"),
+        counted(network.peers().len() as u64, "node"),
         escape::line(&network.dir().to_string_lossy()),
         network.manifest().chain_id,
         describe_consensus(settings),
@@ -580,7 +607,7 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
                 text += &format!("  synod snapshot save start{dir}\n");
             }
         } else {
-            // Where one confirmation is final, there are no blocks without payments.
+            // Where one confirmation is final, there are no blocks without transactions.
             let confirmations = if settings.consensus.about().is_final() { 1 } else { 3 };
             text += &format!(
                 "  synod tx send --from {} --to {payee} --amount {amount} --wait \
@@ -602,8 +629,8 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
 /// Describes the block producers and the block time.
 fn describe_consensus(settings: &Settings) -> String {
     match settings.play.as_ref().map(|play| play.mine) {
-        Some(MineWhen::OnDemand) => return "blocks when `synod mine` asks for them".to_owned(),
-        Some(MineWhen::Payments) => return "a block for each payment".to_owned(),
+        Some(MineWhen::OnDemand) => return "blocks on demand with `synod mine`".to_owned(),
+        Some(MineWhen::Payments) => return "a block for each transaction".to_owned(),
         None => {}
     }
     let block_time = units::format_duration(settings.block_time);
@@ -612,17 +639,17 @@ fn describe_consensus(settings: &Settings) -> String {
     } else if settings.consensus.makers() == Makers::Stakers {
         "equal stakes".to_owned()
     } else {
-        format!("{} hashes/s per peer", format_hash_rate(settings.hash_rate))
+        format!("{} hashes/s per node", format_hash_rate(settings.hash_rate))
     };
     let when = if settings.consensus.about().is_final() {
-        "when payments are pending".to_owned()
+        "when transactions are pending".to_owned()
     } else {
         format!("every {block_time}")
     };
     format!("{makers}, a block {when}")
 }
 
-/// Shows the network's status until all peers have stopped or one reports a safety violation. A
+/// Shows the network's status until all nodes have stopped or one reports a safety violation. A
 /// terminal gets a table that is redrawn, other outputs a line for each change.
 async fn watch_status(
     context: &Context,
@@ -636,20 +663,20 @@ async fn watch_status(
     loop {
         if !lock.is_in(network.dir()) {
             shell.print_text(&format!(
-                "The peers are stopping, because {} is gone.",
+                "The nodes are stopping, because {} is gone.",
                 escape::line(&network.dir().to_string_lossy())
             ));
             return None;
         }
         network.reap();
         let now = network.status().await;
-        // `synod fault restart all` stops all peers for a moment.
+        // `synod fault restart all` stops all nodes for a moment.
         let is_cut_off = network.hold_machines();
         let is_running = is_cut_off
             || now.peers.iter().any(|peer| peer.pid.is_some())
             || network.awaits_restart();
         if !is_running && !was_running {
-            shell.print_text("All peers have stopped.");
+            shell.print_text("All nodes have stopped.");
             return None;
         }
         was_running = is_running;
@@ -695,7 +722,7 @@ fn summary(network: &NetworkStatus) -> String {
     let reasons = waiting::reasons(network).into_iter().chain(failed.map(machines::status_line));
     let reasons: String = reasons.map(|reason| format!("; {reason}")).collect();
     format!(
-        "{} of {} peers, height {height}, {tip}, {} payments pending{reasons}",
+        "{} of {} nodes, height {height}, {tip}, {} transactions pending{reasons}",
         network.ready_count(),
         network.peers.len(),
         network.mempool_max()

@@ -61,7 +61,7 @@ impl PageArgs {
 
 pub(super) async fn run(context: &Context, args: ViewArgs) -> Result<(), CommandError> {
     let Some(path) = &args.file else {
-        // Fails with a hint if no peer runs.
+        // Fails with a hint if no node runs.
         context.reachable().await?;
         let network = real_network(context)?;
         let feed = network.feed().clone();

@@ -42,7 +42,7 @@ pub(super) fn text(proof: &ViolationInfo) -> String {
     if !both.is_empty() {
         // In different views, an honest validator can be led to vote for both.
         let guilt =
-            if first.view == second.view { ", which proves that they are dishonest" } else { "" };
+            if first.view == second.view { ", which proves that they are Byzantine" } else { "" };
         let _ = write!(text, "\nVoted for both{guilt}: {}.", both.join(", "));
     }
     text + "\nWith `--json`, `violation` has the certificates and all signatures."

@@ -1,4 +1,4 @@
-//! The engine on real nodes: payments, crashes, a partition, restarts and light peers.
+//! The engine on real nodes: transactions, crashes, a partition, restarts and light clients.
 
 use std::path::Path;
 

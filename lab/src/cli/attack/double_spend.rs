@@ -29,7 +29,7 @@ use crate::units;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:
-  synod attack double-spend                  # takes what it needs under the network's engine
+  synod attack double-spend                  # the default attack on the network's engine
   synod attack double-spend --colluders 1    # too few validators: the defence holds
   synod attack double-spend --strategy majority --share 0.6 --confirmations 2
   synod attack double-spend --strategy race --confirmations 0 --runs 20 --html report.html
@@ -40,12 +40,12 @@ Example:
   synod attack double-spend --sim --strategy eclipse --span 5,10,20 -z 1,3 --svg eclipse.svg
 
 With proof of work, the attacker is an additional node. With stake or validators, it is some of the
-peers. A network with validators is copied for each attack, because a fork of final blocks halts it
-for good. Only the network in --dir is attacked, and all its peers must listen on loopback. The exit
+nodes. A network with validators is copied for each attack, because a fork of final blocks halts it
+for good. Only the network in --dir is attacked, and all its nodes must listen on loopback. The exit
 code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
 theory. docs/how-to/mount-attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
-    /// The strategy of the attack [default: majority against work and stake, twins where blocks are
+    /// The strategy of the attack [default: majority against pow and pos, twins where blocks are
     /// final at once, and else partition]
     #[arg(long, value_name = "STRATEGY", value_parser = strategies(Family::DoubleSpend))]
     strategy: Option<&'static Strategy>,
@@ -53,68 +53,71 @@ pub(in crate::cli) struct DoubleSpendArgs {
     /// --sim 0.1 to 0.4]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = share)]
     share: Vec<f64>,
-    /// The number of validators that run twice; implies --strategy twins [default: as many as it
-    /// takes]
+    /// The number of Byzantine validators, which each run as two twins; implies --strategy twins
+    /// [default: the fewest that can fork the chain]
     #[arg(long, value_name = "N")]
     colluders: Option<usize>,
     /// The number of confirmations after which the merchant delivers; with --sim a list [default:
     /// 6, with validators 2, with --sim several that suit the strategy]
     #[arg(long, short = 'z', value_name = "N", value_delimiter = ',')]
     confirmations: Vec<u64>,
-    /// Attack a network with validators itself, and not a copy; twins may halt it for good
+    /// With validators: attack the network itself instead of a copy; twins may halt it for good
     #[arg(long, conflicts_with = "sim")]
     in_place: bool,
-    /// Simulate the attack; against work and stake many times, beside theory
-    #[arg(long)]
+    /// Simulate the attack; against pow and pos, repeat it many times and compare with theory
+    #[arg(long, help_heading = "Simulation")]
     sim: bool,
     /// With --sim: the engine [default: pow, or the first that the strategy applies to]
     #[arg(long, value_name = "ENGINE", value_parser = choices::consensus(), requires = "sim")]
+    #[arg(help_heading = "Simulation")]
     consensus: Option<Consensus>,
     /// With --sim: the number of validators [default: 4]
     #[arg(long, value_name = "N", requires = "sim")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=128))]
+    #[arg(help_heading = "Simulation")]
     nodes: Option<u8>,
     /// With --sim: the shares of honest miners that join a pre-mining attacker in a tie [default:
     /// 1]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
-    #[arg(requires = "sim")]
+    #[arg(requires = "sim", help_heading = "Simulated model")]
     gamma: Vec<f64>,
     /// With --sim: use stake instead of hash rate, minting in secret or on both branches, with and
     /// without slashing
-    #[arg(long, requires = "sim")]
+    #[arg(long, requires = "sim", help_heading = "Simulated model")]
     stake: bool,
     /// With --sim: the durations of an eclipse or partition, in block times [default: 1 to 160 for
     /// eclipse, 2,12,48 for partition]
     #[arg(long, value_name = "TIMES", value_delimiter = ',')]
     #[arg(value_parser = units::non_negative_number, requires = "sim")]
+    #[arg(help_heading = "Simulated model")]
     span: Vec<f64>,
     /// With --sim: the shares of the honest hash rate on the merchant's side [default: 0 for
     /// eclipse, 0.2 for race and vector76]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
-    #[arg(requires = "sim")]
+    #[arg(requires = "sim", help_heading = "Simulated model")]
     merchant_share: Vec<f64>,
     /// With --sim: the number of blocks that the attacker has mined before the payment [default: 1]
     #[arg(long, value_name = "N", requires = "sim")]
+    #[arg(help_heading = "Simulated model")]
     in_hand: Option<u64>,
     /// With --sim: the honest blocks arrive at exactly their expected times, as Nakamoto 2008
     /// assumes
-    #[arg(long, requires = "sim")]
+    #[arg(long, requires = "sim", help_heading = "Simulated model")]
     held: bool,
     /// With --sim: the propagation delays of honest blocks between honest miners, in block times
     /// [default: 0, for race 0,0.021,0.5]
     #[arg(long, value_name = "TIMES", value_delimiter = ',', value_parser = units::share)]
-    #[arg(requires = "sim")]
+    #[arg(requires = "sim", help_heading = "Simulated model")]
     delay: Vec<f64>,
     /// With --sim: the maximum number of runs per cell; a cell that would need more to reach 100
     /// successes is marked as untested [default: 50000, with --stake 5000]
-    #[arg(long, value_name = "N", requires = "sim")]
+    #[arg(long, value_name = "N", requires = "sim", help_heading = "Simulation")]
     runs_max: Option<u64>,
     /// With --sim: write a plot of the depths of reorganisations, with theory as lines, to this SVG
     /// file
     #[arg(long, value_name = "FILE", requires = "sim")]
+    #[arg(help_heading = "Simulation")]
     depth_svg: Option<PathBuf>,
-    #[command(flatten)]
-    simulation: SimulationArgs,
     /// The number of blocks behind the honest chain at which the attacker gives up [default: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     give_up: Option<u64>,
@@ -138,6 +141,8 @@ pub(in crate::cli) struct DoubleSpendArgs {
     /// Also write the report to this HTML file
     #[arg(long, conflicts_with = "sim", value_name = "FILE")]
     html: Option<PathBuf>,
+    #[command(flatten)]
+    simulation: SimulationArgs,
     #[command(flatten)]
     roles: RolesArgs,
 }
@@ -231,7 +236,7 @@ fn single_value<T: Copy>(given: &[T], option: &str) -> Result<Option<T>, Command
     match given {
         [] | [_] => Ok(given.first().copied()),
         _ => Err(CommandError::usage(format!(
-            "`{option}`: a list of values needs `--sim`, with work or stake"
+            "`{option}`: a list of values needs `--sim`, with pow or pos"
         ))),
     }
 }

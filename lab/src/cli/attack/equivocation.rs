@@ -22,11 +22,11 @@ Example:
   synod attack equivocation                             # one more: the chain forks, as two \
                         certificates prove
 
-This is the double spend of twins, which `synod attack double-spend` plays on a copy. Afterwards
-the validators are honest again, but a forked chain stays forked. The exit code is 5 if the chain
-forked.")]
+This is `synod attack double-spend --strategy twins`, but on the network itself, not on a copy.
+Afterwards the validators are honest again, but a forked chain stays forked. The exit code is 5 if
+the chain forked.")]
 pub(in crate::cli) struct EquivocationArgs {
-    /// The number of colluding validators [default: as many as a fork takes]
+    /// The number of colluding validators [default: the fewest that can fork the chain]
     #[arg(long, value_name = "N")]
     colluders: Option<usize>,
     /// Stop after this time if the chain has not forked
@@ -51,7 +51,7 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
     } else if report.is_complete {
         "The chain did not fork."
     } else {
-        "No fork was seen; `synod status` shows one that the last payments may have made."
+        "No fork was seen; `synod status` shows one that the last transactions may have made."
     };
     let sentence = marked(sentence, report.is_complete);
     context.shell.result(&report, || {

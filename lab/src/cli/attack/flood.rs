@@ -1,4 +1,4 @@
-//! `synod attack flood`: overloads a peer and measures the service for an honest client.
+//! `synod attack flood`: overloads a node and measures the service for an honest client.
 
 use std::time::Duration;
 
@@ -22,16 +22,16 @@ Example:
   synod attack flood --kind connections --rate 200
   synod attack flood --kind messages --rate 1000
 
-An honest client sends payments to the same peer, first without the flood and then during it.")]
+An honest client sends transactions to the same node, first without the flood and then during it.")]
 pub(in crate::cli) struct FloodArgs {
-    /// What the peer is flooded with
+    /// What the node is flooded with
     #[arg(long, value_name = "KIND", default_value = "transactions")]
     #[arg(value_parser = choices::flood_kind())]
     kind: FloodKind,
-    /// The number of payments, requests or connections per second in the flood
+    /// The number of transactions, requests or connections per second in the flood
     #[arg(long, value_name = "RATE", default_value = "200", value_parser = units::rate)]
     rate: f64,
-    /// The number of payments that the honest client sends per second
+    /// The number of transactions that the honest client sends per second
     #[arg(long, value_name = "RATE", default_value = "2", value_parser = units::rate)]
     honest_rate: f64,
     /// The wallet of the honest client
@@ -55,9 +55,9 @@ pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<Exit, Comm
     }
     let FloodArgs { kind, rate, honest_rate, duration, page, .. } = args;
     let params = FloodParams { kind, rate, honest_rate, duration };
-    let bar = context.shell.spinner(
-        "measuring payments of an honest client, first without the flood and then during it",
-    );
+    let bar = context
+        .shell
+        .spinner("measuring an honest client, first without the flood and then during it");
     let report = attack::flood(target, &program()?, params, honest, wait_for_signal()).await?;
     bar.finish_and_clear();
     let FloodReport { peer, taken, refused, answers, .. } = &report;

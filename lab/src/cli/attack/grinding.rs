@@ -1,4 +1,4 @@
-//! `synod attack grinding`: makes a peer choose its blocks such that it wins the next one, too.
+//! `synod attack grinding`: makes a node choose its blocks such that it wins the next one, too.
 
 use std::time::Duration;
 
@@ -17,17 +17,17 @@ use crate::units;
 /// `synod attack grinding`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Examples:
+Example:
   synod up --consensus pos --lottery parent --detach
   synod attack grinding --minter peer2 --for 2m
   synod attack grinding --sim               # both lotteries, with 10, 25 and 35 % of the stake
 
-Afterwards the peer is honest again.")]
+Afterwards the node is honest again.")]
 pub(in crate::cli) struct GrindingArgs {
     /// Simulate the attack with both lotteries instead of attacking the network
-    #[arg(long)]
+    #[arg(long, help_heading = "Simulation")]
     sim: bool,
-    /// The peer that grinds
+    /// The node that grinds
     #[arg(long, conflicts_with = "sim", value_name = "PEER", default_value = "peer1")]
     minter: String,
     /// How long the attack lasts
@@ -36,19 +36,21 @@ pub(in crate::cli) struct GrindingArgs {
     duration: Duration,
     /// With --sim: a list of the attacker's shares of the stake
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
-    #[arg(requires = "sim")]
+    #[arg(requires = "sim", help_heading = "Simulation")]
     share: Vec<f64>,
     /// With --sim: a list of the numbers of variants that the attacker tries for each block
     #[arg(long, value_name = "NUMBERS", value_delimiter = ',', requires = "sim")]
+    #[arg(help_heading = "Simulation")]
     variants: Vec<u64>,
     /// With --sim: the number of independent runs per cell
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u64).range(2..=grinding::RUNS_MAX), requires = "sim")]
+    #[arg(help_heading = "Simulation")]
     runs: Option<u64>,
     /// With --sim: the number of blocks per run
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=grinding::BLOCKS_MAX))]
-    #[arg(requires = "sim")]
+    #[arg(requires = "sim", help_heading = "Simulation")]
     blocks: Option<u64>,
     #[command(flatten)]
     page: PageArg,

@@ -1,4 +1,4 @@
-//! `synod attack nothing-at-stake`: makes a peer mint on every branch.
+//! `synod attack nothing-at-stake`: makes a node mint on every branch.
 
 use std::time::Duration;
 
@@ -19,9 +19,9 @@ Example:
   synod up --consensus pos --detach
   synod attack nothing-at-stake --minter peer2 --for 5m
 
-Afterwards the peer is honest again, but it does not get a slashed stake back.")]
+Afterwards the node is honest again, but it does not get a slashed stake back.")]
 pub(in crate::cli) struct NothingAtStakeArgs {
-    /// The peer that mints on every branch
+    /// The node that mints on every branch
     #[arg(long, value_name = "PEER", default_value = "peer1")]
     minter: String,
     /// Stop after this time if the stake has not been slashed

@@ -119,7 +119,7 @@ fn field_heading(name: &str) -> Markup {
 
 fn params_table(report: &DoubleSpendReport) -> Markup {
     let network =
-        format!("{} ({} peers, chain {})", report.dir, report.peers, short(&report.chain_id));
+        format!("{} ({} nodes, chain {})", report.dir, report.peers, short(&report.chain_id));
     let corrupted_peers = match report.corrupted_peers.as_slice() {
         [] => "none of the network's".to_owned(),
         peers => peers.join(", "),
@@ -132,7 +132,7 @@ fn params_table(report: &DoubleSpendReport) -> Markup {
                 th { "the attacker's share of the hash rate, stake or validators" }
                 td { (format_number(report.share * 100.0)) " %" }
             }
-            tr { th { "peers of the attacker" } td { (corrupted_peers) } }
+            tr { th { "nodes of the attacker" } td { (corrupted_peers) } }
             tr { th { "confirmations before the merchant delivers" } td { (report.confirmations) } }
             tr { th { "the attacker gives up" } td { (report.give_up) " blocks behind" } }
             tr { th { "the merchant's loss" } td { (report.lost) " coins" } }
@@ -160,7 +160,7 @@ fn attack_section(run: &DoubleSpendRun) -> Markup {
             }
         }
         table {
-            tr { th { "peer" } th { "payment" } th { "conflicting payment" } }
+            tr { th { "node" } th { "payment" } th { "conflicting payment" } }
             @for status in &run.pair_statuses {
                 tr {
                     td { (status.peer) }
@@ -172,7 +172,7 @@ fn attack_section(run: &DoubleSpendRun) -> Markup {
         @for DoubleSpendEvidence { peer, kept, seen } in &run.evidence {
             p {
                 (peer) " has evidence of the double spend: " code { (seen) }
-                " spends the same coin as " code { (kept) } "."
+                " spends the same UTXO as " code { (kept) } "."
             }
         }
     }

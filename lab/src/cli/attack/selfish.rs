@@ -36,10 +36,10 @@ pub(in crate::cli) struct SelfishArgs {
     #[arg(value_parser = strategies(Family::SelfishMining))]
     strategy: &'static Strategy,
     /// Simulate the attack and compare the revenue with theory
-    #[arg(long)]
+    #[arg(long, help_heading = "Simulation")]
     sim: bool,
     /// The pool's share of the total hash rate, which includes the pool; with --sim a list
-    /// [default: 0.4, with --sim several]
+    /// [default: 0.4, with --sim 0.1 to 0.45]
     #[arg(long, alias = "alpha", value_name = "SHARE", value_delimiter = ',')]
     #[arg(value_parser = units::share)]
     share: Vec<f64>,
@@ -71,7 +71,7 @@ pub(in crate::cli) struct SelfishArgs {
     page: PageArg,
     /// With --sim: a list of the shares of honest miners that choose the pool's block in a tie
     #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share)]
-    #[arg(requires = "sim")]
+    #[arg(requires = "sim", help_heading = "Simulation")]
     gamma: Vec<f64>,
     /// With --sim: the number of independent runs per cell
     #[arg(
@@ -80,6 +80,7 @@ pub(in crate::cli) struct SelfishArgs {
         value_parser = clap::value_parser!(u64).range(2..=selfish::RUNS_MAX),
         requires = "sim"
     )]
+    #[arg(help_heading = "Simulation")]
     runs: Option<u64>,
     /// The number of main chain blocks until the attack ends; with --sim the blocks mined per run
     /// [default: 100, with --sim 2000]
@@ -113,7 +114,7 @@ pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     // Without a network there are no wallets either. The missing network is the clearer error.
     let network = context.network()?;
     let attacker = context.unlock(&args.to, &args.passphrase)?;
-    // This attack sends no payments, so the merchant's address is not used.
+    // This attack sends no transactions, so the merchant's address is not used.
     let merchant = attacker.secret.address();
     let network = AttackedNetwork::open(network, Roles { attacker, merchant, peer: None }).await?;
     let options = RewardsOptions {

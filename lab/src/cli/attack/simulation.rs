@@ -22,6 +22,7 @@ use crate::shell::{Shell, format_number};
 
 /// The options that all simulated attacks share.
 #[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Simulation")]
 pub(in crate::cli) struct SimulationArgs {
     /// With --sim: the seed of the random numbers
     #[arg(long, value_name = "N", default_value_t = 1, requires = "sim")]

@@ -1,4 +1,4 @@
-//! Draws the block tree as text, with its forks and the tip of each peer.
+//! Draws the block tree as text, with its forks and the tip of each node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +55,7 @@ impl Drawing<'_> {
         let mut drawn = BTreeSet::new();
         let mut has_omitted_blocks = false;
         while let Some(id) = next {
-            // A faulty peer can report a cycle.
+            // A faulty node can report a cycle.
             if !drawn.insert(id) {
                 return;
             }

@@ -30,7 +30,7 @@ pub(super) fn hint(name: &str) -> Option<String> {
     let (kind, real, simulated) = match name {
         "chord" | "kademlia" => ("an overlay", format!("--dht {name}"), search),
         "gossip" => (
-            "how blocks and payments travel",
+            "how blocks and transactions travel",
             "--gossip gossipsub".to_owned(),
             "compare gossip".to_owned(),
         ),

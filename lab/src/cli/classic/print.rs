@@ -80,7 +80,7 @@ pub(super) fn run(
     lines.join("\n")
 }
 
-/// What the seeds have shown of the claim, of its safety and of its progress.
+/// What the seeds have shown of the claim, of its safety and of its liveness.
 fn findings(report: &Report) -> Vec<String> {
     let mut lines = Vec::new();
     let mut shown = vec![&report.options];
@@ -94,7 +94,7 @@ fn findings(report: &Report) -> Vec<String> {
         }
     };
     let Sweep { runs, random_faults, first_failure, .. } = &report.seeds;
-    let parts = [("Safety", &report.safety), ("Progress", &report.progress)];
+    let parts = [("Safety", &report.safety), ("Liveness", &report.progress)];
     if *runs > 0 {
         let faults = match (random_faults, report.excluded) {
             (false, _) => "like this run",
@@ -173,7 +173,9 @@ pub(super) fn line(classic: &Classic, report: &Report, is_broken: bool) -> Strin
 pub(super) fn history(history: &History, diagram: &Diagram, answers: &[(&str, Answer)]) -> String {
     let times = match history.times() {
         Times::Columns => " Time runs along the lines of the file, and is counted in columns.",
-        Times::Unknown => " The numbers are no times; space the operations out to give them some.",
+        Times::Unknown => {
+            " The operations have no times; space the operations out to give them some."
+        }
         _ => "",
     };
     let mut legend = format!("An arrow leads from a write to a read that sees it.{times}");

@@ -1,7 +1,7 @@
 //! Threads that compute for a command, which can stop waiting for them.
 //!
 //! Work that asks [`watch`] ends early after a signal, with the results so far. But not all work
-//! can ask, such as setting up 100,000 peers. So [`GRACE`] after the signal the command goes on
+//! can ask, such as setting up 100,000 nodes. So [`GRACE`] after the signal the command goes on
 //! without the workers that have not noticed it. They end with the process.
 
 use std::cell::OnceCell;

@@ -104,7 +104,7 @@ impl ScenarioFile {
 
     /// `text` is the scenario as the user wrote it, unless it was generated.
     fn apply_overrides(mut self, text: Option<&str>) -> Result<Self, CommandError> {
-        // The other fields are checked against the number of peers, and it may be among them.
+        // The other fields are checked against the number of nodes, and it may be among them.
         self.scenario.peers = self.overrides.peers.unwrap_or(self.scenario.peers);
         if !self.overrides.set.is_empty() {
             let changed = fields::set(&self.scenario, text, &self.overrides.set)?;

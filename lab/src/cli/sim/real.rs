@@ -1,4 +1,4 @@
-//! `synod sim run --real`: runs a scenario with real peers and in the simulator, and shows both
+//! `synod sim run --real`: runs a scenario with real nodes and in the simulator, and shows both
 //! results side by side.
 
 use std::fs;
@@ -46,7 +46,11 @@ const ROWS: [Row; 7] = [
     Row { label: "recovery, s", metric: ChainMetric::RecoveryTime, factor: 1.0 },
     Row { label: "unconfirmed, %", metric: ChainMetric::UnconfirmedShare, factor: 100.0 },
     Row { label: "stale blocks, %", metric: ChainMetric::StaleRate, factor: 100.0 },
-    Row { label: "all messages per payment", metric: ChainMetric::MessagesPerPayment, factor: 1.0 },
+    Row {
+        label: "all messages per transaction",
+        metric: ChainMetric::MessagesPerPayment,
+        factor: 1.0,
+    },
 ];
 
 /// The measurements of the simulated and the real run.
@@ -56,7 +60,7 @@ struct RunComparison {
     seed: u64,
     simulated: MeasuredSpan,
     real: MeasuredSpan,
-    /// The region of each peer, if the scenario has regions.
+    /// The region of each node, if the scenario has regions.
     locations: Vec<String>,
     /// The ways in which the real nodes only approximate the scenario.
     approximations: Vec<&'static str>,
@@ -64,7 +68,7 @@ struct RunComparison {
     lacked_cores: bool,
 }
 
-/// Runs a seed in the simulator and with real peers, and prints the measurements side by side.
+/// Runs a seed in the simulator and with real nodes, and prints the measurements side by side.
 pub(super) async fn run(
     shell: Shell,
     file: &ScenarioFile,
@@ -93,7 +97,7 @@ pub(super) async fn run(
         placement: Placement::Here,
         stop: stop_flag(),
     };
-    let spinner = shell.spinner("starting real peers");
+    let spinner = shell.spinner("starting real nodes");
     let on_stage = |stage| spinner.set_message(stage);
     let measured =
         unless_interrupted(async { Ok(measure::run(&real_scenario, &options, on_stage).await?) })
@@ -135,17 +139,19 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
         row(label, &|span| Some(span.figures.get(metric).ok()? * factor));
     }
     row("pushes per block", &|span| (span.blocks > 0).then_some(span.costs.pushes_per_block));
-    row("pushes per payment", &|span| (span.payments > 0).then_some(span.costs.pushes_per_payment));
+    row("pushes per transaction", &|span| {
+        (span.payments > 0).then_some(span.costs.pushes_per_payment)
+    });
     row("lists per second", &|span| span.costs.lists_per_second);
     row("gossip messages per block", &|span| Some(span.costs.per_block));
-    row("gossip messages per payment", &|span| span.costs.per_payment);
+    row("gossip messages per transaction", &|span| span.costs.per_payment);
     let totals = |span: &MeasuredSpan| {
         let duration = format_duration(Duration::from_secs_f64(span.seconds));
         let failure = span.failed.as_ref().map(|it| format!("; FAILED: {it}")).unwrap_or_default();
-        format!("{} blocks and {} payments in {duration}{failure}", span.blocks, span.payments)
+        format!("{} blocks and {} transactions in {duration}{failure}", span.blocks, span.payments)
     };
     let mut text = format!(
-        "{file}, seed {seed}, {} peers, gossip by {}\nsimulated  {}\nreal       {}\n\n{}",
+        "{file}, seed {seed}, {} nodes, gossip by {}\nsimulated  {}\nreal       {}\n\n{}",
         real.peers,
         real.gossip,
         totals(simulated),
@@ -158,12 +164,12 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
     }
     if !comparison.locations.is_empty() {
         text +=
-            &format!("\n\nThe peers are in {}.", escape::line(&comparison.locations.join(", ")));
+            &format!("\n\nThe nodes are in {}.", escape::line(&comparison.locations.join(", ")));
     }
     if let Some(share) = excessive_core_wait(real) {
         text += &format!(
             "\n\nDo not trust the real times: the machine lacked processor time, and nodes waited \
-             for a core for {:.0} % of the run. Use fewer peers or an idle machine.",
+             for a core for {:.0} % of the run. Use fewer nodes or an idle machine.",
             100.0 * share
         );
     }

@@ -27,15 +27,15 @@ Example:
 The scenario runs twice: first to find the step where it fails, then to record the events before
 that step. The exit code is 5 if the run failed.")]
 pub(in crate::cli) struct ReplayArgs {
-    #[command(flatten)]
-    scenario: SeededScenario,
-    /// Stop after N simulation steps, counted over all peers
+    /// Stop after N simulation steps, counted over all nodes
     #[arg(long, value_name = "N")]
     until_step: Option<u64>,
     /// The number of latest events to show
     #[arg(long, value_name = "N", default_value_t = 40)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=10_000))]
     last: u16,
+    #[command(flatten)]
+    scenario: SeededScenario,
     #[command(flatten)]
     trace: TraceArgs,
 }
@@ -57,7 +57,7 @@ pub(super) fn run(shell: Shell, args: ReplayArgs) -> Result<Exit, CommandError> 
     let seed = args.scenario.seed;
     let file = args.scenario.read()?;
     let plan = file.plan(seed)?;
-    // A large network is only recorded if --trace-nodes selects some of its peers.
+    // A large network is only recorded if --trace-nodes selects some of its nodes.
     let filter = match args.trace.filter(file.scenario.peers) {
         Ok(filter) => Some(filter),
         Err(error) if args.trace.file().is_some() => return Err(error),

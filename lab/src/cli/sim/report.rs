@@ -180,7 +180,7 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
 pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> String {
     let cost = &outcome.cost;
     let mut lines = vec![
-        format!("scenario   {}, seed {}, {} peers", outcome.scenario, outcome.seed, outcome.peers),
+        format!("scenario   {}, seed {}, {} nodes", outcome.scenario, outcome.seed, outcome.peers),
         format!("ended      {} at {}", outcome.ended, format_seconds(outcome.virtual_seconds)),
         format!("trace      {}", outcome.trace_hash),
         String::new(),
@@ -201,7 +201,7 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
     lines.extend(run.has_chain.then(|| block_tables(shell, outcome)).into_iter().flatten());
     let searches = searches::table(shell, run.searches.iter().map(|it| (run.seed, it)));
     lines.extend(searches.into_iter().flat_map(|table| [table, String::new()]));
-    let mut messages = shell.table(&["MESSAGE", "#SENT", "#BYTES", "#PER BLOCK AND PEER"]);
+    let mut messages = shell.table(&["MESSAGE", "#SENT", "#BYTES", "#PER BLOCK AND NODE"]);
     for kind in &outcome.messages {
         let sent = format_count(kind.messages as f64);
         let bytes = format_count(kind.bytes as f64);
@@ -225,7 +225,7 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
         format!("delivered  {}", rate(cost.delivered, cost.delivered_per_second)),
     ]);
     let blocks = rate(cost.node_blocks, cost.node_blocks_per_second);
-    lines.extend(run.has_chain.then(|| format!("blocks     {blocks} processed by all peers")));
+    lines.extend(run.has_chain.then(|| format!("blocks     {blocks} processed by all nodes")));
     lines.extend(run.explanations.iter().flat_map(|all| explanation_lines(all)));
     lines.join("\n")
 }
@@ -296,11 +296,15 @@ fn chain_lines(outcome: &Outcome) -> Vec<String> {
             format_figure(chain.block_bytes_mean, format_count)
         ),
         format!(
-            "payments   {} acknowledged, {} confirmed",
+            "txs        {} acknowledged, {} confirmed",
             payments.acknowledged, payments.confirmed
         ),
         format!("           refused: {}", format_counts(&payments.refused, "none")),
         format!("           double spends detected: {}", payments.conflicts_seen),
+        format!(
+            "throughput {} tx/s",
+            format_figure(payments.confirmed_per_second, |rate| format!("{rate:.1}"))
+        ),
     ]
 }
 
@@ -312,7 +316,7 @@ fn block_tables(shell: Shell, outcome: &Outcome) -> Vec<String> {
     let delay = |percentile: &str| format_delay(&outcome.spread, percentile);
     let mean = format_figure(spread.delay_mean, three_decimals);
     delays.add_row([
-        "block to peer".to_owned(),
+        "block to node".to_owned(),
         mean,
         delay("50"),
         delay("90"),
@@ -327,7 +331,7 @@ fn block_tables(shell: Shell, outcome: &Outcome) -> Vec<String> {
     if !reaches.is_empty() {
         let reaches = reaches.iter().map(|(share, secs)| format!("{share} % after {secs:.3}"));
         lines.push(format!(
-            "average time for a block to reach peers: {}",
+            "average time for a block to reach nodes: {}",
             reaches.collect::<Vec<_>>().join(", ")
         ));
     }
@@ -342,7 +346,7 @@ fn stakes_table(shell: Shell, outcome: &Outcome) -> Vec<String> {
         return Vec::new();
     }
     let mut table = shell.table(&[
-        "WALLET OF PEER",
+        "WALLET OF NODE",
         "#STAKE",
         "#MAIN CHAIN BLOCKS",
         "#SHARE",
@@ -374,7 +378,7 @@ fn runs_table(shell: Shell, runs: &[RunReport]) -> String {
         "#STALE",
         "#P50 (s)",
         "#P90 (s)",
-        "#PAYMENTS",
+        "#TXS",
         "#TOOK (s)",
         "#BLOCKS/S",
         "ENDED",
@@ -410,7 +414,7 @@ fn runs_table(shell: Shell, runs: &[RunReport]) -> String {
         "no run has blocks".to_owned()
     } else {
         format!(
-            "on average {} stale blocks and {} s from block to peer",
+            "on average {} stale blocks and {} s from block to node",
             percent(stale),
             format_figure(delay, three_decimals)
         )

@@ -59,32 +59,39 @@ pub(in crate::cli) struct RunArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
     /// Write the files that the scenario's `outputs` section selects to this folder
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
-    /// Also run the scenario with real peers on this machine, in real time, and show both results
+    /// Also run the scenario with real nodes on this machine, in real time, and show both results
     #[arg(long, conflicts_with_all = ["seed_range", "jobs", "out", "trace"])]
+    #[arg(help_heading = "Real nodes")]
     real: bool,
     /// Show the run as a live page in the browser while it is computed, with buttons for faults,
-    /// payments and attacks
+    /// transactions and attacks
     #[arg(long, conflicts_with_all = ["seed_range", "jobs", "out", "trace", "real"])]
+    #[arg(help_heading = "Output")]
     view: bool,
     /// Write a recording of the run, which `synod view FILE` plays
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed_range", "real"])]
+    #[arg(help_heading = "Output")]
     record: Option<PathBuf>,
     /// Write a picture of how a typical block spread, as SVG or PDF
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed_range", "real", "view"])]
+    #[arg(help_heading = "Output")]
     spread: Option<PathBuf>,
-    /// Plot throughput and latency second by second, with the faults marked, in files whose names
-    /// begin with this one: SVG, PDF and CSV
+    /// Plot throughput and latency over time, with the faults marked, as SVG, PDF and CSV files
+    /// whose names begin with NAME
     #[arg(long, value_name = "NAME", conflicts_with_all = ["seed_range", "real", "view"])]
+    #[arg(help_heading = "Output")]
     timeline: Option<PathBuf>,
-    /// Say which messages a median and a slow commit have waited for
+    /// Explain the latency: list the messages that a median and a slow commit waited for
     #[arg(long, conflicts_with_all = ["seed_range", "real", "view"])]
+    #[arg(help_heading = "Output")]
     explain: bool,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Output")]
     page: PageArgs,
-    /// With --real: gossipsub, for libp2p's in place of the scenario's gossip
+    /// With --real: `gossipsub` replaces the scenario's gossip protocol by libp2p's
     #[arg(long, value_name = "KIND", requires = "real", value_parser = choices::gossip())]
+    #[arg(help_heading = "Real nodes")]
     gossip: Option<Gossip>,
     #[command(flatten)]
     overrides: Overrides,
@@ -109,7 +116,7 @@ struct FinishedRun {
     written: Result<(), CommandError>,
 }
 
-/// Runs the scenario with real peers and in the simulator.
+/// Runs the scenario with real nodes and in the simulator.
 pub(super) async fn run_real(shell: Shell, args: &RunArgs) -> Result<Exit, CommandError> {
     let file = ScenarioFile::read(&args.file, &args.overrides)?;
     real::run(shell, &file, args.seed.unwrap_or(file.scenario.seed), args.gossip).await
@@ -265,7 +272,7 @@ fn run_one(
         recorder.finish(run.world.net().now(), failure.as_deref().unwrap_or("The run has ended"));
     }
     let mut report = RunReport::of(file, run.outcome, run.broken, run.is_interrupted);
-    // A broken invariant may have left a peer in the middle of a step.
+    // A broken invariant may have left a node in the middle of a step.
     if report.failed.is_none() {
         report.stalled = run.world.experiment().stall(run.world.net());
         report.measure(&run.world);
@@ -308,7 +315,7 @@ fn write_files(
     if let Some(path) = &args.spread {
         let no_block = || {
             CommandError::usage(
-                "`--spread`: no block has reached half of the peers; let the run last longer",
+                "`--spread`: no block has reached half of the nodes; let the run last longer",
             )
         };
         let plot = super::spread::plot(world).ok_or_else(no_block)?;

@@ -17,7 +17,7 @@ pub(super) fn table<'a>(
     let mut table = shell.table(&header[first_column..]);
     let mut notes = vec![
         "Figures are per search, those in brackets by formula. BUSIEST: the messages to the \
-         busiest peer."
+         busiest node."
             .to_owned(),
     ];
     for (seed, results) in all {

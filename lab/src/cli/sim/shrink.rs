@@ -25,17 +25,17 @@ Example:
   synod sim shrink failing.toml --seed 7 --out smaller.toml
   synod sim shrink --swarm pow --seed 7
 
-Peers, actions and settings are removed as long as the run still fails in the same way. The
+Nodes, actions and settings are removed as long as the run still fails in the same way. The
 result is deterministic.")]
 pub(in crate::cli) struct ShrinkArgs {
-    #[command(flatten)]
-    scenario: SeededScenario,
     /// The largest number of scenarios to try
     #[arg(long, value_name = "N", default_value_t = 500)]
     tries: usize,
     /// Write the smaller scenario to this file [default: FILE-shrunk.toml in the folder of FILE]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    #[command(flatten)]
+    scenario: SeededScenario,
 }
 
 /// The result of shrinking a scenario.
@@ -48,7 +48,7 @@ struct ShrinkReport {
     interrupted: bool,
     /// The number of scenarios that were tried.
     tries: usize,
-    /// The number of peers in the original and in the smaller scenario.
+    /// The number of nodes in the original and in the smaller scenario.
     peers: [u32; 2],
     /// The number of scheduled actions in the original and in the smaller scenario.
     actions: [usize; 2],
@@ -77,7 +77,7 @@ pub(super) fn run(shell: Shell, args: &ShrinkArgs) -> Result<Exit, CommandError>
         }
         tries += 1;
         spinner.set_message(format!(
-            "try {tries}: {} peers, {} actions",
+            "try {tries}: {} nodes, {} actions",
             scenario.peers,
             scenario.actions.len()
         ));
@@ -176,7 +176,7 @@ fn text(report: &ShrinkReport) -> String {
     let ShrinkReport { file, interrupted, tries, peers, actions, reason, replay } = report;
     let partial = if *interrupted { "interrupted; so far " } else { "" };
     format!(
-        "{partial}reduced to {} of {} peers and {} of {} actions after {tries} tries: {}\nfailure: \
+        "{partial}reduced to {} of {} nodes and {} of {} actions after {tries} tries: {}\nfailure: \
          {reason}\nreplay: {replay}",
         peers[1],
         peers[0],

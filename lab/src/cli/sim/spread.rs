@@ -1,4 +1,4 @@
-//! `synod sim run --spread`: a picture of how one block reached the peers.
+//! `synod sim run --spread`: a picture of how one block reached the nodes.
 
 use std::collections::BTreeMap;
 
@@ -6,9 +6,9 @@ use synod_experiment::plot::{Plot, Series};
 use synod_scenario::{Found, Trial};
 use synod_sim::World;
 
-/// The share of the peers that have a typical block over time, for each region. The typical block
+/// The share of the nodes that have a typical block over time, for each region. The typical block
 /// is the one with the median of the mean delays. `None` if the chain has no block that reached
-/// half of the peers.
+/// half of the nodes.
 pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     let net = world.net();
     let trial = world.experiment();
@@ -27,13 +27,13 @@ pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     let origin = name_of(block.by).map(|region| format!(" in {region}")).unwrap_or_default();
     Some(Plot {
         title: format!(
-            "How block {} spread from peer {}{origin} to {} peers",
+            "How block {} spread from node {}{origin} to {} nodes",
             block.height.0,
             block.by.0,
             net.len()
         ),
         x: "time since it was made [s]".to_owned(),
-        y: "peers that have it [%]".to_owned(),
+        y: "nodes that have it [%]".to_owned(),
         series: delays
             .into_iter()
             .map(|(name, delays)| Series { name, points: Vec::new(), line: steps(&delays) })
@@ -42,7 +42,7 @@ pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     })
 }
 
-/// The corners of the line that rises with each arrival. `None` is a peer that never had the block.
+/// The corners of the line that rises with each arrival. `None` is a node that never had the block.
 fn steps(delays: &[Option<f64>]) -> Vec<(f64, f64)> {
     let mut arrivals: Vec<f64> = delays.iter().flatten().copied().collect();
     arrivals.sort_by(f64::total_cmp);

@@ -15,12 +15,13 @@ use crate::error::CommandError;
 
 /// The options for recording a trace.
 #[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Trace")]
 pub(super) struct TraceArgs {
     /// Write a trace of all events to this file: NAME.json for Perfetto or Chrome, NAME.shiviz for
     /// ShiViz
     #[arg(id = "trace", long = "trace", value_name = "FILE", value_parser = trace_file)]
     file: Option<PathBuf>,
-    /// Record only these peers, such as 0,3,10-19; required with more than 64 peers
+    /// Record only these nodes, such as 0,3,10-19; required with more than 64 nodes
     #[arg(id = "trace_peers", long = "trace-nodes", alias = "trace-peers", value_name = "NODES")]
     #[arg(value_parser = peer_range, value_delimiter = ',')]
     peers: Vec<RangeInclusive<u32>>,
@@ -41,9 +42,9 @@ impl TraceArgs {
         self.file.as_deref()
     }
 
-    /// Creates the filter for a network with `peers` peers.
+    /// Creates the filter for a network with `peers` nodes.
     pub(super) fn filter(&self, peers: u32) -> Result<TraceFilter, CommandError> {
-        // The filter refuses a range with more peers than this, however long it is.
+        // The filter refuses a range with more nodes than this, however long it is.
         let ranges = self.peers.iter().map(|range| range.clone().take(TRACED_PEERS_MAX + 1));
         let selected = ranges.flatten().map(PeerId).collect();
         let filter = TraceFilter {
@@ -88,7 +89,7 @@ fn trace_file(text: &str) -> Result<PathBuf, String> {
 }
 
 fn peer_range(text: &str) -> Result<RangeInclusive<u32>, String> {
-    let invalid = || format!("invalid peers {text:?}; expected a number or a range such as 10-19");
+    let invalid = || format!("invalid nodes {text:?}; expected a number or a range such as 10-19");
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let first: u32 = first.parse().map_err(|_| invalid())?;
     let last: u32 = last.parse().map_err(|_| invalid())?;
