@@ -11,27 +11,27 @@ use super::network::Network;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Feature {
-    /// All peers confirm a load, also those that make no blocks.
+    /// All nodes confirm a load, also those that make no blocks.
     Payments,
-    /// The chain goes on after all peers were stopped.
+    /// The chain goes on after all nodes were stopped.
     Restart,
-    /// A peer gets the blocks that it missed while it was cut off, or has lost with its disk.
+    /// A node gets the blocks that it missed while it was cut off, or has lost with its disk.
     CatchingUp,
-    /// The chain goes on without its leader, or without the first peer if it has none.
+    /// The chain goes on without its leader, or without the first node if it has none.
     CrashOfTheLeader,
-    /// The chain goes on while one peer is dishonest.
+    /// The chain goes on while one node is Byzantine.
     Adversaries,
-    /// A peer that stores only headers follows the chain and its final blocks.
+    /// A node that stores only headers follows the chain and its final blocks.
     LightPeers,
-    /// The API says which blocks and payments are final.
+    /// The API says which blocks and transactions are final.
     Finality,
     /// `status` names the round and its leader, and the API the maker of each block.
     LeaderInStatus,
-    /// Payments can be sent to the leader instead of being gossiped.
+    /// Transactions can be sent to the leader instead of being gossiped.
     PaymentsToTheLeader,
     /// Blocks are made when `mine` asks for them.
     BlocksOnDemand,
-    /// Such a network returns to a saved state.
+    /// A devnet returns to a saved state.
     Snapshots,
 }
 
@@ -69,7 +69,7 @@ impl Conformance {
     }
 }
 
-/// With validators, these are the first four peers, and the fifth only follows.
+/// With validators, these are the first four nodes, and the fifth only follows.
 const FULL_PEERS: [&str; 5] = ["peer1", "peer2", "peer3", "peer4", "peer5"];
 const LIGHT_PEER: &str = "peer6";
 
@@ -117,7 +117,7 @@ impl Suite<'_> {
         self.note(Feature::Payments, Ok(()));
     }
 
-    /// Follows a payment from the peer that makes no blocks until it is final at all peers.
+    /// Follows a payment from the node that makes no blocks until it is final at all nodes.
     fn finality(&mut self) {
         let net = &self.net;
         let id = net.pay("alice", "peer5");
@@ -131,7 +131,7 @@ impl Suite<'_> {
             });
         }
         if self.seen.has(Feature::LightPeers) {
-            net.wait("the light peer to follow", || {
+            net.wait("the light client to follow", || {
                 let status = net.status(LIGHT_PEER)?;
                 let last_final = status.last_final.map(|last| last.height);
                 (Some(status.height) >= height && (!has_finality || last_final >= height))
@@ -175,13 +175,13 @@ impl Suite<'_> {
         let inside = net.pay("carol", "peer4");
         let outside = net.pay("erin", "peer1");
         net.wait_confirmed(&outside, &["peer1"]);
-        assert!(!net.is_confirmed(&outside, "peer4"), "a payment has crossed the partition");
+        assert!(!net.is_confirmed(&outside, "peer4"), "a transaction has crossed the partition");
         net.run(&["fault", "heal"]);
         net.wait_confirmed(&inside, &FULL_PEERS);
         net.wait_confirmed(&outside, &FULL_PEERS);
     }
 
-    /// Starts the network again with the route of payments that it has not used yet.
+    /// Starts the network again with the route of transactions that it has not used yet.
     fn routes_and_restart(&mut self) {
         let net = &self.net;
         let other = if self.engine("peer1").payments == "leader" { "gossip" } else { "leader" };
@@ -209,7 +209,7 @@ impl Suite<'_> {
         self.note(Feature::Adversaries, Ok(()));
     }
 
-    /// The dishonest peer loses its disk, so that the others are still enough.
+    /// The Byzantine node loses its disk, so that the others are still enough.
     fn lost_disk(&mut self) {
         let net = &self.net;
         let is_validator = !["miner", "staker"].contains(&self.engine("peer2").role.as_str());
@@ -235,7 +235,7 @@ impl Suite<'_> {
             net.run(&["mine"]);
             net.wait_confirmed(&id, &FULL_PEERS[..4]);
             net.run(&["snapshot", "revert", "start"]);
-            assert!(!net.is_confirmed(&id, "peer1"), "the payment has outlived the snapshot");
+            assert!(!net.is_confirmed(&id, "peer1"), "the transaction has outlived the snapshot");
             let id = net.pay("bob", "peer2");
             net.run(&["mine"]);
             net.wait_confirmed(&id, &FULL_PEERS[..4]);
