@@ -492,7 +492,9 @@ impl Experiment for Trial {
             Alarm::Churn(index, change) => self.on_churn(net, index, change),
             Alarm::Client(client) => self.on_client(net, client),
             Alarm::Deed(_) if alarm == SEARCH => {
-                self.overlays.iter_mut().for_each(|overlays| overlays.on_search_due(net));
+                if let Some(overlays) = &mut self.overlays {
+                    overlays.on_search_due(net, &self.dishonest);
+                }
                 self.schedule_search(net);
             }
             Alarm::Deed(number) => self.on_action_due(net, number),

@@ -102,6 +102,29 @@ mod tests {
     }
 
     #[test]
+    fn byzantine_nodes_make_no_searches() {
+        // All nodes are linked and have most items, so only a saboteur's own flood could fail.
+        let scenario = Scenario::parse(
+            "name = 'sabotage'
+            peers = 20
+            topology.kind = 'complete'
+            links.delay = '10 ms'
+            chain.enabled = false
+            overlays.kinds = ['flood']
+            actions = [{ at = '20 s', do = 'turn', peers = ['0-4'], behaviour = 'sabotage' }]
+            stop.time = '60 s'
+            [searches]
+            count = 40
+            from = '30 s'
+            copies = 300
+            free-riders = 0.0
+            popularity = 0.0",
+        );
+        let plan = scenario.expect("it is valid").draw_in(1, ".".as_ref()).expect("it is valid");
+        assert_eq!(measure(plan).get(SearchMetric::Success), Ok(1.0));
+    }
+
+    #[test]
     fn searches_in_two_overlays_are_measured_together_and_beside_the_chain() {
         let scenario = Scenario::parse(
             "name = 'both'

@@ -1,5 +1,6 @@
 //! Sends the searches of a run, and records how they end.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_dht::content_routing::{Command, Dht, SearchMode, search_key};
@@ -7,6 +8,7 @@ use synod_dht::overlay::{Cost, Failure, QueryId, Quorum};
 use synod_dht::search::{Hit, Question};
 use synod_dht::{Id, Node};
 use synod_machine::{PeerId, Rng, Time};
+use synod_peer::Behaviour;
 use synod_sim::NetOf;
 
 use super::attribution::Purpose;
@@ -75,8 +77,13 @@ impl OverlayHost {
         (self.searches.due < plan.count).then(|| plan.time_of(self.searches.due))
     }
 
-    /// Sends the plan's next search, unless no online peer can send or answer it.
-    pub(crate) fn on_search_due(&mut self, net: &mut NetOf<Trial>) {
+    /// Sends the plan's next search, unless no online peer can send or answer it. Only honest
+    /// nodes search, because a Byzantine one may sabotage its own query.
+    pub(crate) fn on_search_due(
+        &mut self,
+        net: &mut NetOf<Trial>,
+        behaviours: &BTreeMap<PeerId, Behaviour>,
+    ) {
         if self.searches.due == 0 {
             self.attribution.stop_counting_records();
         }
@@ -85,7 +92,8 @@ impl OverlayHost {
         self.searches.due += 1;
         let rng = &mut self.searches.rng;
         let peers = net.len() as u32;
-        let can_ask = |peer| net.is_up(peer) && !plan.servers.contains(&peer);
+        let is_honest = |peer| behaviours.get(&peer).is_none_or(|it| *it == Behaviour::Honest);
+        let can_ask = |peer| net.is_up(peer) && is_honest(peer) && !plan.servers.contains(&peer);
         let (number, holders) = if let Some(catalogue) = plan.catalogue() {
             let Some((peer, item)) = catalogue.draw_search(rng, can_ask) else { return };
             let holders = catalogue.holders[item].iter().filter(|it| net.is_up(**it)).count();
