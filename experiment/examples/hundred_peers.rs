@@ -1,4 +1,4 @@
-//! A protocol, a hundred peers, a run and a figure: a rumour that everybody passes on once.
+//! A protocol, a hundred nodes, a run and a figure: a rumour that everybody passes on once.
 
 use std::time::Duration;
 
@@ -56,6 +56,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         series,
         ..Plot::default()
     };
-    println!("{} peers have heard it: rumour.svg", heard.len());
+    println!("{} nodes have heard it: rumour.svg", heard.len());
     Ok(std::fs::write("rumour.svg", plot.svg())?)
 }

@@ -78,7 +78,7 @@ fn summary(place: Platform, suffix: &str) -> Summary {
     Summary {
         name: name("Made-up sample"),
         about: name(
-            "Made-up values for gossip in networks with < 1001 peers, to show what a report looks \
+            "Made-up values for gossip in networks with < 1001 nodes, to show what a report looks \
              like. Nothing was measured.",
         ),
         place,
@@ -126,19 +126,19 @@ fn metrics(name: &impl Fn(&str) -> String) -> Vec<Metric> {
         metric(
             "delay_p50_ms",
             "ms",
-            "The time until half of the peers have a message.",
+            "The time until half of the nodes have a message.",
             Better::Less,
         ),
         metric(
             "copies_per_message",
             "",
-            "The number of times that a peer receives a message.",
+            "The number of times that a node receives a message.",
             Better::Less,
         ),
         metric(
             "missed_share",
             "",
-            "The share of peers that never receive a message.",
+            "The share of nodes that never receive a message.",
             Better::Less,
         ),
         metric(

@@ -62,7 +62,8 @@ pub struct Answer {
     /// axis share a letter unless their difference is significant.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub letters: Vec<BTreeMap<String, String>>,
-    /// Further tables about the reference setting: growth, and energy.
+    /// Further tables: where thresholds are crossed, and growth and energy in the reference
+    /// setting.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tables: Vec<Table>,
     /// The published points of the chosen cells, beside our results.
@@ -152,7 +153,7 @@ pub(crate) fn answered(
     let mut measured = headline.clone();
     measured.retain(|metric| words::assumption(metric).is_none());
     let compared = compared_axis(&summary, experiment);
-    let reference = reference(&summary, compared);
+    let reference = reference(&summary, compared, &names);
     let contest = compared.map(|axis| Contest::new(&unanswered, axis, measured.clone(), runs));
     let letters = contest.as_ref().map(Contest::letters).unwrap_or_default();
     summary.answer.letters.clone_from(&letters);
@@ -171,7 +172,8 @@ pub(crate) fn answered(
         table.notes.extend(energy.as_ref().and_then(|_| energy::range(&lineup)));
     }
 
-    let mut verdict = thresholds::crossings(&summary, &experiment.thresholds);
+    let (mut verdict, crossings) =
+        thresholds::crossings(&summary, &experiment.thresholds, &reference);
     verdict.extend(attack_advice(cells));
     verdict.extend(of_contest.iter().flat_map(|opening| opening.sentences.clone()));
     if verdict.is_empty() {
@@ -208,7 +210,7 @@ pub(crate) fn answered(
         notes,
         differences: contest.map(Contest::into_differences).unwrap_or_default(),
         letters,
-        tables: lineup.growth(&measured).into_iter().chain(energy).collect(),
+        tables: crossings.into_iter().chain(lineup.growth(&measured)).chain(energy).collect(),
         published,
         assumptions: assumed(&summary, results, cells),
         left_out: manifest.origin.left_out.clone(),
@@ -244,18 +246,20 @@ fn compared_axis(summary: &Summary, experiment: &Experiment) -> Option<usize> {
 /// All pairs of competing values are compared, and each may need a letter of its own.
 const RIVALS_MAX: usize = 26;
 
-/// A cell in which as many values compete as in any. Among these, it has the most peers, a number
-/// from the middle of other numeric axes, and else the first label.
-fn reference(summary: &Summary, compared: Option<usize>) -> Vec<String> {
+/// A cell in whose setting as many values compete as in any, in as many headline metrics. Among
+/// these, it has the most nodes, a number from the middle of other numeric axes, and else the first
+/// label.
+fn reference(summary: &Summary, compared: Option<usize>, headline: &[String]) -> Vec<String> {
     let setting = |labels: &[String]| {
         compared.map_or_else(|| labels.to_vec(), |axis| with_label(labels, axis, ""))
     };
     let mut rivals: BTreeMap<Vec<String>, usize> = BTreeMap::new();
-    summary
-        .cells
-        .iter()
-        .filter(|cell| cell.runs > 0)
-        .for_each(|cell| *rivals.entry(setting(&cell.values)).or_default() += 1);
+    let mut metrics: BTreeMap<Vec<String>, BTreeSet<&String>> = BTreeMap::new();
+    for cell in summary.cells.iter().filter(|cell| cell.runs > 0) {
+        *rivals.entry(setting(&cell.values)).or_default() += 1;
+        let measured = headline.iter().filter(|name| cell.figures.contains_key(*name));
+        metrics.entry(setting(&cell.values)).or_default().extend(measured);
+    }
     let ranks = |axis: usize| -> BTreeMap<&String, usize> {
         let Some(labels) = ascending(summary, axis) else {
             return summary.axes[axis].values.iter().zip(0..).collect();
@@ -275,7 +279,9 @@ fn reference(summary: &Summary, compared: Option<usize>) -> Vec<String> {
     let best = summary.cells.iter().min_by_key(|cell| {
         let distances: Vec<usize> =
             cell.values.iter().zip(&ranks).map(|(label, ranks)| ranks[label]).collect();
-        (std::cmp::Reverse(rivals.get(&setting(&cell.values))), distances)
+        let setting = setting(&cell.values);
+        let content = (rivals.get(&setting), metrics.get(&setting).map(BTreeSet::len));
+        (std::cmp::Reverse(content), distances)
     });
     best.map(|cell| cell.values.clone()).unwrap_or_default()
 }
@@ -367,7 +373,7 @@ fn cautions(
         starved.map(|place| {
             format!(
                 "The machine lacked processor time{place}: nodes waited for a core, so their times \
-                 are too long. Use fewer peers or an idle machine."
+                 are too long. Use fewer nodes or an idle machine."
             )
         }),
         place_of(&|at| summary.cells[at].failed > 0)
@@ -379,13 +385,13 @@ fn cautions(
         }),
         overloaded.map(|place| {
             format!(
-                "More than 5 % of the payments were refused or never confirmed{place}. Latencies \
+                "More than 5 % of the transactions were refused or never confirmed{place}. Latencies \
                  leave them out."
             )
         }),
         cut_short.map(|place| {
             format!(
-                "Floods end before they reach every peer{place}, which lowers cost and success."
+                "Floods end before they reach every node{place}, which lowers cost and success."
             )
         }),
         capped.map(|place| {
@@ -413,7 +419,7 @@ fn place_of(summary: &Summary, is_affected: &dyn Fn(usize) -> bool) -> Option<St
     Some(format!(" {}", place.replace("otherwise", "in most cells")))
 }
 
-/// A cell that loses a larger share of its payments has not carried its load.
+/// A cell that loses a larger share of its transactions has not carried its load.
 const LOSS_MAX: f64 = 0.05;
 
 /// The experiment's plots whose axes have several values, or else each headline metric along such
@@ -433,25 +439,22 @@ fn plots(
     let is_known = |along: &str| {
         varied.contains(&along) || summary.metric(along).is_some() && !varied.is_empty()
     };
-    let mut plots: Vec<_> = chosen
+    let owned = |(metric, axis): (&str, &str)| (metric.to_owned(), axis.to_owned());
+    let plots: Vec<_> = chosen
         .filter(|(metric, axis)| summary.metric(metric).is_some() && is_known(axis))
         .collect();
+    if !plots.is_empty() {
+        return plots.into_iter().map(owned).collect();
+    }
     let compared = compared.map(|axis| summary.axes[axis].name.as_str());
     let along: Vec<&str> = varied
         .iter()
         .copied()
         .filter(|axis| Some(*axis) != compared || varied.len() == 1)
         .collect();
-    for plot in along
-        .into_iter()
-        .flat_map(|axis| headline.iter().map(move |metric| (metric.name.as_str(), axis)))
-    {
-        if plots.len() < PLOTS_MIN && !plots.contains(&plot) {
-            plots.push(plot);
-        }
-    }
-    plots.into_iter().map(|(metric, axis)| (metric.to_owned(), axis.to_owned())).collect()
+    let of_axis = |axis| headline.iter().map(move |metric| (metric.name.as_str(), axis));
+    along.into_iter().flat_map(of_axis).take(DEFAULT_PLOTS_MAX).map(owned).collect()
 }
 
-/// Plots of the headline metrics are added until there are this many.
-const PLOTS_MIN: usize = 3;
+/// An experiment that names no plots gets at most this many.
+const DEFAULT_PLOTS_MAX: usize = 3;

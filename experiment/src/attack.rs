@@ -45,7 +45,7 @@ pub struct AttackConfig {
     pub lottery: Lottery,
     /// The variants of each block that a grinding attacker tries.
     pub variants: u64,
-    /// Whether the new peer of a long-range attack knows a recent block.
+    /// Whether the new node of a long-range attack knows a recent block.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub trusted_block: bool,
     /// The engine whose validators are attacked; by default pBFT.
@@ -74,7 +74,7 @@ pub enum AttackKind {
     Partition,
     /// A double spend with a secret branch that was begun long before.
     PreMining,
-    /// Two conflicting payments race.
+    /// Two conflicting transactions race.
     Race,
     /// A miner withholds blocks.
     SelfishMining,
@@ -110,6 +110,23 @@ impl Default for AttackConfig {
 }
 
 impl AttackConfig {
+    /// The name of the engine that is attacked.
+    pub(crate) fn attacked_engine(&self) -> &str {
+        use AttackKind as Kind;
+        match self.kind {
+            Kind::Grinding | Kind::LongRange | Kind::Stake => "pos",
+            Kind::Validators => self.engine.as_deref().unwrap_or("pbft"),
+            Kind::Eclipse
+            | Kind::Majority
+            | Kind::OptimalSelfishMining
+            | Kind::Partition
+            | Kind::PreMining
+            | Kind::Race
+            | Kind::SelfishMining
+            | Kind::Vector76 => "pow",
+        }
+    }
+
     /// Checks the fields that the attack uses, and fills in the default that depends on its kind.
     pub(crate) fn checked(self) -> Result<Self, ScenarioError> {
         if !(1..=TRIES_MAX).contains(&self.tries) {

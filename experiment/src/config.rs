@@ -57,22 +57,22 @@ pub struct Experiment {
     /// The length of the measurement window.
     #[serde(default)]
     pub duration: Span,
-    /// The time after the measurement window, in which payments from the window can still be
+    /// The time after the measurement window, in which transactions from the window can still be
     /// committed.
     #[serde(default)]
     pub settle: Span,
     /// Instead of `duration`: the window lasts this many block times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<u32>,
-    /// Shortens the window of a cell with a high load to the time in which this many payments are
-    /// due, but not below the warm-up.
+    /// Shortens the window of a cell with a high load to the time in which this many transactions
+    /// are due, but not below the warm-up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payments_max: Option<u32>,
     /// The probability that a confidence interval misses the true value: 0.05 for intervals of
     /// 95 %.
     #[serde(default = "default_doubt")]
     pub doubt: f64,
-    /// The attacker that payments must be safe from.
+    /// The attacker that transactions must be safe from.
     #[serde(default)]
     pub attacker: Attacker,
     /// The energy of mining, processors and traffic.
@@ -133,17 +133,17 @@ pub struct Experiment {
     pub published: Vec<Published>,
 }
 
-/// The attacker that payments must be safe from.
+/// The attacker that transactions must be safe from.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Attacker {
     /// The attacker's share of the hash power, the stake or the validators.
     pub share: f64,
-    /// The accepted probability that the attacker reverses a payment that is considered safe.
+    /// The accepted probability that the attacker reverses a transaction that is considered safe.
     pub risk: f64,
 }
 
-/// How to find the knee, which is the highest rate of payments that a cell sustains.
+/// How to find the knee, which is the highest rate of transactions that a cell sustains.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Knee {
@@ -153,8 +153,8 @@ pub struct Knee {
     /// five times the wait at a low load.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wait_max: Option<Span>,
-    /// Instead of that: a rate is sustained if this share of the payments is committed within the
-    /// measurement window. The knee then depends on the window's length.
+    /// Instead of that: a rate is sustained if this share of the transactions is committed within
+    /// the measurement window. The knee then depends on the window's length.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed: Option<f64>,
     /// The relative precision: the search ends when the lowest rate that was not sustained is at

@@ -21,7 +21,7 @@ use crate::summary::{Better, Platform};
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Comparison {
     /// The differences in how they were run: fields of the experiment, the commit of the program,
-    /// or where the peers ran.
+    /// or where the nodes ran.
     pub run_differently: Vec<String>,
     /// The number of comparisons: one for each metric that a cell has in both executions.
     pub compared: usize,

@@ -103,7 +103,7 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
         }
         (Workload::Search(search), Platform::Real) => 20.0 + f64::from(search.queries) / 20.0,
         (Workload::Search(search), Platform::Simulated) => {
-            // An hour of maintenance, or a message on several links of each peer for each search.
+            // An hour of maintenance, or a message on several links of each node for each search.
             let per_peer = match search.overlay() {
                 Some(Mode::Flood) => 800.0 + 4.0 * f64::from(search.queries),
                 Some(Mode::Index) => 800.0,
@@ -147,11 +147,11 @@ fn overlay_messages_per_second(scenario: &Scenario) -> f64 {
     members * ROUND_MESSAGES / overlays.round.secs()
 }
 
-/// A round of an overlay's maintenance costs a peer about as much as this many messages.
+/// A round of an overlay's maintenance costs a node about as much as this many messages.
 const ROUND_MESSAGES: f64 = 30.0;
 /// What a core simulates.
 const MESSAGES_PER_SECOND: f64 = 1.5e6;
-/// Storing and connecting a block costs a peer as much as this many messages.
+/// Storing and connecting a block costs a node as much as this many messages.
 const BLOCK_MESSAGES: f64 = 20.0;
 /// Four proposals are in flight, and each takes three delays of 50 ms.
 const PBFT_BLOCKS_PER_SECOND: f64 = 25.0;
@@ -159,7 +159,7 @@ const PBFT_BLOCKS_PER_SECOND: f64 = 25.0;
 const NETWORK_ATTEMPT_SECONDS: f64 = 0.05;
 /// The time of one simulated attack.
 const ATTEMPT_SECONDS: f64 = 2e-4;
-/// The time in which a real peer starts and connects.
+/// The time in which a real node starts and connects.
 const START_SECONDS: f64 = 0.5;
 /// The search for a knee takes about as long as this many runs at its first rate.
 const KNEE_ATTEMPTS: f64 = 12.0;
@@ -184,7 +184,7 @@ mod tests {
             forecast.time_left(Duration::from_secs(elapsed)).map(|left| left.as_secs_f64().round())
         };
         assert_eq!(left(&forecast, 5), None);
-        // By the model, four times the peers take four times as long.
+        // By the model, four times the nodes take four times as long.
         forecast.end(&cells[0], Some(Duration::from_secs(10)));
         assert_eq!((left(&forecast, 10), forecast.is_measured()), (Some(140.0), false));
         forecast.end(&cells[1], Some(Duration::from_secs(90)));

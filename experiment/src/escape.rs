@@ -1,4 +1,4 @@
-//! Keeps the text of a user or a peer from acting as commands, formulas or markup. Each format has
+//! Keeps the text of a user or a node from acting as commands, formulas or markup. Each format has
 //! one function, which all crates use.
 //!
 //! Formats for people show control characters as `\n` or `\u001b`. Formats for programs (CSV, JSON

@@ -35,7 +35,7 @@ pub struct Manifest {
     pub commit: String,
     /// The command line.
     pub command: Vec<String>,
-    /// Where the peers ran.
+    /// Where the nodes ran.
     pub place: Platform,
     /// The metrics that were measured.
     pub metrics: Vec<Metric>,

@@ -41,7 +41,7 @@ pub struct Window {
     pub warm_up: Span,
     /// The measured time.
     pub duration: Span,
-    /// The time afterwards, in which the last payments can be committed.
+    /// The time afterwards, in which the last transactions can be committed.
     pub settle: Span,
 }
 
@@ -50,9 +50,9 @@ pub struct Window {
 pub enum Workload {
     /// An attack, many times.
     Attack(AttackConfig),
-    /// Peers with a chain.
+    /// Nodes with a chain.
     Chain(Box<Scenario>),
-    /// Peers that search for shared items.
+    /// Nodes that search for shared items.
     Search(SearchConfig),
 }
 
@@ -299,7 +299,7 @@ fn scenario(experiment: &Experiment, table: &Table) -> Result<Scenario, Scenario
 /// One topology must serve all sizes of an axis.
 fn with_fitting_topology(mut scenario: Scenario) -> Scenario {
     if let Topology::RandomRegular { degree } = scenario.topology {
-        // An odd number of peers cannot each have an odd number of links.
+        // An odd number of nodes cannot each have an odd number of links.
         let degree = degree.saturating_add(degree % 2 * (scenario.peers % 2));
         scenario.topology = if degree >= scenario.peers {
             Topology::Complete {}

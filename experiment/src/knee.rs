@@ -43,7 +43,7 @@ pub struct Attempt {
     pub rate: f64,
     /// The end of its window.
     pub end: Time,
-    /// The number of transactions that one payment stands for.
+    /// The number of transactions that one transaction stands for.
     pub bundle: Bundle,
 }
 
@@ -56,7 +56,7 @@ impl Attempt {
         plan.stop.time = plan.stop.time + extension;
     }
 
-    /// A run of twice the length, unless it would have too many payments.
+    /// A run of twice the length, unless it would have too many transactions.
     fn doubled(self) -> Option<Self> {
         let end = Time(self.end.0.checked_mul(2)?);
         let transactions = self.rate * end.since(Time::ZERO).as_secs_f64();
@@ -65,7 +65,7 @@ impl Attempt {
     }
 }
 
-/// The search makes no run longer if it would then have more payments. They need a gigabyte or
+/// The search makes no run longer if it would then have more transactions. They need a gigabyte or
 /// two.
 const PAYMENTS_MAX: f64 = 500_000.0;
 
@@ -184,17 +184,11 @@ fn find_knee(
     let (mut low, mut high) = match (sustained, excessive) {
         (Some(low), Some(high)) => (low, high),
         (None, Some(lowest)) => {
-            return Err(not_found(
-                &format!("even {lowest} payments per second are too many"),
-                first,
-            ));
+            return Err(not_found(&format!("even {lowest} tx/s are too many"), first));
         }
         (Some(_), None) | (None, None) => {
             let highest = sustained.unwrap_or(first);
-            return Err(not_found(
-                &format!("even {highest} payments per second are sustained"),
-                first,
-            ));
+            return Err(not_found(&format!("even {highest} tx/s are sustained"), first));
         }
     };
     while high > low * (1.0 + knee.precision) {
@@ -257,7 +251,7 @@ mod tests {
 
     #[test]
     fn throughput_is_what_was_confirmed_within_the_window() {
-        // Each block takes 200 payments, however many were offered.
+        // Each block takes 200 transactions, however many were offered.
         assert_eq!(carried_per_second(&[(2.5, 200), (4.5, 400), (8.5, 800)], 300.0, 10.0), 100.0);
         assert_eq!(
             carried_per_second(&[(1.0, 200), (2.0, 400)], 200.0, 10.0),
@@ -270,7 +264,7 @@ mod tests {
     #[test]
     fn bursts_give_the_same_rate_wherever_the_window_ends() {
         // As HotStuff with three crashed leaders: after each pause, the first commit has only
-        // payments from before it.
+        // transactions from before it.
         let burst = |turn: u64| {
             [(1, 10), (2, 1_100), (3, 1_200)]
                 .map(|(at, count)| ((12 * turn + at) as f64, 1_200 * turn + count))
@@ -294,16 +288,8 @@ mod tests {
     #[test]
     fn the_error_names_the_last_rate_if_there_is_no_knee() {
         let error = |capacity: f64| format!("{:?}", search(capacity, 1.0, 0.1).0);
-        assert!(
-            error(1e9).contains("even 1024 payments per second are sustained"),
-            "{}",
-            error(1e9)
-        );
-        assert!(
-            error(0.0).contains("even 0.0009765625 payments per second are too many"),
-            "{}",
-            error(0.0)
-        );
+        assert!(error(1e9).contains("even 1024 tx/s are sustained"), "{}", error(1e9));
+        assert!(error(0.0).contains("even 0.0009765625 tx/s are too many"), "{}", error(0.0));
         assert_eq!(search(1e9, 1.0, 0.1).1.len(), 11);
     }
 

@@ -1,11 +1,21 @@
 //! A table of a report in LaTeX. It needs the package `booktabs`.
 
-use crate::answer::{ColumnKind, Entry, Table};
+use crate::answer::{ColumnKind, Entry, Row, Table};
 use crate::escape;
 use crate::words::capitalised;
 
-/// The table as a float over all columns of a page, with its notes in the caption.
+/// The table as floats over all columns of a page: one, unless it is longer than a page.
 pub(crate) fn table(table: &Table) -> String {
+    let heading = Table { rows: Vec::new(), ..table.clone() };
+    let part = |rows: &[Row]| float(&Table { rows: rows.to_vec(), ..heading.clone() });
+    table.rows.chunks(ROWS_MAX).map(part).collect()
+}
+
+/// The rows that fit on a page.
+const ROWS_MAX: usize = 48;
+
+/// One float, with the table's notes in its caption.
+fn float(table: &Table) -> String {
     let family = table.has_families().then_some("Family");
     let alignment = |kind| if kind == ColumnKind::Figure { 'r' } else { 'l' };
     let alignments = table.columns.iter().map(|column| alignment(column.kind));

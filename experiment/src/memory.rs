@@ -73,7 +73,7 @@ impl MemoryNeed {
         let searches = scenario.searches.as_ref();
         let copies = searches.and_then(|it| it.copies.or(it.items)).unwrap_or(0);
         Self::default()
-            .with("peers", "peers", scenario.peers.into(), peer_bytes)
+            .with("peers", "nodes", scenario.peers.into(), peer_bytes)
             .with(
                 "searches.count",
                 "searches",
@@ -104,7 +104,7 @@ impl MemoryNeed {
         let network = Self::of_network(scenario, links).with("peers", "DAGs", dags, dag_bytes);
         network.with("stop", "blocks", blocks, block_bytes).with(
             "load",
-            "payments",
+            "transactions",
             payments,
             payment_bytes,
         )
@@ -127,16 +127,16 @@ impl MemoryNeed {
         }
     }
 
-    /// The memory of this many real peers.
+    /// The memory of this many real nodes.
     pub fn of_real_peers(peers: usize) -> Self {
-        Self::default().with("peers", "peers", peers as f64, REAL_PEER_BYTES)
+        Self::default().with("peers", "nodes", peers as f64, REAL_PEER_BYTES)
     }
 
-    /// The memory of one chain with small payments.
+    /// The memory of one chain with small transactions.
     pub fn of_chain(blocks: usize, payments: usize) -> Self {
         Self::default().with("blocks", "blocks", blocks as f64, BLOCK_BYTES).with(
             "payments",
-            "payments",
+            "transactions",
             payments as f64,
             PAYMENT_BYTES,
         )
@@ -154,7 +154,7 @@ impl MemoryNeed {
             SPAN.as_secs_f64() / (churn.sessions.mean_secs() + churn.gaps.mean_secs())
         });
         Self::default()
-            .with("peers", "peers", peers, peer_bytes)
+            .with("peers", "nodes", peers, peer_bytes)
             .with("queries", "queries", search.queries.into(), QUERY_BYTES)
             .with("churn", "sessions", peers * cycles, SESSION_BYTES)
     }
@@ -223,7 +223,7 @@ impl MemoryBound {
 /// How much a scenario's chain grows.
 struct Growth {
     blocks: f64,
-    /// A bundle of transactions is one payment.
+    /// A bundle of transactions is one transaction.
     payments: f64,
 }
 
@@ -248,7 +248,8 @@ impl Growth {
             scenario.load.as_ref().map_or(0.0, |load| load.payments_until(end))
         };
         let stop_secs = scenario.stop.time.secs();
-        // Validators make a block when there is a payment, but each takes a round trip at least.
+        // Validators make a block when there is a transaction, but each takes a round trip at
+        // least.
         let blocks_per_sec = if has_votes {
             let rate = payments_until(stop_secs) / load_secs_until(stop_secs).max(1.0);
             let delay = scenario.links.delay.as_ref().map(Distribution::mean_secs);
@@ -263,7 +264,7 @@ impl Growth {
             return Self { blocks: secs * blocks_per_sec, payments: 0.0 };
         };
         let blocks = blocks_per_sec * if has_votes { load_secs_until(secs) } else { secs };
-        // Payments for which neither blocks nor mempools have room are refused and forgotten.
+        // Transactions for which neither blocks nor mempools have room are refused and forgotten.
         let encoded_bytes = ENCODED_INPUT_BYTES + ENCODED_OUTPUT_BYTES * f64::from(load.outputs);
         let tx_bytes = load.transaction_bytes.map_or(encoded_bytes, f64::from);
         let weighed_bytes = tx_bytes * f64::from(load.bundle_size());
@@ -280,25 +281,25 @@ fn size_text(bytes: f64) -> String {
     if bytes < 1e9 { format!("{:.0} MB", bytes / 1e6) } else { format!("{:.1} GB", bytes / 1e9) }
 }
 
-/// A simulated peer without links and blocks.
+/// A simulated node without links and blocks.
 const PEER_BYTES: f64 = 3_000.0;
-/// Both ends of a connection, in the simulator and in the peers.
+/// Both ends of a connection, in the simulator and in the nodes.
 const LINK_BYTES: f64 = 300.0;
-/// An unspent output, which all peers share.
+/// An unspent output, which all nodes share.
 const COIN_BYTES: f64 = 100.0;
-/// An empty block, which all peers share.
+/// An empty block, which all nodes share.
 const BLOCK_BYTES: f64 = 1_500.0;
-/// A block in one peer's tree and on its disk.
+/// A block in one node's tree and on its disk.
 const BLOCK_BYTES_PER_PEER: f64 = 150.0;
 /// Each validator keeps a certificate of its own for a final block, with the others' signatures.
 const BLOCK_BYTES_PER_VALIDATOR_PAIR: f64 = 140.0;
 /// A validator of a DAG stores some rounds of vertices, each with a parent by every validator.
 const DAG_BYTES_PER_VALIDATOR_PAIR: f64 = 500.0;
-/// An acknowledged payment without its outputs.
+/// An acknowledged transaction without its outputs.
 const PAYMENT_BYTES: f64 = 1_500.0;
-/// What each validator keeps of a payment.
+/// What each validator keeps of a transaction.
 const PAYMENT_BYTES_PER_VALIDATOR: f64 = 40.0;
-/// A peer's part in an overlay.
+/// A node's part in an overlay.
 const fn overlay_bytes(mode: Mode) -> f64 {
     match mode {
         Mode::Chord | Mode::Index | Mode::Superpeer => 5_000.0,
@@ -311,7 +312,7 @@ const fn overlay_bytes(mode: Mode) -> f64 {
 const COPY_BYTES: f64 = 1_000.0;
 /// A query of a search, and its result.
 const QUERY_BYTES: f64 = 500.0;
-/// The times at which a peer of a search leaves and returns.
+/// The times at which a node of a search leaves and returns.
 const SESSION_BYTES: f64 = 100.0;
 /// What the process of an idle node does not share with others.
 const REAL_PEER_BYTES: f64 = 5e6;
@@ -319,7 +320,7 @@ const REAL_PEER_BYTES: f64 = 5e6;
 const VOTED_BLOCKS_PER_SEC_MAX: f64 = 10.0;
 /// The delay between continents.
 const REGIONS_DELAY_SECS: f64 = 0.1;
-/// A payment with one input in a block, without its outputs.
+/// A transaction with one input in a block, without its outputs.
 const ENCODED_INPUT_BYTES: f64 = 140.0;
 const ENCODED_OUTPUT_BYTES: f64 = 30.0;
 /// The default number of parallel runs leaves room for this many times their estimates.
@@ -382,7 +383,7 @@ mod tests {
             MemoryBound::stated(4.99e8).check(&need).map_err(|error| error.to_string()),
             Err(
                 "peers: expected a run that fits into the 499 MB of SYNOD_MEMORY_MB, got one that \
-                 needs about 500 MB, most of it for 100 peers; make it smaller, or set \
+                 needs about 500 MB, most of it for 100 nodes; make it smaller, or set \
                  SYNOD_MEMORY_MB if the estimate is wrong"
                     .to_owned()
             )

@@ -38,6 +38,9 @@ pub fn write_results(
     for table in Table::all(&summary) {
         folder.write(&table_file(&table), crate::latex::table(&table).as_bytes())?;
     }
+    let means = Table::of_means(&summary, &results.experiment.show);
+    let means: String = means.iter().map(crate::latex::table).collect();
+    folder.write(&format!("{TABLES}/means.tex"), means.as_bytes())?;
     let runs = recordable_runs(folder, cells)?;
     let links: Vec<_> = runs
         .iter()

@@ -26,7 +26,7 @@ use plotters_svg::SVGBackend;
 use self::drawing::{Align, BORDER, Drawing, GAP, WIDTH};
 use self::pdf::PdfBackend;
 use self::scale::Scale;
-use self::style::{Marker, Stroke, Style};
+use self::style::{Marker, Style, VERTICAL};
 use self::text::LINE;
 use crate::summary_plots::{self, styles};
 use crate::{Summary, escape};
@@ -102,7 +102,7 @@ pub struct Plot {
     /// The number of the colour and marker of each series, or of each category if there is only one
     /// series. By default, a curve with the name of an engine looks like that engine.
     pub styles: Vec<usize>,
-    /// The group of each series. If the plot needs several panels, groups do not share one.
+    /// The group of each series. If the plot needs several panels, a group stays together.
     pub groups: Vec<usize>,
 }
 
@@ -201,10 +201,9 @@ impl Plot {
                 top = drawing.bottom + GAP / 2;
             }
             let x = left + LINE / 2;
-            let vertical = Stroke { colour: BLACK, ..Style(0).vertical() };
             match marker {
                 Some(marker) => drawing.markers.push(((x, top + LINE / 2), marker)),
-                None => drawing.line([(x, top + 3), (x, top + LINE)], vertical),
+                None => drawing.line([(x, top + 3), (x, top + LINE)], VERTICAL),
             }
             drawing.block(&lines, (left + LINE + GAP / 2, top), Align::Left, BLACK);
             drawing.bottom = top + text::height(&lines).max(LINE);
@@ -233,12 +232,13 @@ impl Plot {
     fn scale_of_results(&self) -> Scale {
         let lines = self.series.iter().flat_map(|series| &series.line).map(|(_, y)| *y);
         let mut values = Vec::from_iter(self.points().map(|point| point.y).chain(lines));
+        let has_zero = values.contains(&0.0);
         let highest = values.iter().copied().fold(0.0, f64::max);
         let lowest = values.iter().copied().filter(|y| *y > 0.0).fold(f64::INFINITY, f64::min);
         let ceiling = if highest > 0.0 { highest * 2.0 } else { f64::INFINITY };
         let floor = if self.is_log { lowest / 2.0 } else { f64::NEG_INFINITY };
         values.extend(self.points().flat_map(|it| [it.low.max(floor), it.high.min(ceiling)]));
-        Scale::of_results(&values, self.is_log, self.points().any(|point| point.y == 0.0))
+        Scale::of_results(&values, self.is_log, has_zero)
     }
 }
 

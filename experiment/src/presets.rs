@@ -53,7 +53,7 @@ pub fn thin_out_large_sizes(experiment: &mut Experiment) -> Option<String> {
     }
     let kept = crate::words::list(&ENGINES_AT_LARGE_SIZES, "and");
     (experiment.skip.len() > rules_before)
-        .then(|| format!("above {SMALL_PEERS_MAX} peers, all but {kept} at load {load}"))
+        .then(|| format!("above {SMALL_PEERS_MAX} nodes, all but {kept} at load {load}"))
 }
 
 const ENGINES_AT_LARGE_SIZES: [&str; 4] = ["pow", "pos", "pbft", "jolteon"];
@@ -105,7 +105,7 @@ pub const SEARCH: Preset = Preset {
     ],
 };
 
-/// The success of searches against the share of Byzantine peers.
+/// The success of searches against the share of Byzantine nodes.
 pub const HOSTILE_PEERS: Preset = Preset {
     name: "hostile-peers",
     text: include_str!("../presets/hostile-peers.toml"),
@@ -299,7 +299,7 @@ fn add_engines(experiment: &mut Experiment) {
             }
         }
         axis.cases.push(Case { name: about.name.to_owned(), set });
-        // All peers are validators, of which there can be no more than with pBFT.
+        // All nodes are validators, of which there can be no more than with pBFT.
         let skipped = experiment.skip.iter_mut().filter_map(|rule| rule.get_mut("engine"));
         skipped
             .filter(|names| names.contains(&"pbft".into()))
@@ -338,6 +338,11 @@ fn add_adversaries(experiment: &mut Experiment) {
 /// than they are made.
 fn time_to_finality(engine: &str, scenario: &toml::Table) -> Option<Duration> {
     let block_time = scenario.get("chain")?.get("block-time")?;
+    probe(engine, &block_time.to_string())?.chain().ok()?.rule().time_to_finality()
+}
+
+/// A small scenario, from which to learn an engine's rules. `block_time` is a value in TOML.
+pub(crate) fn probe(engine: &str, block_time: &str) -> Option<Scenario> {
     let scenario = Scenario::parse(&format!(
         "name = 'probe'
         peers = 4
@@ -346,5 +351,5 @@ fn time_to_finality(engine: &str, scenario: &toml::Table) -> Option<Duration> {
         stop.time = '1 s'
         chain = {{ block-time = {block_time}, engine.kind = '{engine}' }}"
     ));
-    scenario.ok()?.chain().ok()?.rule().time_to_finality()
+    scenario.ok()
 }

@@ -38,15 +38,15 @@ pub struct RunRecord {
     pub unmeasured: BTreeMap<String, String>,
     /// The messages sent in the measurement window, by kind.
     pub sent: BTreeMap<String, SentMessages>,
-    /// The payments of the measurement window: the time at which a peer acknowledged the payment,
-    /// and the time from then until it was committed, or `None` if it was not committed. Both are
-    /// in seconds. Only simulated scenarios record payments.
+    /// The transactions of the measurement window: the time at which a node acknowledged the
+    /// transaction, and the time from then until it was committed, or `None` if it was not
+    /// committed. Both are in seconds. Only simulated scenarios record transactions.
     pub payments: Vec<(f64, Option<f64>)>,
     /// The rates that the search for the knee has tried, each with the clients' median latency in
     /// seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, f64)>,
-    /// The same rates, each with the payments per second that the network carried.
+    /// The same rates, each with the transactions per second that the network carried.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub carried: Vec<(f64, f64)>,
     /// The highest rate whose wait neither settled nor reached its limit in the longest run that
@@ -133,7 +133,7 @@ pub enum RunOutcome {
 
 /// Something that can run cells: the simulator, or a local network of real processes.
 pub trait Runner: Sync {
-    /// Where the peers run.
+    /// Where the nodes run.
     fn place(&self) -> Platform;
 
     /// The metrics that this runner measures.
@@ -256,8 +256,8 @@ fn measure_scenario(
             let mut plan = cell.plan(seed, Some(attempt.rate))?;
             attempt.apply(&mut plan, first.end);
             plan.stop.time = attempt.end;
-            // Constant intervals, so that random gaps between payments do not count as a lack of
-            // capacity.
+            // Constant intervals, so that random gaps between transactions do not count as a lack
+            // of capacity.
             plan.load.arrivals = Arrivals::Constant;
             Ok(measure(plan, attempt.end)?.map(|(it, _)| (it.log, it.figures)))
         })?;

@@ -12,7 +12,7 @@ use crate::summary::Platform;
 
 /// The subdirectory with the pages.
 pub const RECORDINGS: &str = "recordings";
-/// The page shows the messages among this many peers.
+/// The page shows the messages among this many nodes.
 const PEERS_MAX: u32 = 200;
 
 /// A finished run that can be repeated with a recorder.
@@ -26,7 +26,7 @@ pub struct RecordableRun<'a> {
     pub scenario: &'a Scenario,
     cell: &'a GridCell,
     seed: u64,
-    /// The rate of payments, if the run has searched for it.
+    /// The rate of transactions, if the run has searched for it.
     rate: Option<f64>,
 }
 

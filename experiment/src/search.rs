@@ -1,4 +1,4 @@
-//! The section `[search]`, which is short for a scenario in which peers share items and search for
+//! The section `[search]`, which is short for a scenario in which nodes share items and search for
 //! them for an hour.
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use crate::words;
 pub struct SearchConfig {
     /// The search protocol: chord, flood, index, kademlia or superpeer.
     pub mode: String,
-    /// The number of peers.
+    /// The number of nodes.
     pub peers: u32,
     /// The number of searches.
     pub queries: u32,
@@ -26,11 +26,11 @@ pub struct SearchConfig {
     /// 0 is uniform. The default was measured in Gnutella.
     #[serde(default = "default_popularity")]
     pub popularity: f64,
-    /// The share of peers that share nothing. The default was measured in Gnutella (Adar and
+    /// The share of nodes that share nothing. The default was measured in Gnutella (Adar and
     /// Huberman 2000).
     #[serde(default = "default_free_riders")]
     pub free_riders: f64,
-    /// How peers leave and return. If left out, all stay online.
+    /// How nodes leave and return. If left out, all stay online.
     pub churn: Option<Churn>,
     /// How long a node waits for the answer to a request. Floods allow half of it for each hop.
     #[schemars(extend("default" = format!("{:?}", ComparisonSettings::default().timeout)))]
@@ -96,14 +96,14 @@ impl SearchConfig {
         self.mode.parse().ok()
     }
 
-    /// The largest number of peers that a flood can reach over the four links that each peer has.
+    /// The largest number of nodes that a flood can reach over the four links that each node has.
     pub(crate) fn flood_reach(&self) -> f64 {
         2.0 * (3_f64.powi(self.settings().ttl.into()) - 1.0)
     }
 
-    /// Whether floods end before they have reached all peers. Their paths overlap, and the fastest
+    /// Whether floods end before they have reached all nodes. Their paths overlap, and the fastest
     /// copy of a query need not take the shortest, so the reach must be several times the number of
-    /// peers.
+    /// nodes.
     pub(crate) fn is_flood_cut_short(&self) -> bool {
         self.overlay() == Some(Mode::Flood) && self.flood_reach() < 10.0 * f64::from(self.peers)
     }

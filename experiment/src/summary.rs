@@ -19,7 +19,7 @@ pub struct Summary {
     pub name: String,
     /// The description of the experiment.
     pub about: String,
-    /// Where the peers ran.
+    /// Where the nodes ran.
     pub place: Platform,
     /// The number of runs of each cell, each with another seed.
     pub repetitions: u32,
@@ -68,7 +68,7 @@ impl Summary {
     }
 }
 
-/// Where the peers of an experiment run.
+/// Where the nodes of an experiment run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Platform {
@@ -200,7 +200,7 @@ pub struct CellSummary {
     /// median latency at each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, Estimate)>,
-    /// The same rates, and the payments per second that the network carried at each.
+    /// The same rates, and the transactions per second that the network carried at each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub carried: Vec<(f64, Estimate)>,
     /// What a median and a slow commit of the first run have waited for.
@@ -308,7 +308,7 @@ mod tests {
             assert_eq!(json!(metric), stored);
             (title(&metric), is_share(&metric))
         };
-        assert_eq!(open("unconfirmed_share"), ("payments never confirmed".to_owned(), true));
+        assert_eq!(open("unconfirmed_share"), ("transactions never confirmed".to_owned(), true));
         assert_eq!(open("hash_rate"), ("hash rate".to_owned(), false));
     }
 }

@@ -4,7 +4,7 @@
 mod published;
 pub(crate) mod styles;
 
-use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
+use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 
 use crate::plot::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
@@ -143,10 +143,12 @@ fn by_axis(
 ) -> Plot {
     let axis = &summary.axes[along];
     let numbers = axis.numbers();
-    let (factor, unit) = match metric.id {
-        _ if words::is_share(metric) => (100.0, "%"),
-        Some(MetricId::Chain(ChainMetric::Knee)) => (1.0, PAYMENTS_PER_SECOND),
-        _ => (1.0, metric.unit.as_str()),
+    let (factor, unit) = if words::is_share(metric) {
+        (100.0, "%")
+    } else if words::is_throughput(metric) {
+        (1.0, PAYMENTS_PER_SECOND)
+    } else {
+        (1.0, metric.unit.as_str())
     };
     // Published points are compared with the curve, so the line is the curve's.
     let is_published = summary.answer.published.iter().any(|it| it.metric == metric.name);
@@ -186,11 +188,14 @@ fn by_axis(
     }
     let lines = if theory.is_some() { " (lines: theory)" } else { "" };
     Plot {
-        title: format!("{} by {}{lines}", capitalised(&title(metric)), axis.name.replace('-', " ")),
+        title: format!("{} by {}{lines}", capitalised(&title(metric)), words::axis_title(axis)),
         x: axis_label(axis),
         y: with_unit(&title(metric), unit),
         is_log_x: numbers.clone().is_some_and(grows_by_factors),
-        is_log: is_log(&series),
+        is_log: is_log(
+            &series,
+            if words::is_share(metric) { LOG_SHARE_RATIO_MIN } else { LOG_RATIO_MIN },
+        ),
         categories: if numbers.is_some() { Vec::new() } else { axis.values.clone() },
         series,
         marks: overlay.saturations,
@@ -220,7 +225,7 @@ fn knee_plots(summary: &Summary) -> Vec<Plot> {
     groups.iter().filter_map(|(place, rivals)| knee_plot(summary, rivals, place)).collect()
 }
 
-/// Latency against carried payments, from the rates that the search for the knee has tried.
+/// Latency against carried transactions, from the rates that the search for the knee has tried.
 fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<Plot> {
     let compared = compared_axis(summary);
     let line = |cell: &&CellSummary| {
@@ -239,7 +244,7 @@ fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<P
         x: with_unit("throughput", PAYMENTS_PER_SECOND),
         y: with_unit(latency.title, latency.unit.symbol()),
         is_log_x: ratio(series.iter().flat_map(|it| &it.points).map(|it| it.x)) > LOG_RATIO_MIN,
-        is_log: is_log(&series),
+        is_log: is_log(&series, LOG_RATIO_MIN),
         series,
         categories: Vec::new(),
         marks: cells.iter().enumerate().filter_map(knee).collect(),
@@ -289,7 +294,7 @@ fn connect(series: &mut Series) {
 
 fn axis_label(axis: &Axis) -> String {
     with_unit(
-        &axis.name.replace('-', " "),
+        &words::axis_title(axis),
         if axis.numbers().is_some() { axis.numbers_unit() } else { "" },
     )
 }
@@ -300,9 +305,9 @@ fn with_unit(name: &str, unit: &str) -> String {
 }
 
 /// Whether the positive values need a logarithmic axis. Zeros then stand at its lower end.
-fn is_log(series: &[Series]) -> bool {
+fn is_log(series: &[Series], ratio_min: f64) -> bool {
     ratio(series.iter().flat_map(|series| &series.points).map(|point| point.y).filter(|y| *y > 0.0))
-        > LOG_RATIO_MIN
+        > ratio_min
 }
 
 /// Whether the values of an axis span a wide range, and do not crowd its upper half as the loads
@@ -323,8 +328,10 @@ fn ratio(values: impl Iterator<Item = f64>) -> f64 {
 
 /// The metric that a plot of this one has as its lines.
 const fn theory_of(metric: MetricId) -> Option<MetricId> {
-    use MetricId::{Chain, Search};
+    use MetricId::{Attack, Chain, Search};
     Some(match metric {
+        Attack(AttackMetric::AttackSuccess) => Attack(AttackMetric::SuccessRosenfeld),
+        Attack(AttackMetric::RevenueShare) => Attack(AttackMetric::RevenueTheory),
         Chain(ChainMetric::ClientLatencyMean) => Chain(ChainMetric::LatencyTheory),
         Chain(ChainMetric::MessagesToDecide) => Chain(ChainMetric::MessagesToDecideTheory),
         Search(SearchMetric::BusiestPerQuestion) => Search(SearchMetric::BusiestPerQuestionTheory),
@@ -341,3 +348,5 @@ const fn theory_of(metric: MetricId) -> Option<MetricId> {
 const LOG_X_RATIO_MIN: f64 = 4.0;
 /// An axis of results is logarithmic if the values differ by more than this factor.
 const LOG_RATIO_MIN: f64 = 20.0;
+/// The same for shares, which are easier to read from a linear axis.
+const LOG_SHARE_RATIO_MIN: f64 = 100.0;

@@ -28,8 +28,8 @@ pub fn records(results: &Results) -> String {
     csv(header.collect(), rows)
 }
 
-/// The records of all runs as JSON, one line per run, without the payments. `cell` has the labels
-/// on the axes as text, and `values` has numbers where the axis has numbers.
+/// The records of all runs as JSON, one line per run, without the transactions. `cell` has the
+/// labels on the axes as text, and `values` has numbers where the axis has numbers.
 pub fn json_lines(results: &Results) -> String {
     let axes = &results.experiment.axes;
     let mut text = String::new();
@@ -91,9 +91,9 @@ pub fn traffic(results: &Results) -> String {
     csv(header.collect(), rows)
 }
 
-/// The payments of the measurement window as CSV, one line per payment. `at` is the time at which a
-/// peer acknowledged the payment, and `took` is the time from then until it was committed, both in
-/// seconds. `took` is empty if the payment was not committed.
+/// The transactions of the measurement window as CSV, one line per transaction. `at` is the time at
+/// which a node acknowledged the transaction, and `took` is the time from then until it was
+/// committed, both in seconds. `took` is empty if the transaction was not committed.
 pub fn payments(results: &Results) -> String {
     let header = axes(results).chain(["seed", "at", "took"].map(str::to_owned));
     let rows = results.records.iter().flat_map(|record| {
@@ -110,7 +110,7 @@ pub fn payments(results: &Results) -> String {
     csv(header.collect(), rows)
 }
 
-/// The computing time of each run, and the energy of simulating it, as CSV. Real peers have no such
+/// The computing time of each run, and the energy of simulating it, as CSV. Real nodes have no such
 /// energy: their miners hash at a toy rate, which would make proof of work look cheap.
 pub fn costs(results: &Results) -> String {
     let header = axes(results)

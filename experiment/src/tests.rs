@@ -11,7 +11,7 @@ mod runs;
 mod saturation;
 mod verdicts;
 
-/// Two consensus engines on four and eight peers, for a minute.
+/// Two consensus engines on four and eight nodes, for a minute.
 const SMALL: &str = r#"
 name = "small"
 repetitions = 2

@@ -47,6 +47,12 @@ pub(crate) fn is_share(metric: &Metric) -> bool {
     metric.id.is_some_and(|id| id.spec().unit == Unit::Share)
 }
 
+/// Whether a metric counts transactions in a second.
+pub(crate) fn is_throughput(metric: &Metric) -> bool {
+    use ChainMetric::{Knee, OfferedPerSecond, PaymentsPerSecond};
+    matches!(metric.id, Some(MetricId::Chain(Knee | OfferedPerSecond | PaymentsPerSecond)))
+}
+
 /// A mean with half the width of its interval, in a unit that suits it: `29.6 ± 2.1 s`.
 pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
     let (factor, unit) = unit_for(metric, estimate.mean);
@@ -88,6 +94,7 @@ fn unit_for(metric: &Metric, value: f64) -> (f64, String) {
     match metric.unit.as_str() {
         "" if is_share(metric) => (100.0, " %".to_owned()),
         "" => (1.0, String::new()),
+        "1/s" if is_throughput(metric) => (1.0, " tx/s".to_owned()),
         "1/s" => (1.0, "/s".to_owned()),
         unit => with_prefix(value, unit),
     }
@@ -156,13 +163,18 @@ pub fn capitalised(text: &str) -> String {
     letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
-/// Some labels of an axis: `4 or 8 peers`, `5 payments/s`, `network lan`.
+/// What people call an axis.
+pub(crate) fn axis_title(axis: &Axis) -> String {
+    if axis.name == "peers" { "nodes".to_owned() } else { axis.name.replace('-', " ") }
+}
+
+/// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.
 pub(crate) fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
     let labels = list(&labels.iter().map(|it| plain(it.as_ref())).collect::<Vec<_>>(), "or");
     match (axis.name.as_str(), axis.unit.as_str()) {
         (_, PAYMENTS_PER_SECOND) => payments_per_second(&labels),
         (name, _) if labels == "none" => format!("no {}", name.replace('-', " ")),
-        ("confirmations" | "peers" | "replicas", _) => format!("{labels} {}", axis.name),
+        ("confirmations" | "peers" | "replicas", _) => format!("{labels} {}", axis_title(axis)),
         ("engine" | "gossip" | "mode", _) => labels,
         (name, _) => format!("{} {labels}", name.replace('-', " ")),
     }
@@ -202,9 +214,9 @@ const NO_NAMES: [&str; 13] = [
     "yes",
 ];
 
-/// A load: `5 payments/s`.
+/// A load: `5 tx/s`.
 pub(crate) fn payments_per_second(rate: &str) -> String {
-    if rate == "1" { "1 payment/s".to_owned() } else { format!("{rate} {PAYMENTS_PER_SECOND}") }
+    format!("{rate} tx/s")
 }
 
 /// A label without the decimal that marks a whole number as a float.
@@ -212,10 +224,10 @@ fn plain(label: &str) -> &str {
     label.strip_suffix(".0").unwrap_or(label)
 }
 
-/// The unit of an axis of loads.
+/// The unit of an axis of loads, as `summary.json` spells it.
 pub(crate) const PAYMENTS_PER_SECOND: &str = "payments/s";
 
-/// The labels of a cell on some of the axes: `16 peers and 5 payments/s`.
+/// The labels of a cell on some of the axes: `16 nodes and 5 tx/s`.
 pub(crate) fn place(axes: &[Axis], labels: &[String], shown: &[usize]) -> String {
     let settings =
         shown.iter().filter_map(|&index| Some(setting(&axes[index], &[labels.get(index)?])));
@@ -364,11 +376,11 @@ mod tests {
         assert_eq!(grouped(|_| true), ["true "]);
         assert_eq!(
             grouped(|labels| labels[0] == "16"),
-            ["false with 4 or 8 peers", "true with 16 peers"]
+            ["false with 4 or 8 nodes", "true with 16 nodes"]
         );
         assert_eq!(
             grouped(|labels| labels == ["16", "pow"]),
-            ["true with 16 peers and pow", "false otherwise"]
+            ["true with 16 nodes and pow", "false otherwise"]
         );
     }
 }

@@ -35,8 +35,8 @@ pub(super) enum Topic {
     Links,
     Load,
     Measured,
+    Nodes,
     Overlays,
-    Peers,
     Places,
     Searches,
     Statistics,
@@ -81,7 +81,7 @@ pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell])
         (topic, sentences.join("\n"))
     };
     let peers = conditions::peers(summary, &Vec::from_iter(cells));
-    let peers = peers.map(|peers| (Topic::Peers, format!("{peers}.")));
+    let peers = peers.map(|peers| (Topic::Nodes, format!("{peers}.")));
     let leaders = Some(leaders::sentences(summary, cells).join("\n")).filter(|it| !it.is_empty());
     let leaders = leaders.map(|text| (Topic::Leaders, text));
     let of_cells = by_topic.into_iter().map(describe).chain(leaders);
@@ -114,7 +114,7 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
     }
     let costs = match summary.place {
         Platform::Real => {
-            "costs.csv has the duration of each run, and the processor time of the peers' \
+            "costs.csv has the duration of each run, and the processor time of the nodes' \
              processes on this computer."
         }
         Platform::Simulated => {
@@ -227,17 +227,17 @@ fn consensus(scenario: &Scenario) -> String {
     parts.join("; ")
 }
 
-/// When blocks come, and when their payments count.
+/// When blocks come, and when their transactions count.
 pub(super) fn when_payments_count(scenario: &Scenario) -> String {
     if scenario.chain.engine.about().is_final() {
         return "blocks are final at once".to_owned();
     }
     let interval = time(scenario.chain.block_time);
     if engines::has_delayed_finality(scenario) {
-        return format!("a block every {interval}, and a payment counts when it is final");
+        return format!("a block every {interval}, and a transaction counts when it is final");
     }
     let depth = scenario.confirmations;
-    format!("a block every {interval}, and a payment counts when it is {depth} deep")
+    format!("a block every {interval}, and a transaction counts when it is {depth} deep")
 }
 
 /// The parameters of the engine in words.
@@ -283,7 +283,7 @@ fn parameter_value(value: &Value) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// How payments travel, as the end of a sentence.
+/// How transactions travel, as the end of a sentence.
 fn route(scenario: &Scenario) -> &'static str {
     // To build a chain derives a key for each stake, and only validators can have a leader.
     let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
@@ -326,10 +326,10 @@ fn blocks(scenario: &Scenario) -> String {
         GossipConfig::Chord {} => "along Chord's fingers".to_owned(),
         GossipConfig::Flood(_) => "over every link".to_owned(),
         GossipConfig::Kadcast(it) => {
-            format!("down Kademlia's buckets, to {} peers of each", it.beta)
+            format!("down Kademlia's buckets, to {} nodes of each", it.beta)
         }
         GossipConfig::Plumtree(_) => "on a spanning tree of the links".to_owned(),
-        GossipConfig::Mesh(mesh) => format!("over a mesh of about {} links a peer", mesh.degree),
+        GossipConfig::Mesh(mesh) => format!("over a mesh of about {} links a node", mesh.degree),
         GossipConfig::Rumour(rumour) => format!("as rumours, in rounds of {}", time(rumour.period)),
     };
     format!("{sizes}, {relay} {gossip}")
@@ -337,14 +337,14 @@ fn blocks(scenario: &Scenario) -> String {
 
 fn topology(topology: &Topology) -> String {
     match topology {
-        Topology::Complete {} => "every peer is linked to all others".to_owned(),
+        Topology::Complete {} => "every node is linked to all others".to_owned(),
         Topology::File { path } => format!("the links of {path}"),
-        Topology::RandomRegular { degree } => format!("each peer has {degree} random neighbours"),
+        Topology::RandomRegular { degree } => format!("each node has {degree} random neighbours"),
         Topology::Ring { neighbours } => {
             format!("a ring with {neighbours} neighbours on each side")
         }
         Topology::ScaleFree { links } => {
-            format!("a scale-free graph in which each new peer made {links} links")
+            format!("a scale-free graph in which each new node made {links} links")
         }
     }
 }
@@ -360,8 +360,8 @@ fn links(links: &Links) -> String {
             .map(|name| format!("the delays and bandwidths of the regions `{name}`")),
     );
     parts.extend(links.jitter.as_ref().map(|jitter| format!("jitter of {}", spread(jitter))));
-    parts.extend(links.upload.map(|rate| format!("{} up for each peer", bandwidth(rate))));
-    parts.extend(links.download.map(|rate| format!("{} down for each peer", bandwidth(rate))));
+    parts.extend(links.upload.map(|rate| format!("{} up for each node", bandwidth(rate))));
+    parts.extend(links.download.map(|rate| format!("{} down for each node", bandwidth(rate))));
     if links.regions.is_none() && links.upload.or(links.download).is_none() {
         parts.push("unlimited bandwidth".to_owned());
     }
@@ -370,7 +370,7 @@ fn links(links: &Links) -> String {
         parts.push(format!("connections with the windows of TCP, of up to {window}"));
         parts.extend(tcp.nagle.then(|| "Nagle's algorithm".to_owned()));
         let count = tcp.lanes.len() + 1;
-        parts.extend((count > 1).then(|| format!("{count} connections between two peers")));
+        parts.extend((count > 1).then(|| format!("{count} connections between two nodes")));
     }
     parts.extend(
         (links.loss > 0.0).then(|| format!("{} of the messages lost", percent(links.loss))),
@@ -379,7 +379,7 @@ fn links(links: &Links) -> String {
 }
 
 fn processor(processor: &Processor) -> String {
-    let owner = if processor.shared { "the peers share" } else { "each peer has" };
+    let owner = if processor.shared { "the nodes share" } else { "each node has" };
     let cores = processor.cores;
     let verify = time(processor.verify);
     let message = time(processor.message);
@@ -394,15 +394,15 @@ fn processor(processor: &Processor) -> String {
 }
 
 fn load(scenario: &Scenario, experiment: &Experiment) -> String {
-    let Some(load) = &scenario.load else { return "no payments".to_owned() };
+    let Some(load) = &scenario.load else { return "no transactions".to_owned() };
     if let Some(path) = &load.times {
-        return format!("payments, sent to random peers at the times of {path}");
+        return format!("transactions, sent to random nodes at the times of {path}");
     }
     let is_axis =
         experiment.axes.iter().any(|axis| axis.fields == ["load.rate"] && axis.values.len() > 1);
     let amount = match (&experiment.knee, load.clients, load.rate) {
         (Some(knee), ..) => format!(
-            "payments at {} of the capacity, which is the highest rate {}",
+            "transactions at {} of the capacity, which is the highest rate {}",
             percent(knee.share),
             match (knee.committed, knee.wait_max) {
                 (Some(share), _) => format!("of which {} are committed in time", percent(share)),
@@ -412,17 +412,17 @@ fn load(scenario: &Scenario, experiment: &Experiment) -> String {
             }
         ),
         (None, Some(clients), _) => {
-            format!("{} clients that each wait for their last payment", clients.count)
+            format!("{} clients that each wait for their last transaction", clients.count)
         }
-        (None, None, _) if !load.changes.is_empty() => "payments at a changing rate".to_owned(),
-        (None, None, Some(rate)) if !is_axis => format!("{} payments a second", number(rate)),
-        (None, None, _) => "payments".to_owned(),
+        (None, None, _) if !load.changes.is_empty() => "transactions at a changing rate".to_owned(),
+        (None, None, Some(rate)) if !is_axis => format!("{} tx/s", number(rate)),
+        (None, None, _) => "transactions".to_owned(),
     };
     let arrivals = match load.arrivals {
         Arrivals::Constant => "at even intervals",
         Arrivals::Poisson => "at random times",
     };
-    format!("{amount}, sent to random peers {arrivals}")
+    format!("{amount}, sent to random nodes {arrivals}")
 }
 
 /// The scenario's faults in words, if it has any.
@@ -431,7 +431,7 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
         let table = toml::Table::try_from(action).unwrap_or_default();
         let field = |name: &str| table.get(name).map(crate::config::label);
         let peers = table.get("peers").cloned().and_then(|peers| peers.try_into().ok());
-        let peers = peers.map(|peers| format!(" of {}", selection(&peers, "peers")));
+        let peers = peers.map(|peers| format!(" of {}", selection(&peers, "nodes")));
         format!(
             "{}{} at {}",
             field("do").unwrap_or_default(),
@@ -442,7 +442,7 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     let mut parts: Vec<String> = scenario.actions.iter().map(action).collect();
     let is_nobody = matches!(scenario.absent, PeerSelection::Count { count: 0, .. });
     if scenario.absent != PeerSelection::of([]) && !is_nobody {
-        parts.insert(0, format!("{} down from the start", selection(&scenario.absent, "peers")));
+        parts.insert(0, format!("{} down from the start", selection(&scenario.absent, "nodes")));
     }
     parts.extend(scenario.churn.as_ref().map(|churn| churn_text(&churn.sessions, &churn.gaps)));
     for adversary in &scenario.adversaries {
@@ -453,7 +453,7 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 
-/// Some peers in words. `noun` says what they are chosen from.
+/// Some nodes in words. `noun` says what they are chosen from.
 fn selection(peers: &PeerSelection, noun: &str) -> String {
     let drawn = |amount: String| format!("{amount} of the {noun} (drawn anew for each seed)");
     match peers {
@@ -471,7 +471,7 @@ fn selection(peers: &PeerSelection, noun: &str) -> String {
 fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
     let content = format!(
         "{} searches for items by name, whose popularity follows Zipf's law with exponent {}; {} \
-         of the peers share nothing",
+         of the nodes share nothing",
         search.queries,
         number(search.popularity),
         percent(search.free_riders)
@@ -491,12 +491,12 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
     );
     let reach = match search.flood_reach() {
         reach if reach < 10.0 * f64::from(search.peers) => {
-            format!("at most {} peers", number(reach))
+            format!("at most {} nodes", number(reach))
         }
-        _ => "every peer".to_owned(),
+        _ => "every node".to_owned(),
     };
     let floods = format!(
-        "each peer has four neighbours, and a flood ends after {} hops, which reach {reach}; \
+        "each node has four neighbours, and a flood ends after {} hops, which reach {reach}; \
          superpeers have up to {} leaves, and flood among themselves to {} neighbours each",
         settings.ttl, settings.leaves, settings.superpeer_degree
     );
@@ -541,11 +541,13 @@ fn of_attack(attack: &AttackConfig) -> Topics {
         ),
         AttackKind::Partition => format!("two sides mine apart for {span} block times"),
         AttackKind::Race => {
-            format!("two conflicting payments race; blocks are delayed by {delay} block times")
+            format!("two conflicting transactions race; blocks are delayed by {delay} block times")
         }
         AttackKind::LongRange => "keys that have sold their stake sign another history".to_owned(),
         AttackKind::OptimalSelfishMining => format!("a pool follows the best policy; {ties}"),
-        AttackKind::PreMining => format!("a secret branch, begun long before the payment; {ties}"),
+        AttackKind::PreMining => {
+            format!("a secret branch, begun long before the transaction; {ties}")
+        }
         AttackKind::SelfishMining => format!("a pool withholds its blocks; {ties}"),
         AttackKind::Validators => {
             "a partition of validators that are 50 ms apart; where blocks are final at once, the \
@@ -562,7 +564,7 @@ fn of_attack(attack: &AttackConfig) -> Topics {
 }
 
 fn churn_text(sessions: &Distribution, gaps: &Distribution) -> String {
-    format!("peers stay for {} and leave for {}", spread(sessions), spread(gaps))
+    format!("nodes stay for {} and leave for {}", spread(sessions), spread(gaps))
 }
 
 fn spread(distribution: &Distribution) -> String {

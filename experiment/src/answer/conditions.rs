@@ -11,7 +11,7 @@ use crate::grid::{GridCell, Workload};
 use crate::summary::{Platform, Summary};
 use crate::words::{self, amount, capitalised, number, percent};
 
-/// The number of peers: `16 simulated peers`. `None` for attacks, which have no such number.
+/// The number of nodes: `16 simulated peers`. `None` for attacks, which have no such number.
 pub(super) fn peers(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
     let counts = || cells.iter().filter_map(|cell| cell_peers(cell));
     let (least, most) = (counts().min()?, counts().max()?);
@@ -20,12 +20,12 @@ pub(super) fn peers(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
         Platform::Simulated => "simulated",
     };
     Some(match least == most {
-        true => format!("{least} {place} peers"),
-        false => format!("{least} to {most} {place} peers"),
+        true => format!("{least} {place} nodes"),
+        false => format!("{least} to {most} {place} nodes"),
     })
 }
 
-/// The peers, the load, and the labels on the varied axes, of cells that differ only on the axis
+/// The nodes, the load, and the labels on the varied axes, of cells that differ only on the axis
 /// `compared`.
 pub(super) fn in_short(
     summary: &Summary,
@@ -75,7 +75,7 @@ pub(super) fn in_full(
     sentences.collect::<Vec<_>>().join(" ")
 }
 
-/// The peers, the labels on these axes, and the load if all cells have the same.
+/// The nodes, the labels on these axes, and the load if all cells have the same.
 fn common(
     summary: &Summary,
     experiment: &Experiment,
@@ -111,13 +111,13 @@ fn cell_peers(cell: &GridCell) -> Option<u32> {
     }
 }
 
-/// What shapes the result of a cell most, besides its peers and its load.
+/// What shapes the result of a cell most, besides its nodes and its load.
 fn facts(cell: &GridCell) -> Vec<String> {
     match &cell.workload {
         Workload::Attack(attack) => vec![format!("{} in each run", attack.tries_text())],
         Workload::Chain(scenario) => chain_facts(scenario),
         Workload::Search(search) => {
-            let churn = if search.churn.is_some() { "peers leave and return" } else { "no churn" };
+            let churn = if search.churn.is_some() { "nodes leave and return" } else { "no churn" };
             vec![churn.to_owned(), format!("{} searches in each run", search.queries)]
         }
     }

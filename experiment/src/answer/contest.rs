@@ -1,9 +1,9 @@
 //! Tests which values of one axis differ, in each setting of the other axes.
 //!
 //! Cells that differ only on this axis have the same seeds, and with them the same topologies,
-//! links and payments. Their differences are therefore taken run by run. Positive metrics are
-//! tested by the logarithms of their ratios, since a large value also varies much. All tests of an
-//! experiment share its `doubt` (Holm 1979).
+//! links and transactions. Their differences are therefore taken run by run. Positive metrics are
+//! tested by the logarithms of their ratios, since a large value also varies much. The tests of one
+//! metric in one setting, which make a column of a table, share the significance level (Holm 1979).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,8 +29,6 @@ pub(super) struct Contest<'a> {
     differences: BTreeMap<Pairing, Estimate>,
     /// The pairs that differ by more than chance explains.
     significant: BTreeSet<Pairing>,
-    /// The level below which one more test would be significant.
-    significance: f64,
 }
 
 /// A metric and the labels of two cells.
@@ -47,42 +45,31 @@ impl<'a> Contest<'a> {
             summary.cells.iter().map(|cell| with_label(&cell.values, axis, "")).collect();
         let rivals = &summary.axes[axis].values;
         let mut contrasts = BTreeMap::new();
+        let mut significant = BTreeSet::new();
         for (metric, setting) in
             metrics.iter().flat_map(|metric| settings.iter().map(move |it| (metric, it)))
         {
+            let mut pairings = Vec::new();
+            let mut p_values = Vec::new();
             for (index, one) in rivals.iter().enumerate() {
                 for other in &rivals[..index] {
                     let [one, other] = [one, other].map(|rival| with_label(setting, axis, rival));
                     let contrast = contrast(runs, metric, &one, &other);
                     let Some(p_value) = contrast.p_value() else { continue };
-                    contrasts.insert((metric.name.clone(), one, other), (contrast, p_value));
+                    let pairing = (metric.name.clone(), one, other);
+                    contrasts.insert(pairing.clone(), contrast);
+                    pairings.push(pairing);
+                    p_values.push(p_value);
                 }
             }
+            let verdicts = pairings.into_iter().zip(stats::holm(&p_values, summary.doubt));
+            significant.extend(verdicts.filter(|(_, differs)| *differs).map(|(it, _)| it));
         }
-        let p_values: Vec<f64> = contrasts.values().map(|(_, p_value)| *p_value).collect();
-        let are_significant = stats::holm(&p_values, summary.doubt);
         let doubt = summary.doubt / contrasts.len().max(1) as f64;
-        let mut significant = BTreeSet::new();
-        let mut differences = BTreeMap::new();
-        for ((pairing, (contrast, _)), is_significant) in contrasts.into_iter().zip(are_significant)
-        {
-            if is_significant {
-                significant.insert(pairing.clone());
-            }
-            differences.insert(pairing, contrast.difference(doubt));
-        }
-        let significance = summary.doubt / (differences.len() - significant.len()).max(1) as f64;
-        Self {
-            summary,
-            lookup: Lookup::new(summary),
-            runs,
-            axis,
-            metrics,
-            settings,
-            differences,
-            significant,
-            significance,
-        }
+        let differences =
+            contrasts.into_iter().map(|(it, contrast)| (it, contrast.difference(doubt))).collect();
+        let lookup = Lookup::new(summary);
+        Self { summary, lookup, runs, axis, metrics, settings, differences, significant }
     }
 
     pub(super) fn into_differences(self) -> Vec<Difference> {
@@ -155,7 +142,15 @@ impl<'a> Contest<'a> {
         one: &str,
         other: &str,
     ) -> Option<u64> {
-        self.contrast(metric, setting, one, other).runs_needed(self.significance)
+        // Holm's correction divides the level by the number of tests that are still open.
+        let ranking = self.ranking(metric, setting);
+        let pairs = ranking
+            .iter()
+            .enumerate()
+            .flat_map(|(index, one)| ranking[..index].iter().map(move |other| (one.0, other.0)));
+        let open = pairs.filter(|(one, other)| !self.differ(metric, setting, one, other)).count();
+        let significance = self.summary.doubt / open.max(1) as f64;
+        self.contrast(metric, setting, one, other).runs_needed(significance)
     }
 
     fn contrast(&self, metric: &Metric, setting: &[String], one: &str, other: &str) -> Contrast {

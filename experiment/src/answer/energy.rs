@@ -59,7 +59,7 @@ pub(super) fn range(lineup: &Lineup<'_>) -> Option<String> {
     let [(_, least), .., (label, most)] = joules[..] else { return None };
     let [least, most] = [least, most].map(|joules| words::quantity(&Metric::of(id), joules));
     Some(format!(
-        "Energy is not measured: at assumed prices, a payment takes from {least} up to {most} \
+        "Energy is not measured: at assumed prices, a transaction takes from {least} up to {most} \
          ({label})."
     ))
 }

@@ -1,12 +1,14 @@
 //! What an engine promises, in the words of a table. All of it comes from the engine.
 
-use synod_consensus::engine::{Family, Faults, Makers};
+use synod_consensus::engine::{self, About, Family, Faults, Makers};
 use synod_scenario::Scenario;
 
-use crate::grid::GridCell;
+use crate::grid::{GridCell, Workload};
+use crate::presets::probe;
 
 /// What a table says about the engine of a cell.
 pub(super) struct EngineFacts {
+    name: &'static str,
     pub(super) family: Family,
     pub(super) makers: Makers,
     pub(super) promise: Promise,
@@ -24,13 +26,8 @@ pub(super) struct Promise {
 
 /// The facts of each cell. Empty unless all cells have a chain, and their engines differ.
 pub(super) fn facts(cells: &[&GridCell]) -> Vec<EngineFacts> {
-    let scenarios = cells.iter().map(|cell| cell.scenario().filter(|it| it.chain.enabled));
-    let scenarios = scenarios.collect::<Option<Vec<_>>>().unwrap_or_default();
-    let name = |scenario: &Scenario| scenario.chain.engine.about().name;
-    if scenarios.iter().all(|scenario| name(scenario) == name(scenarios[0])) {
-        return Vec::new();
-    }
-    scenarios.into_iter().map(EngineFacts::of).collect()
+    let facts: Option<Vec<EngineFacts>> = cells.iter().map(|cell| EngineFacts::of(cell)).collect();
+    facts.filter(|facts| facts.iter().any(|it| it.name != facts[0].name)).unwrap_or_default()
 }
 
 /// Whether blocks become final later than they are made.
@@ -43,8 +40,22 @@ pub(super) fn has_delayed_finality(scenario: &Scenario) -> bool {
 }
 
 impl EngineFacts {
-    fn of(scenario: &Scenario) -> Self {
-        let about = scenario.chain.engine.about();
+    /// The facts of the engine that a cell measures or attacks.
+    fn of(cell: &GridCell) -> Option<Self> {
+        match &cell.workload {
+            Workload::Attack(attack) => {
+                let about = engine::find(attack.attacked_engine())?;
+                let probe = probe(about.name, "'10 s'");
+                Some(Self::new(about, probe.as_ref().is_some_and(has_delayed_finality)))
+            }
+            Workload::Chain(scenario) if scenario.chain.enabled => {
+                Some(Self::new(scenario.chain.engine.about(), has_delayed_finality(scenario)))
+            }
+            Workload::Chain(_) | Workload::Search(_) => None,
+        }
+    }
+
+    fn new(about: &About, has_delayed_finality: bool) -> Self {
         let profile = about.profile();
         let percent_max = about.faulty_max(100);
         let kind = if about.faults == Faults::Crashes { "crashed" } else { "Byzantine" };
@@ -59,12 +70,13 @@ impl EngineFacts {
         };
         let finality = if about.is_final() && !profile.is_probabilistic {
             "immediate"
-        } else if has_delayed_finality(scenario) {
+        } else if has_delayed_finality {
             "delayed"
         } else {
             "probabilistic"
         };
         Self {
+            name: about.name,
             family: profile.family,
             makers: about.makers(),
             promise: Promise { faults, finality },

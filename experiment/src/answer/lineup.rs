@@ -84,7 +84,7 @@ impl<'a> Lineup<'a> {
         }
     }
 
-    /// How these metrics grow with the number of peers, if that was fitted for any member.
+    /// How these metrics grow with the number of nodes, if that was fitted for any member.
     pub(super) fn growth(&self, metrics: &[&Metric]) -> Option<Table> {
         let summary = self.summary;
         let peers = summary.axes.iter().position(|axis| axis.name == "peers");
@@ -98,8 +98,9 @@ impl<'a> Lineup<'a> {
         let mut metrics = metrics.to_vec();
         metrics.retain(|metric| !words::is_share(metric));
         let mut columns = Vec::from_iter(metrics.iter().map(|metric| Column::of_metric(metric)));
-        columns.push(Column::text("fitted over peers"));
-        let caption = format!("Growth with n peers{}: the exponent of n", self.place(Some(peers)));
+        columns.push(Column::text("fitted over nodes"));
+        let caption =
+            format!("Growth as a power of the number of nodes{}", self.place(Some(peers)));
         let mut table = self.table("growth", caption, columns, |member| {
             let fits = Vec::from_iter(metrics.iter().map(|metric| fit(member, metric)));
             let over = fits.iter().flatten().next().map(|growth| growth.over.join(", "));

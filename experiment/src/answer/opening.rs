@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
+use synod_scenario::metrics::ChainMetric::MessagesPerPayment;
 
 use super::contest::{Contest, Ranked};
 use super::lineup::{Lineup, Member};
@@ -118,21 +119,23 @@ impl<'a> ContestOpening<'a> {
     fn table(&self, headline: &[&Metric], caption: String) -> Table {
         let members = &self.lineup.members;
         let mut columns = Vec::from_iter(headline.iter().map(|metric| Column::of_metric(metric)));
+        let has_messages = headline.iter().any(|it| it.id == Some(MessagesPerPayment.into()));
         if members.iter().any(|member| member.engine.is_some()) {
             columns.splice(..0, ["tolerates", "finality"].map(Column::text));
-            columns.push(Column::text("messages for a block"));
+            columns.extend(has_messages.then(|| Column::text("messages for a block")));
         }
         let mut table = self.lineup.table("answer", caption, columns, |member| {
             let figures = headline.iter().map(|it| Entry::figure(self.summary, member.index, it));
             let Some(engine) = &member.engine else { return figures.collect() };
             let promise = [&*engine.promise.faults, engine.promise.finality].map(Entry::text);
-            promise.into_iter().chain(figures).chain([Entry::text(engine.messages)]).collect()
+            let formula = has_messages.then(|| Entry::text(engine.messages));
+            promise.into_iter().chain(figures).chain(formula).collect()
         });
         for (row, member) in table.rows.iter_mut().zip(members) {
             row.family = member.engine.as_ref().map(|engine| engine.family.name().to_owned());
         }
         if table.has_letters() {
-            let note = "Figures of a column that share a letter do not differ significantly.";
+            let note = "Values in a column that share a letter do not differ significantly.";
             table.notes.push(note.to_owned());
         }
         table.notes.extend(self.membership());
@@ -157,7 +160,7 @@ impl<'a> ContestOpening<'a> {
             return None;
         }
         if members.iter().any(|member| makers(member) == Some(Makers::Validators)) {
-            clauses.push("otherwise only validators that all know".to_owned());
+            clauses.push("otherwise only a fixed set of known validators".to_owned());
         }
         Some(format!("Who may make blocks: {}.", clauses.join("; ")))
     }
@@ -185,20 +188,20 @@ impl<'a> ContestOpening<'a> {
         if rivals.len() == 1 {
             let [first, last] = [all[0], all[all.len() - 1]]
                 .map(|it| format!("{} ({})", quantity(it), self.names(&[it.0])));
-            return format!(
-                "{title} ranges from {first} to {last}, but these engines promise different things"
-            );
+            return format!("{title} ranges from {first} to {last}, but their guarantees differ");
         }
         let figure = quantity(rivals[0]);
         let among = match rivals.len() {
-            count if count < all.len() => format!(" of the {count} engines that promise the same"),
+            count if count < all.len() => {
+                format!(" of the {count} engines with the same guarantees")
+            }
             _ => String::new(),
         };
         let ties = |rival: &&String| self.contest.tie(metric, self.reference, best, rival);
         let (equal, open): (Vec<&String>, Vec<&String>) =
             self.alike(metric, rivals).into_iter().partition(ties);
-        if equal.len() + 1 == all.len() {
-            return format!("{title} is {figure} for all");
+        if equal.len() + 1 == rivals.len() {
+            return format!("{title} is {figure} for all{among}");
         }
         let verb = if equal.is_empty() { "has" } else { "have" };
         let leaders = self.names(&[&[best][..], &equal[..]].concat());

@@ -78,11 +78,23 @@ impl Table {
     pub fn of_cells(summary: &Summary) -> Self {
         let metrics: Vec<&Metric> =
             summary.answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
+        Self::of_metrics(summary, "cells", "Headline figures", &metrics)
+    }
+
+    /// The means of the metrics in `show`, or of all if it is empty, in tables that fit on a page.
+    pub(crate) fn of_means(summary: &Summary, show: &[String]) -> Vec<Self> {
+        let is_shown = |metric: &&Metric| show.is_empty() || show.contains(&metric.name);
+        let metrics = Vec::from_iter(summary.metrics.iter().filter(is_shown));
+        let table = |metrics| Self::of_metrics(summary, "means", "Means of all cells", metrics);
+        metrics.chunks(METRICS_ACROSS_MAX).map(table).collect()
+    }
+
+    fn of_metrics(summary: &Summary, name: &str, caption: &str, metrics: &[&Metric]) -> Self {
         let axes = summary.varied_axes();
         let labels = axes.iter().map(|axis| Column::label(&summary.axes[*axis].name));
         let mut table = Self {
-            name: "cells".to_owned(),
-            caption: "Headline figures".to_owned(),
+            name: name.to_owned(),
+            caption: caption.to_owned(),
             columns: labels.chain(metrics.iter().map(|it| Column::of_metric(it))).collect(),
             ..Self::default()
         };
@@ -138,6 +150,9 @@ impl Table {
         self.rows.iter().flat_map(|row| &row.entries).any(|entry| !entry.letters.is_empty())
     }
 }
+
+/// So many means with their intervals fit across a printed page, beside their labels.
+const METRICS_ACROSS_MAX: usize = 4;
 
 impl Column {
     pub(super) fn label(title: &str) -> Self {

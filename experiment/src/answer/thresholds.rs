@@ -2,19 +2,32 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::table::{Column, Entry, Row, Table};
 use super::{Lookup, ascending, with_label};
 use crate::summary::{Estimate, Metric, Summary};
 use crate::words::{self, capitalised, number, title};
 
-/// A sentence for each threshold.
-pub(super) fn crossings(summary: &Summary, thresholds: &BTreeMap<String, f64>) -> Vec<String> {
-    thresholds
-        .iter()
-        .filter_map(|(name, threshold)| sentence(summary, summary.metric(name)?, *threshold))
-        .collect()
+/// For each threshold, a sentence about the line through the reference cell, and a table if there
+/// are several lines.
+pub(super) fn crossings(
+    summary: &Summary,
+    thresholds: &BTreeMap<String, f64>,
+    reference: &[String],
+) -> (Vec<String>, Vec<Table>) {
+    let of = |(name, threshold): (&String, &f64)| {
+        crossings_of(summary, summary.metric(name)?, *threshold, reference)
+    };
+    let (sentences, mut tables): (_, Vec<Table>) = thresholds.iter().filter_map(of).unzip();
+    tables.retain(|table| table.rows.len() > 1);
+    (sentences, tables)
 }
 
-fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String> {
+fn crossings_of(
+    summary: &Summary,
+    metric: &Metric,
+    threshold: f64,
+    reference: &[String],
+) -> Option<(String, Table)> {
     let mut others = summary.varied_axes();
     let (along, points) =
         others.iter().rev().find_map(|&axis| Some((axis, ascending(summary, axis)?)))?;
@@ -27,7 +40,7 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
         .iter()
         .map(|cell| &cell.values)
         .filter(|it| seen.insert(with_label(it, along, "")));
-    let describe = |line: &Vec<String>| {
+    let describe = |line: &[String]| {
         let figure = |label: &String| lookup.get(&with_label(line, along, label), &metric.name);
         let line_points: Vec<_> = points
             .iter()
@@ -37,7 +50,7 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
         let last_change =
             line_points.windows(2).rfind(|pair| is_above(&pair[0]) != is_above(&pair[1]));
         let range = format!("from {} to {}", line_points.first()?.0, line_points.last()?.0);
-        let mut text = match last_change {
+        let text = match last_change {
             None if is_above(line_points.first()?) => format!("always {range}"),
             None => format!("never {range}"),
             Some(pair) => {
@@ -49,14 +62,31 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
             }
         };
         let figures = points.iter().filter_map(|(label, _)| Some((*label, figure(label)?)));
-        text.extend(undecided(figures, threshold));
-        let place = words::place(&summary.axes, line, &others);
-        Some(if place.is_empty() { text } else { format!("with {place}, {text}") })
+        Some((text, undecided(figures, threshold)))
     };
-    let lines: Vec<String> = lines.filter_map(describe).take(LINES_MAX).collect();
-    let title = capitalised(&title(metric));
-    let threshold = words::quantity(metric, threshold);
-    Some(format!("{title} exceeds {threshold}: {}.", lines.join("; ")))
+    let caption =
+        format!("{} exceeds {}", capitalised(&title(metric)), words::quantity(metric, threshold));
+    let (text, open) = describe(reference)?;
+    let place = words::place(&summary.axes, reference, &others);
+    let place = if place.is_empty() { place } else { format!("with {place}, ") };
+    let open = open.map(|open| format!(", but undecided at {open}")).unwrap_or_default();
+    let sentence = format!("{caption}: {place}{text}{open}.");
+
+    let row = |line: &Vec<String>| {
+        let (text, open) = describe(line)?;
+        let labels = others.iter().map(|axis| Entry::text(&line[*axis]));
+        let entries = [text, open.unwrap_or_default()].map(|text| Entry::text(&text));
+        Some(Row { family: None, entries: labels.chain(entries).collect() })
+    };
+    let labels = others.iter().map(|axis| Column::label(&summary.axes[*axis].name));
+    let table = Table {
+        name: format!("threshold-{}", metric.name),
+        caption,
+        columns: labels.chain(["where", "undecided at"].map(Column::text)).collect(),
+        rows: lines.filter_map(row).collect(),
+        notes: Vec::new(),
+    };
+    Some((sentence, table))
 }
 
 /// Names the points whose intervals contain the threshold, and the runs that would narrow them
@@ -75,11 +105,12 @@ fn undecided<'a>(
         (2.0 * ratio * ratio * f64::from(figure.runs)).ceil() as u64
     };
     let runs = about_runs(figures.iter().map(needed).max()?);
-    Some(format!(", but undecided at {} ({runs} would decide)", words::list(&labels, "and")))
+    let place = match labels[..] {
+        [first, _, .., last] => format!("{} values from {first} to {last}", labels.len()),
+        _ => words::list(&labels, "and"),
+    };
+    Some(format!("{place} ({runs} would decide)"))
 }
-
-/// Further lines are left to the tables.
-const LINES_MAX: usize = 12;
 
 /// An estimate of runs in words, rounded up to two digits: `about 40 runs`.
 pub(super) fn about_runs(runs: u64) -> String {

@@ -64,9 +64,11 @@ impl AxisConfig {
         self.values.len() + self.cases.len()
     }
 
-    /// Whether this is the name of the axis, or its only field.
+    /// Whether this is the name of the axis, its only field, or the command line's word for it.
     pub fn is_named(&self, name: &str) -> bool {
-        self.name == name || self.fields == [name]
+        let is_synonym =
+            [("peers", "nodes"), ("engine", "consensus")].contains(&(&self.name, name));
+        self.name == name || self.fields == [name] || is_synonym
     }
 
     fn select(&mut self, labels: &[String]) -> Result<(), ExperimentError> {
@@ -157,7 +159,8 @@ impl Experiment {
     /// Gives an axis the values with these labels, which may be new. If `name` is no axis but a
     /// field, such as `chain.block-time`, that field becomes the last axis.
     pub fn restrict(&mut self, name: &str, labels: &[String]) -> Result<(), ExperimentError> {
-        let index = match self.axes.iter().position(|axis| axis.is_named(name)) {
+        let exact = self.axes.iter().position(|axis| axis.name == name);
+        let index = match exact.or_else(|| self.axes.iter().position(|axis| axis.is_named(name))) {
             Some(index) => index,
             None => self.add_axis(name)?,
         };

@@ -142,8 +142,8 @@ impl ExperimentFolder {
         RunDefinition::new(&self.experiment, &self.manifest, cell, seed)
     }
 
-    /// The content of a run's file. It is one line, because the times of the payments would take
-    /// four lines each.
+    /// The content of a run's file. It is one line, because the times of the transactions would
+    /// take four lines each.
     fn encode(&self, cell: &GridCell, seed: u64, outcome: &RunOutcome) -> Vec<u8> {
         let definition = self.definition(cell, seed);
         let saved = SavedRun {

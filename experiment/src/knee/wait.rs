@@ -108,7 +108,7 @@ const GROWTH_MAX: f64 = 1.1;
 const WAITS_PER_RUN_MIN: f64 = 10.0;
 /// At 3 % above, the wait reaches the limit in a run of 40 limits.
 const LIMITS_PER_RUN_MAX: f64 = 40.0;
-/// It leaves room for random arrivals, and for peers that are still starting.
+/// It leaves room for random arrivals, and for nodes that are still starting.
 const ACCEPTED_SHARE_MIN: f64 = 0.9;
 
 const LOW_RATE_DIVISOR: f64 = 8.0;

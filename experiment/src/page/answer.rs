@@ -57,15 +57,18 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
 fn figure(index: usize, plot: &Plot, has_files: bool) -> Markup {
     // Within a page, an SVG needs no namespace.
     let svg = plot.svg().replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1);
+    let has_intervals = plot.series.iter().flat_map(|it| &it.points).any(|it| it.low < it.high);
     html! {
         figure {
             div role="img" aria-label=(plot.title) { (PreEscaped(svg)) }
             figcaption {
-                "Figure " (index + 1) ". Bars are confidence intervals."
+                "Figure " (index + 1) "."
+                @if has_intervals { " Bars are confidence intervals." }
                 @if !plot.published.is_empty() { " Hollow markers are published points." }
                 @if has_files {
                     " " a href=(figure_file(index, "svg")) { "SVG" }
                     " " a href=(figure_file(index, "pdf")) { "PDF" }
+                    " " a href=(figure_file(index, "csv")) { "CSV" }
                 }
             }
         }

@@ -39,8 +39,8 @@ pub(super) fn answer_table(table: &Table, has_files: bool) -> Markup {
             }
         }
         p class="hint" {
-            (table.notes.join(" "))
-            @if has_files { " " a href=(table_file(table)) { "LaTeX" } }
+            @for note in &table.notes { (note) br; }
+            @if has_files { a href=(table_file(table)) { "LaTeX" } }
         }
     }
 }

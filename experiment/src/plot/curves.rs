@@ -10,7 +10,7 @@ use super::axes::{self, AXIS_HEIGHT};
 use super::drawing::{Align, Area, BORDER, Drawing, GAP, WIDTH};
 use super::ends::{self, End};
 use super::scale::Scale;
-use super::style::Marker;
+use super::style::{Marker, VERTICAL};
 use super::text::{self, LINE};
 use super::{CURVES_MAX, Plot, Series};
 
@@ -40,16 +40,26 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
 /// The series of each panel. Curves share one unless they are too many, or two look the same.
 pub(super) fn panels(plot: &Plot) -> Vec<Vec<usize>> {
     let curves = Vec::from_iter((0..plot.series.len()).filter(|it| plot.has_values(*it)));
-    let styles = BTreeSet::from_iter(curves.iter().map(|it| plot.style(*it)));
-    if curves.len() <= CURVES_MAX && styles.len() == curves.len() {
+    let fit = |curves: &[usize], count_max: usize| {
+        let styles = BTreeSet::from_iter(curves.iter().map(|it| plot.style(*it)));
+        curves.len() <= count_max && styles.len() == curves.len()
+    };
+    if fit(&curves, CURVES_MAX) {
         return vec![curves];
     }
     let mut groups: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for series in curves {
         groups.entry(plot.groups.get(series)).or_default().push(series);
     }
-    let mut panels = Vec::new();
+    let mut panels: Vec<Vec<usize>> = Vec::new();
     for group in groups.values() {
+        // A small group joins the one before it.
+        if let Some(last) = panels.last_mut()
+            && fit(&[&last[..], group].concat(), SMALL_PANEL_CURVES_MAX)
+        {
+            last.extend(group);
+            continue;
+        }
         let count = group.len().div_ceil(SMALL_PANEL_CURVES_MAX);
         let start = |panel: usize| panel * group.len() / count;
         panels.extend((0..count).map(|panel| group[start(panel)..start(panel + 1)].to_vec()));
@@ -151,9 +161,8 @@ impl<'a> Layout<'a> {
                 unnamed += 1;
                 continue;
             };
-            let style = plot.style(series);
-            names.block(&lines, (left + GAP / 2, area.top), Align::Left, style.colour());
-            poles.push((x, area.top + GAP / 2, style));
+            names.block(&lines, (left + GAP / 2, area.top), Align::Left, BLACK);
+            poles.push((x, area.top + GAP / 2));
         }
         if unnamed > 0 {
             let note = format!("{unnamed} vertical lines have no room for their names");
@@ -161,11 +170,11 @@ impl<'a> Layout<'a> {
         }
         drawing.bottom -= names.labels.iter().map(|it| it.area.top).min().unwrap_or(0);
         let base = drawing.bottom;
-        for (x, top, style) in poles {
+        for (x, top) in poles {
             let areas = names.labels.iter().map(|it| it.area);
             let crossed = areas.filter(|area| (area.left..area.right).contains(&x));
             let top = crossed.map(|area| area.bottom).fold(top, i32::max);
-            drawing.line([(x, base + LINE / 2 + 2), (x, base + top)], style.vertical());
+            drawing.line([(x, base + LINE / 2 + 2), (x, base + top)], VERTICAL);
         }
         for mut label in names.labels {
             label.area.top += base;
@@ -187,7 +196,8 @@ impl<'a> Layout<'a> {
             // Lines at one position take turns with their dashes.
             let gap = 12 * series.len() as u32 - 6;
             for (turn, series) in (0..).zip(series) {
-                let mut stroke = plot.style(series).vertical();
+                let mut stroke =
+                    if plot.has_values(series) { plot.style(series).vertical() } else { VERTICAL };
                 stroke.dashes = Some((6, gap));
                 ink.line([(x, (area.bottom - 12 * turn).max(area.top)), (x, area.top)], stroke);
             }

@@ -1,6 +1,8 @@
 //! Lays out values by name as dots in rows. One series has a row for each category. Several have a
 //! row each, in a small panel for each category, and all panels share their axis.
 
+use std::collections::BTreeSet;
+
 use plotters::style::BLACK;
 
 use super::axes::{self, AXIS_HEIGHT};
@@ -9,6 +11,7 @@ use super::scale::{self, Scale};
 use super::style::{GRID, Style};
 use super::text::{self, LINE};
 use super::{Plot, Point};
+use crate::summary_plots::styles::group_of;
 use crate::words::number;
 
 /// Longer names of rows are broken into lines.
@@ -39,17 +42,21 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
         series,
         categories,
     };
-    let categories = Vec::from_iter(0..plot.categories.len());
+    let mut categories = Vec::from_iter(0..plot.categories.len());
     let mut left = BORDER;
     if plot.series.len() == 1 {
+        categories.sort_by_key(|category| group_of(&plot.categories[*category]));
         let rows = categories.iter().map(|&it| row(it, &plot.categories[it], 0, vec![it]));
         let heading = [&*plot.series[0].name];
         left = draw_band(plot, drawing, &scale, &Vec::from_iter(rows), &heading, 1);
     } else {
+        let filled = BTreeSet::from_iter(plot.points().map(|point| point.x.round() as usize));
+        categories.retain(|category| filled.is_empty() || filled.contains(category));
+        let mut series = Vec::from_iter(plot.series.iter().enumerate());
+        series.sort_by_key(|(index, _)| plot.groups.get(*index));
         let across = categories.len().div_ceil(categories.len().div_ceil(PANELS_ACROSS_MAX));
         for band in categories.chunks(across) {
-            let series = plot.series.iter().enumerate();
-            let rows = series.map(|(index, series)| row(index, &series.name, index, band.to_vec()));
+            let rows = series.iter().map(|&(index, it)| row(index, &it.name, index, band.to_vec()));
             let headings = Vec::from_iter(band.iter().map(|it| &*plot.categories[*it]));
             left = draw_band(plot, drawing, &scale, &Vec::from_iter(rows), &headings, across);
         }

@@ -46,6 +46,12 @@ impl Scale {
         if is_log && has_zero {
             scale.has_zero = true;
             scale.low /= (scale.high / scale.low).powf(0.2);
+        } else if is_log {
+            // The lowest values need a tick below them, unless that wastes much of the axis.
+            let power = 10_f64.powf(scale.low.log10().floor());
+            if scale.low < 3.0 * power && scale.high > 100.0 * power {
+                scale.low = power * 0.999;
+            }
         } else if values.iter().all(|value| *value >= 0.0) {
             scale.low = scale.low.max(0.0);
         }

@@ -45,6 +45,8 @@ const DASHES: [Option<(u32, u32)>; 6] =
 
 pub(super) const AXIS: Stroke = Stroke { colour: BLACK, width: 2, dashes: None };
 pub(super) const GRID: Stroke = Stroke { colour: RGBColor(228, 228, 228), ..AXIS };
+/// A vertical line that belongs to no curve.
+pub(super) const VERTICAL: Stroke = Stroke { dashes: Some((6, 6)), ..AXIS };
 pub(super) const TAG: RGBColor = RGBColor(240, 240, 240);
 /// Leads from the end of a curve to its label.
 pub(super) const LEADER: Stroke = Stroke { colour: RGBColor(150, 150, 150), ..AXIS };
@@ -69,12 +71,8 @@ impl Style {
         Stroke { colour: self.colour(), width: 4, dashes: DASHES[self.layer()] }
     }
 
-    pub(super) const fn interval(self) -> Stroke {
-        Stroke { colour: self.colour(), ..AXIS }
-    }
-
     pub(super) const fn vertical(self) -> Stroke {
-        Stroke { dashes: Some((6, 6)), ..self.interval() }
+        Stroke { colour: self.colour(), ..VERTICAL }
     }
 
     pub(super) fn marker(self) -> Marker {

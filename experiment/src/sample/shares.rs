@@ -12,7 +12,7 @@ pub(super) fn counts(record: &RunRecord, metric: MetricId, share: f64) -> Option
     if !(0.0..=1.0).contains(&share) {
         return None;
     }
-    // Simulated runs list their payments, and real ones count them.
+    // Simulated runs list their transactions, and real ones count them.
     let listed = record.payments.len() as f64;
     let payments = record.figure(ChainMetric::PaymentsAccepted).unwrap_or(listed);
     let trials = match metric {
@@ -23,7 +23,7 @@ pub(super) fn counts(record: &RunRecord, metric: MetricId, share: f64) -> Option
             let stale_rate = record.figure(ChainMetric::StaleRate).unwrap_or(0.0);
             record.figure(ChainMetric::BlocksFound)? * (1.0 - stale_rate)
         }
-        // The share is that of the whole run, which has at least the payments of the window.
+        // The share is that of the whole run, which has at least the transactions of the window.
         Chain(ChainMetric::RefusedShare) if share < 1.0 => payments / (1.0 - share),
         Chain(ChainMetric::StaleRate) => record.figure(ChainMetric::BlocksFound)?,
         Chain(ChainMetric::UnconfirmedShare) => payments,

@@ -86,8 +86,8 @@ fn of_one_law(mut line: Vec<&GridCell>) -> Vec<&GridCell> {
     line
 }
 
-/// The cells of a line along the peers in which the gossip mesh has reached its degree. In a
-/// smaller network the mesh links all peers, so its traffic grows as n², which says nothing about
+/// The cells of a line along the nodes in which the gossip mesh has reached its degree. In a
+/// smaller network the mesh links all nodes, so its traffic grows as n², which says nothing about
 /// larger ones. Votes do not travel over the mesh.
 fn with_full_meshes<'a>(line: &[&'a GridCell], metric: &Metric) -> Vec<&'a GridCell> {
     let peers = |cell: &GridCell| cell.scenario().map(|scenario| scenario.peers);
@@ -150,8 +150,8 @@ const GROWTH_POINTS_MIN: usize = 3;
 /// The value of a metric in a cell, if theory predicts one.
 fn predicted(metric: MetricId, cell: &GridCell) -> Option<f64> {
     match metric {
-        // The gossip of a block. The metric also counts messages for payments, but they grow in the
-        // same way.
+        // The gossip of a block. The metric also counts messages for transactions, but they grow in
+        // the same way.
         MetricId::Chain(ChainMetric::MessagesPerBlock) => {
             plan(cell).filter(|plan| !plan.chain.about().is_final())?.block_messages()
         }

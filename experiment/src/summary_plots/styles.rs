@@ -1,6 +1,6 @@
 //! Gives each rival its colour and marker, and its panel.
 
-use synod_consensus::engine::{self, HeaderProof};
+use synod_consensus::engine;
 
 use crate::summary::{CellSummary, Summary};
 
@@ -45,9 +45,10 @@ pub(super) fn of_lines(
     (cells.iter().map(style).collect(), cells.iter().map(group).collect())
 }
 
-/// Engines whose blocks are not final have panels of their own.
+/// The engines of a family share a panel. Other labels come last.
 pub(crate) fn group_of(label: &str) -> usize {
-    usize::from(engine::all().all(|it| it.name != label || it.proof == HeaderProof::Finality))
+    let engine = engine::all().find(|about| about.name == label);
+    engine.map_or(usize::MAX, |about| about.profile().family as usize)
 }
 
 fn engine_index(label: &str) -> Option<usize> {

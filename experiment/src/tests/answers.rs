@@ -66,7 +66,7 @@ fn mining_takes_the_energy_of_a_real_network_and_votes_take_some() {
     let summary = summary_of(SMALL, &SimulationRunner);
     let joules =
         |summary: &Summary, cell: usize| summary.cells[cell].figures["joules_per_payment"].mean;
-    // 500 EH/s at 29.5 J/TH are 14.75 GW, for two payments a second.
+    // 500 EH/s at 29.5 J/TH are 14.75 GW, for two transactions a second.
     assert!((6e9..9e9).contains(&joules(&summary, 0)), "{}", joules(&summary, 0));
     assert!((0.1..100.0).contains(&joules(&summary, 1)), "{}", joules(&summary, 1));
     assert!(assumed(&summary).contains("Antminer"), "{}", assumed(&summary));
@@ -87,7 +87,7 @@ fn energy_has_no_winner_and_its_table_names_the_assumed_prices() {
     assert!(!answer.verdict.concat().contains("energy"), "{:?}", answer.verdict);
     assert!(answer.letters.iter().all(|it| it.keys().eq(["bytes_per_payment"])));
     let [energy] = &answer.tables[..] else { panic!("{:?}", answer.tables) };
-    assert!(energy.columns.iter().any(|it| it.title == "energy per payment (assumed prices)"));
+    assert!(energy.columns.iter().any(|it| it.title == "energy per transaction (assumed prices)"));
     assert!(energy.notes[0].contains("0.06 kWh/GB"), "{:?}", energy.notes);
     let largest = |row: usize| &energy.rows[row].entries[energy.columns.len() - 1].text;
     assert_eq!(largest(0), "mining, 100 %");
@@ -123,7 +123,7 @@ fn an_overloaded_chain_carries_less_than_is_offered_and_the_report_warns() {
 
 #[test]
 fn growth_is_not_fitted_across_topologies() {
-    // Up to nine peers of degree 8 are all linked.
+    // Up to nine nodes of degree 8 are all linked.
     let text = SMALL.replace("kind = \"complete\"", "kind = \"random-regular\", degree = 8");
     let text = text.replace("values = [4, 8]", "values = [4, 8, 16, 32, 64]");
     let messages = |cell: &GridCell, _: &mut Rng| {
@@ -218,7 +218,7 @@ fn floods_that_end_early_are_named_and_their_reach_can_be_set() {
     let messages = |cell: usize| summary.cells[cell].figures["messages_per_question"].mean;
     assert!(messages(0) < 30.0 && messages(1) > 500.0, "{} and {}", messages(0), messages(1));
     assert!(
-        said(&summary).contains("Floods end before they reach every peer with ttl 2"),
+        said(&summary).contains("Floods end before they reach every node with ttl 2"),
         "{}",
         said(&summary)
     );

@@ -106,7 +106,7 @@ fn repetitions_and_cells_can_be_added_anywhere_and_only_their_runs_are_done() {
         let (new_runs, summary) = edit(SMALL, &edited).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(new_runs, expected, "{edited}");
         for cell in &summary.cells {
-            // The runner's time is the number of peers.
+            // The runner's time is the number of nodes.
             assert_eq!(cell.figures["time"].mean.round().to_string(), cell.values[0], "{edited}");
             assert_eq!(cell.runs, summary.repetitions, "{edited}");
         }

@@ -31,7 +31,11 @@ fn cells_are_all_combinations_of_values_and_can_refer_to_other_fields() {
         .as_ref()
         .and_then(|load| load.until)
         .map(|until| until.to_string());
-    assert_eq!(until, Some("1m 10s".to_owned()), "payments must end with the measurement window");
+    assert_eq!(
+        until,
+        Some("1m 10s".to_owned()),
+        "transactions must end with the measurement window"
+    );
     assert_eq!(scenario(&cells[3]).stop.time.to_string(), "2m 10s");
 }
 
@@ -186,7 +190,7 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
     assert_eq!(grid::cells(&experiment, &written).expect("the cells are valid").len(), 60);
     experiment
         .restrict("peers", &["10".to_owned(), "200".to_owned()])
-        .expect("any number of peers is a value");
+        .expect("any number of nodes is a value");
     assert_eq!(grid::cells(&experiment, &written).expect("the cells are valid").len(), (3 + 2) * 4);
     let error = experiment
         .restrict("engine", &["paxos".to_owned()])

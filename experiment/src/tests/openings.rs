@@ -38,14 +38,14 @@ fn sentences(peers: &str, rivals: &[&str], times: &[f64]) -> Vec<String> {
 fn the_opening_is_one_sentence_about_the_largest_network() {
     assert_eq!(
         sentences("[8, 16]", &["a", "b"], &[1.0, 3.0, 9.0, 3.0]),
-        ["With 16 simulated peers, b has the lowest time (3 s)."]
+        ["With 16 simulated nodes, b has the lowest time (3 s)."]
     );
 }
 
 #[test]
 fn the_opening_says_what_the_runs_do_not_tell_and_its_table_has_letters() {
     let opening = summary_of("[8]", &["a", "b", "c"], &[2.0, 2.01, 20.1]).answer.opening;
-    let sentence = "With 8 simulated peers, a has the lowest time (2 s), but these runs do not \
+    let sentence = "With 8 simulated nodes, a has the lowest time (2 s), but these runs do not \
                     tell it from b.";
     assert_eq!(opening.sentences, [sentence]);
     assert_eq!(opening.rankings[0].ahead, 2);
@@ -68,7 +68,7 @@ fn the_opening_claims_nothing_about_cells_without_runs() {
     };
     assert_eq!(
         last_without(&["a", "b"], &[1.0, 9.0].repeat(2)),
-        "With 8 simulated peers, a has the lowest time (1 s)."
+        "With 8 simulated nodes, a has the lowest time (1 s)."
     );
     assert_eq!(last_without(&["a"], &[1.0, 9.0]), "There are results for only 1 of the 2 cells.");
 }
@@ -105,9 +105,9 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
     let text = format!("headline = ['latency_p50']\n{SMALL}").replace("[4, 8]", "[4]");
     let (folder, _, summary) = run(runs.path(), &text, &SimulationRunner);
     let opening = &summary.answer.opening;
-    assert!(opening.sentences[0].starts_with("With 4 simulated peers and 2 payments/s, "));
-    let conditions = "4 simulated peers; 2 payments/s; a link delay of 50 ms; no faults. For pow: \
-                      a block every 5 s, and a payment counts when it is 2 deep. For pbft: blocks \
+    assert!(opening.sentences[0].starts_with("With 4 simulated nodes and 2 tx/s, "));
+    let conditions = "4 simulated nodes; 2 tx/s; a link delay of 50 ms; no faults. For pow: \
+                      a block every 5 s, and a transaction counts when it is 2 deep. For pbft: blocks \
                       are final at once. Means of 2 runs, with 95 % intervals.";
     assert_eq!(opening.conditions, conditions);
     assert!(opening.sentences[0].ends_with("(pow), but these engines promise different things."));
@@ -126,6 +126,6 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
 fn without_rivals_the_opening_has_the_findings_and_the_peers() {
     let opening = summary_of("[8, 16]", &["a"], &[1.0, 2.0]).answer.opening;
     assert!(opening.sentences[0].starts_with("Time: from 1.00 "), "{opening:?}");
-    assert_eq!(opening.sentences[1], "This was measured with 8 to 16 simulated peers.");
+    assert_eq!(opening.sentences[1], "This was measured with 8 to 16 simulated nodes.");
     assert!(opening.rankings.is_empty());
 }

@@ -20,7 +20,7 @@ axes = [
 ]
 ";
 
-/// Its `time` is 2 s up to a rate of ten times the peers, and grows by 0.25 s for each above.
+/// Its `time` is 2 s up to a rate of ten times the nodes, and grows by 0.25 s for each above.
 struct Server;
 
 impl Runner for Server {

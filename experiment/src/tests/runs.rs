@@ -125,10 +125,10 @@ fn every_output_says_why_a_metric_was_not_measured() {
     }
 }
 
-/// A runner that makes up its measurements: a time that is proportional to the number of peers,
+/// A runner that makes up its measurements: a time that is proportional to the number of nodes,
 /// with noise.
 pub(super) struct FakeRunner {
-    /// The time per peer.
+    /// The time per node.
     scale: f64,
     /// The seed with which the second cell fails.
     failing_seed: Option<u64>,
@@ -310,7 +310,7 @@ fn growth_is_fitted_along_numeric_axes() {
     }
 }
 
-/// Two search protocols with 64 peers.
+/// Two search protocols with 64 nodes.
 const SEARCH: &str = r#"
 name = "find"
 repetitions = 2
@@ -439,8 +439,8 @@ fn the_knee_is_the_capacity_and_cells_are_measured_at_a_share_of_it() {
         );
         assert_eq!(figures["unconfirmed_share"], 0.0, "{cell:?}");
     }
-    // Under overload, a chain with proof of work commits payments at its capacity. Its blocks come
-    // at random, so its wait reaches the limit somewhat below that.
+    // Under overload, a chain with proof of work commits transactions at its capacity. Its blocks
+    // come at random, so its wait reaches the limit somewhat below that.
     let overloaded = TIGHT.replace("knee = {}", "").replace("rate = 8.0", "rate = 40.0");
     let overloaded = Experiment::parse(&overloaded).expect("the experiment is valid");
     let pow_cell = &grid::cells(&overloaded, "").expect("the cells are valid")[0];

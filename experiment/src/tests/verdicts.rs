@@ -105,6 +105,16 @@ fn only_equal_rivals_share_the_lead() {
 }
 
 #[test]
+fn further_settings_do_not_weaken_the_letters_of_one() {
+    let pair: [&[f64]; 2] = [&[1.0; 3], &[1.8, 2.0, 2.2]];
+    let rivals = "{ name = 'rival', cases = [{ name = 'a' }, { name = 'b' }] }";
+    let sizes = Vec::from_iter(8..18);
+    let axes =
+        format!("axes = [{{ name = 'peers', fields = ['peers'], values = {sizes:?} }}, {rivals}]");
+    assert_says(&verdict_with(&axes, "time", 0.0, &pair.repeat(10)), &["[a b a b a b "]);
+}
+
+#[test]
 fn a_share_wins_by_its_counts() {
     let rivals: [&[f64]; 2] = [&[0.9; 3], &[1.0; 3]];
     assert_says(&verdict("success", 10.0, &rivals), &["do not tell it from a", "[a a]"]);

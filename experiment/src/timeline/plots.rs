@@ -13,6 +13,9 @@ const POINTS_MAX: u64 = 120;
 const ROWS_MAX: u64 = 86_400;
 /// Latencies that span more than this factor get a logarithmic axis.
 const LINEAR_RATIO_MAX: f64 = 30.0;
+/// So does throughput whose bursts pass its median by more than this factor. On a linear axis they
+/// would hide the outage that caused them.
+const BURST_RATIO_MAX: f64 = 10.0;
 const COLUMNS: [&str; 8] = [
     "time_s",
     "step_s",
@@ -113,18 +116,30 @@ fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
         };
         Plot {
             title: if setting.is_empty() { what.to_owned() } else { format!("{what}, {setting}") },
-            x: format!("time (s), in steps of {length} s"),
+            x: format!("time [s], in steps of {length} s"),
             y: y.to_owned(),
             series: timelines.iter().map(series).chain(kinds.iter().map(name)).collect(),
             marks: faults.iter().map(mark).collect(),
             ..Plot::default()
         }
     };
-    let throughput =
-        plot("Throughput", "committed (tx/s)", |step| Some(step.rate(step.counts.committed)));
-    let mut latency = plot("Latency by time of sending", "mean latency (s)", Step::latency_mean);
-    let values = || latency.series.iter().flat_map(|series| &series.line).map(|(_, y)| *y);
-    let least = values().fold(f64::INFINITY, f64::min);
-    latency.is_log = least > 0.0 && values().any(|value| value > LINEAR_RATIO_MAX * least);
+    let mut throughput =
+        plot("Throughput", "committed [tx/s]", |step| Some(step.rate(step.counts.committed)));
+    let mut latency = plot("Latency by time of sending", "mean latency [s]", Step::latency_mean);
+    if let [least, .., most] = positive_values(&latency)[..] {
+        latency.is_log = most > LINEAR_RATIO_MAX * least;
+    }
+    let rates = positive_values(&throughput);
+    if let [_, .., most] = rates[..] {
+        throughput.is_log = most > BURST_RATIO_MAX * rates[rates.len() / 2];
+    }
     [throughput, latency]
+}
+
+/// The values above 0 of all lines, in ascending order.
+fn positive_values(plot: &Plot) -> Vec<f64> {
+    let points = plot.series.iter().flat_map(|series| &series.line);
+    let mut values = Vec::from_iter(points.map(|(_, y)| *y).filter(|y| *y > 0.0));
+    values.sort_by(f64::total_cmp);
+    values
 }

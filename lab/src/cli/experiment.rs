@@ -52,7 +52,7 @@ struct GridArgs {
     /// The number of parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
-    /// Use real peers instead of the simulator, one run at a time
+    /// Use real nodes instead of the simulator, one run at a time
     #[arg(long)]
     real: bool,
     /// With --real: spread each network over the machines in this file, as `synod up` does
@@ -72,7 +72,7 @@ struct GridArgs {
     /// The folder for the results of all experiments
     #[arg(long, alias = "runs", value_name = "DIR", default_value = "runs")]
     results: PathBuf,
-    /// Record the first run of each cell with up to 200 peers as a page, to which the report links
+    /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
     #[arg(long, alias = "record", conflicts_with = "real")]
     record_pages: bool,
     /// Print the experiment file instead of running it
@@ -167,17 +167,17 @@ enum Comparison {
     Dissemination,
     /// What a double spend takes under each engine, and how many confirmations are safe
     DoubleSpend,
-    /// The consensus engines under a crash of the busiest peer, a partition, and the loss of three
-    /// of ten peers
+    /// The consensus engines under a crash of the busiest node, a partition, and the loss of three
+    /// of ten nodes
     Faults,
     /// Stale blocks by block time, block size and the way in which blocks travel
     Forks,
     /// The cost of gossip by flooding, a mesh, and rumour spreading
     Gossip,
-    /// The time until the last of 1,500 peers has a large message, beside Vac's figures
+    /// The time until the last of 1,500 nodes has a large message, beside Vac's figures
     GossipsubLarge,
     /// The success of searches in Chord, Kademlia and superpeers against the share of Byzantine
-    /// peers
+    /// nodes
     HostilePeers,
     /// Jolteon's latency against load, beside what its authors measured on AWS
     JolteonAws,
@@ -249,7 +249,7 @@ pub(super) struct ReportArgs {
     /// Also write one web page that shows all of them side by side
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Record the first run of each cell with up to 200 peers as a page, to which the report links
+    /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
     #[arg(long, alias = "record")]
     record_pages: bool,
 }
@@ -360,7 +360,7 @@ fn choose_grid(
     }
     let (command, small) = preset.map(|preset| (preset.command, preset.small)).unwrap_or_default();
     let mut left_out = Vec::new();
-    let has_default_sizes = args.only.iter().all(|only| only.axis != "peers");
+    let has_default_sizes = args.only.iter().all(|only| !["nodes", "peers"].contains(&&*only.axis));
     for axis in experiment.axes.clone() {
         let is_named = args.only.iter().any(|only| axis.is_named(&only.axis));
         let Some((_, kept)) = small.iter().find(|(name, _)| *name == axis.name && !is_named) else {

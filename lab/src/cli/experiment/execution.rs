@@ -33,7 +33,7 @@ use synod_scenario::real;
 /// How the runs are executed.
 #[derive(Clone)]
 pub(super) struct Execution {
-    /// Runs real peers. `None` if the runs are simulated.
+    /// Runs real nodes. `None` if the runs are simulated.
     real: Option<RealPeers>,
     /// The number of parallel runs on this machine.
     jobs: usize,
@@ -41,7 +41,7 @@ pub(super) struct Execution {
     cluster: Option<SlurmCluster>,
     /// Whether runs are recorded for the report.
     records: bool,
-    /// The file with the machines of real peers.
+    /// The file with the machines of real nodes.
     hosts: Option<PathBuf>,
 }
 
@@ -50,7 +50,7 @@ impl Execution {
         self.real.as_ref().map_or(&SimulationRunner, |real| real as &dyn Runner)
     }
 
-    /// Makes real peers store their logs in the results folder.
+    /// Makes real nodes store their logs in the results folder.
     pub(super) fn log_to(&mut self, folder: &ExperimentFolder) {
         if let Some(real) = &mut self.real {
             real.logs = Some(folder.path().join(LOGS));
@@ -160,7 +160,7 @@ fn on_worker(
     execution: &Execution,
     work: impl FnOnce(&StoredExperiment, &Execution) -> Result<bool, CommandError> + Send + 'static,
 ) -> Result<bool, CommandError> {
-    // Real peers must be stopped, and their folders removed.
+    // Real nodes must be stopped, and their folders removed.
     let _awaited = (execution.real.is_some() && execution.cluster.is_none()).then(Awaited::begin);
     let stored = StoredExperiment {
         folder: stored.folder.clone(),
@@ -363,7 +363,7 @@ struct PartResults {
 /// How long a part waits for another process that has locked the folder: longer than it takes to
 /// submit a job.
 const SUBMISSION_LIMIT: Duration = Duration::from_secs(60);
-/// The subfolder for the logs of real peers, with a folder for each run.
+/// The subfolder for the logs of real nodes, with a folder for each run.
 const LOGS: &str = "logs";
 /// The copy of the file that `--hosts` has named.
 pub(super) const HOSTS: &str = "hosts.txt";

@@ -27,7 +27,7 @@ pub(super) fn record_runs(
     if runs.is_empty() {
         shell.print_text(
             "Nothing to record: that needs a finished, simulated run with a chain and at most 200 \
-             peers.",
+             nodes.",
         );
     }
     for run in runs.iter().filter(|run| !folder.path().join(&run.file).exists()) {

@@ -15,7 +15,8 @@ pub(super) fn table_text(shell: Shell, table: &Table) -> String {
     let short = parts(shell, table, |entry| entry.short.as_ref().unwrap_or(&entry.text));
     let mut blocks = if full.len() > 1 { short } else { full };
     if !table.notes.is_empty() {
-        blocks.push(layout::wrap(shell, &table.notes.join(" ")));
+        blocks
+            .push(Vec::from_iter(table.notes.iter().map(|it| layout::wrap(shell, it))).join("\n"));
     }
     blocks.join("\n\n")
 }
