@@ -11,7 +11,7 @@ use super::scale::{self, Scale};
 use super::style::{GRID, Style};
 use super::text::{self, LINE};
 use super::{Plot, Point};
-use crate::summary_plots::styles::group_of;
+use crate::summary_plots::styles::{engine_index, group_of};
 use crate::words::number;
 
 /// Longer names of rows are broken into lines.
@@ -56,7 +56,14 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
         series.sort_by_key(|(index, _)| plot.groups.get(*index));
         let across = categories.len().div_ceil(categories.len().div_ceil(PANELS_ACROSS_MAX));
         for band in categories.chunks(across) {
-            let rows = series.iter().map(|&(index, it)| row(index, &it.name, index, band.to_vec()));
+            let has_values = |index: usize| {
+                let published = plot.published.iter().filter(|it| it.series == index);
+                let mut points =
+                    plot.series[index].points.iter().chain(published.map(|it| &it.point));
+                points.any(|point| band.contains(&(point.x.round() as usize)))
+            };
+            let rows = series.iter().filter(|(index, _)| has_values(*index));
+            let rows = rows.map(|&(index, it)| row(index, &it.name, index, band.to_vec()));
             let headings = Vec::from_iter(band.iter().map(|it| &*plot.categories[*it]));
             left = draw_band(plot, drawing, &scale, &Vec::from_iter(rows), &headings, across);
         }
@@ -96,18 +103,21 @@ fn draw_band(
                 drawing.block(&row.name, at, Align::Right, BLACK);
             }
             drawing.line([(area.left, y), (area.right, y)], GRID);
+            // An engine keeps its look, whether it names the row or the panel.
+            let engine = engine_index(&plot.categories[row.categories[panel]]);
+            let style = engine.map_or(row.style, Style);
             let place = |value| (area.left + scale.offset(value, area.width()), y);
             let is_here =
                 |it: &Point| it.x.round() as usize == row.categories[panel] && !it.y.is_nan();
             let points =
                 Vec::from_iter(plot.series[row.series].points.iter().filter(|it| is_here(it)));
             for point in &points {
-                axes::value(drawing, point, row.style.marker(), scale, place);
+                axes::value(drawing, point, style.marker(), scale, place);
             }
             for it in
                 plot.published.iter().filter(|it| it.series == row.series && is_here(&it.point))
             {
-                axes::value(drawing, &it.point, row.style.published(it.is_missed), scale, place);
+                axes::value(drawing, &it.point, style.published(it.is_missed), scale, place);
             }
             if let ([point], 1) = (&points[..], across) {
                 drawing.label(&written(point), (from + step, y - LINE / 2), Align::Right, BLACK);

@@ -147,7 +147,7 @@ const SHAPES: [Shape; 7] = [
 ];
 
 /// Where false findings are not below 7.5 %: the shape, the runs, the procedure, and the per cent.
-/// `docs/how-to/run-experiments.md` has the same figures.
+/// `docs/concepts/accuracy.md` has the same figures.
 const EXCEPTIONS: [(&str, usize, &str, f64); 10] = [
     ("skewed", 2, "interval", 9.7),
     ("skewed", 5, "interval", 17.4),

@@ -51,7 +51,8 @@ pub(crate) fn group_of(label: &str) -> usize {
     engine.map_or(usize::MAX, |about| about.profile().family as usize)
 }
 
-fn engine_index(label: &str) -> Option<usize> {
+/// The style of the engine with this name.
+pub(crate) fn engine_index(label: &str) -> Option<usize> {
     engine::all().position(|about| about.name == label)
 }
 
