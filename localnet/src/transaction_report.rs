@@ -252,7 +252,8 @@ fn outcome(info: &TransactionInfo, other_nodes: &[Sighting]) -> Outcome {
 
 /// Whether a node has answered that it does not know a transaction.
 fn is_unknown(error: &LocalnetError) -> bool {
-    matches!(error, LocalnetError::Api { source: ClientError::Api(error), .. } if error.status == 404)
+    let LocalnetError::Api { source: ClientError::Api(error), .. } = error else { return false };
+    error.status == 404
 }
 
 /// The maximum number of transactions that are searched for a conflict: one page of a history.
