@@ -154,7 +154,8 @@ pub(crate) fn answered(
     measured.retain(|metric| words::assumption(metric).is_none());
     let compared = compared_axis(&summary, experiment);
     let reference = reference(&summary, compared, &names);
-    let contest = compared.map(|axis| Contest::new(&unanswered, axis, measured.clone(), runs));
+    let contest =
+        compared.map(|axis| Contest::new(&unanswered, axis, measured.clone(), runs, &reference));
     let letters = contest.as_ref().map(Contest::letters).unwrap_or_default();
     summary.answer.letters.clone_from(&letters);
 

@@ -29,6 +29,8 @@ pub(super) struct Contest<'a> {
     differences: BTreeMap<Pairing, Estimate>,
     /// The pairs that differ by more than chance explains.
     significant: BTreeSet<Pairing>,
+    /// The level below which one more test in the reference setting would be significant.
+    significance: f64,
 }
 
 /// A metric and the labels of two cells.
@@ -40,17 +42,17 @@ impl<'a> Contest<'a> {
         axis: usize,
         metrics: Vec<&'a Metric>,
         runs: &'a Runs<'a>,
+        reference: &[String],
     ) -> Self {
         let settings: BTreeSet<_> =
             summary.cells.iter().map(|cell| with_label(&cell.values, axis, "")).collect();
         let rivals = &summary.axes[axis].values;
         let mut contrasts = BTreeMap::new();
-        let mut significant = BTreeSet::new();
+        let reference = with_label(reference, axis, "");
+        let mut tests: BTreeMap<bool, Vec<(Pairing, f64)>> = BTreeMap::new();
         for (metric, setting) in
             metrics.iter().flat_map(|metric| settings.iter().map(move |it| (metric, it)))
         {
-            let mut pairings = Vec::new();
-            let mut p_values = Vec::new();
             for (index, one) in rivals.iter().enumerate() {
                 for other in &rivals[..index] {
                     let [one, other] = [one, other].map(|rival| with_label(setting, axis, rival));
@@ -58,18 +60,29 @@ impl<'a> Contest<'a> {
                     let Some(p_value) = contrast.p_value() else { continue };
                     let pairing = (metric.name.clone(), one, other);
                     contrasts.insert(pairing.clone(), contrast);
-                    pairings.push(pairing);
-                    p_values.push(p_value);
+                    tests.entry(*setting == reference).or_default().push((pairing, p_value));
                 }
             }
-            let verdicts = pairings.into_iter().zip(stats::holm(&p_values, summary.doubt));
-            significant.extend(verdicts.filter(|(_, differs)| *differs).map(|(it, _)| it));
         }
+        let level = summary.doubt / tests.len().max(1) as f64;
+        let significant = BTreeSet::from_iter(tests.values().flat_map(|it| significant(it, level)));
+        let open = tests.get(&true).into_iter().flatten().filter(|it| !significant.contains(&it.0));
+        let significance = level / open.count().max(1) as f64;
         let doubt = summary.doubt / contrasts.len().max(1) as f64;
         let differences =
             contrasts.into_iter().map(|(it, contrast)| (it, contrast.difference(doubt))).collect();
         let lookup = Lookup::new(summary);
-        Self { summary, lookup, runs, axis, metrics, settings, differences, significant }
+        Self {
+            summary,
+            lookup,
+            runs,
+            axis,
+            metrics,
+            settings,
+            differences,
+            significant,
+            significance,
+        }
     }
 
     pub(super) fn into_differences(self) -> Vec<Difference> {
@@ -142,15 +155,7 @@ impl<'a> Contest<'a> {
         one: &str,
         other: &str,
     ) -> Option<u64> {
-        // Holm's correction divides the level by the number of tests that are still open.
-        let ranking = self.ranking(metric, setting);
-        let pairs = ranking
-            .iter()
-            .enumerate()
-            .flat_map(|(index, one)| ranking[..index].iter().map(move |other| (one.0, other.0)));
-        let open = pairs.filter(|(one, other)| !self.differ(metric, setting, one, other)).count();
-        let significance = self.summary.doubt / open.max(1) as f64;
-        self.contrast(metric, setting, one, other).runs_needed(significance)
+        self.contrast(metric, setting, one, other).runs_needed(self.significance)
     }
 
     fn contrast(&self, metric: &Metric, setting: &[String], one: &str, other: &str) -> Contrast {
@@ -164,6 +169,13 @@ impl<'a> Contest<'a> {
 
 /// A label of the compared axis, and its estimate.
 pub(super) type Ranked<'a> = (&'a String, &'a Estimate);
+
+/// The pairs whose p-values are significant together at this level.
+fn significant(tests: &[(Pairing, f64)], level: f64) -> Vec<Pairing> {
+    let p_values = Vec::from_iter(tests.iter().map(|(_, p_value)| *p_value));
+    let verdicts = tests.iter().zip(stats::holm(&p_values, level));
+    verdicts.filter(|(_, differs)| *differs).map(|((pairing, _), _)| pairing.clone()).collect()
+}
 
 /// The runs of two cells, paired by seed.
 fn contrast(runs: &Runs<'_>, metric: &Metric, one: &[String], other: &[String]) -> Contrast {

@@ -51,7 +51,9 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
         left = draw_band(plot, drawing, &scale, &Vec::from_iter(rows), &heading, 1);
     } else {
         let filled = BTreeSet::from_iter(plot.points().map(|point| point.x.round() as usize));
-        categories.retain(|category| filled.is_empty() || filled.contains(category));
+        if categories.iter().any(|category| filled.contains(category)) {
+            categories.retain(|category| filled.contains(category));
+        }
         let mut series = Vec::from_iter(plot.series.iter().enumerate());
         series.sort_by_key(|(index, _)| plot.groups.get(*index));
         let across = categories.len().div_ceil(categories.len().div_ceil(PANELS_ACROSS_MAX));

@@ -110,7 +110,7 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
                       a block every 5 s, and a transaction counts when it is 2 deep. For pbft: blocks \
                       are final at once. Means of 2 runs, with 95 % intervals.";
     assert_eq!(opening.conditions, conditions);
-    assert!(opening.sentences[0].ends_with("(pow), but these engines promise different things."));
+    assert!(opening.sentences[0].ends_with("(pow), but their guarantees differ."));
     let latex = fs::read_to_string(folder.path().join("tables/answer.tex")).expect("it is written");
     assert!(latex.contains("\nclassic & pbft & $<$ 1/3 Byzantine & immediate & "), "{latex}");
     for name in ["report.html", "summary.md"] {

@@ -476,7 +476,7 @@ fn each_group_of_rivals_gets_its_curves_of_latency_by_load() {
     plots.retain(|plot| plot.title.starts_with("Latency by load"));
     plots.sort_by(|one, other| one.title.cmp(&other.title));
     assert_eq!(plots.len(), 2);
-    for (plot, peers) in plots.iter().zip(["4 peers", "5 peers"]) {
+    for (plot, peers) in plots.iter().zip(["4 nodes", "5 nodes"]) {
         assert!(plot.title.contains(peers), "{}", plot.title);
         assert_eq!(Vec::from_iter(plot.series.iter().map(|line| &line.name)), ["pow", "pbft"]);
     }

@@ -105,13 +105,13 @@ fn only_equal_rivals_share_the_lead() {
 }
 
 #[test]
-fn further_settings_do_not_weaken_the_letters_of_one() {
+fn further_settings_do_not_weaken_the_letters_of_the_answer() {
     let pair: [&[f64]; 2] = [&[1.0; 3], &[1.8, 2.0, 2.2]];
     let rivals = "{ name = 'rival', cases = [{ name = 'a' }, { name = 'b' }] }";
     let sizes = Vec::from_iter(8..18);
     let axes =
         format!("axes = [{{ name = 'peers', fields = ['peers'], values = {sizes:?} }}, {rivals}]");
-    assert_says(&verdict_with(&axes, "time", 0.0, &pair.repeat(10)), &["[a b a b a b "]);
+    assert_says(&verdict_with(&axes, "time", 0.0, &pair.repeat(10)), &["a a a a a b]"]);
 }
 
 #[test]
