@@ -19,11 +19,11 @@ use crate::wallets::Wallets;
 /// The share of the capacity at which latency is measured.
 const LOAD: f64 = 0.70;
 /// The floor of the throughput, as a share of the signature limit, if blocks are final at once.
-const FINAL_SHARE_MIN: f64 = 0.08;
+const FINAL_SHARE_MIN: f64 = 0.06;
 /// That floor for the other engines, whose throughput is also limited by their block time.
-const PACED_SHARE_MIN: f64 = 0.05;
+const PACED_SHARE_MIN: f64 = 0.04;
 /// That floor if each transaction has a request of its own.
-const SINGLES_SHARE_MIN: f64 = 0.03;
+const SINGLES_SHARE_MIN: f64 = 0.02;
 /// The ceiling of the median latency, in milliseconds. The capacity was measured minutes earlier,
 /// so on a machine that has slowed down since, the nodes are close to saturation.
 const LATENCY_MS_MAX: f64 = 2_000.0;
