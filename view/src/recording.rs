@@ -67,7 +67,7 @@ mod tests {
         for (text, expected) in [
             (String::new(), "line 1 is not part of a recording: the file is empty"),
             ("peers = 5".into(), "line 1 is not part of a recording: a recording begins with"),
-            (format!("{HEADER}\n{{\n{TIP}"), "line 2 is not part of a recording: it is no object"),
+            (format!("{HEADER}\n{{\n{TIP}"), "line 2 is not part of a recording: it is not a"),
             (
                 format!("{HEADER}\n{HEADER}"),
                 "line 2 is not part of a recording: it has no `time_ms`",
