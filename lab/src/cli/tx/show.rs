@@ -143,7 +143,9 @@ fn status(report: &TransactionReport, node: &str) -> String {
             "conflicted: its block is not on the main chain"
         }
         Outcome::Conflicted => "conflicted: one of its UTXOs is spent, or is not on this chain",
-        Outcome::Final if report.is_proven => "confirmed and final: nothing can reverse it",
+        Outcome::Final if report.is_proven => {
+            "confirmed and final: no reorganisation can reverse it"
+        }
         Outcome::Final => "final: validators have executed it, and its block is on the way",
         Outcome::Pending if report.info.decided => "pending: decided, but not yet in a block",
         Outcome::Pending => return format!("pending: it waits for a block at {node}"),
