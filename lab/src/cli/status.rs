@@ -203,7 +203,7 @@ mod tests {
         };
         let text = table(shell, &network);
         let lines: Vec<&str> = text.lines().collect();
-        assert!(lines[0].starts_with("PEER   STATE    ADDRESS  API"), "{text}");
+        assert!(lines[0].starts_with("NODE   STATE    ADDRESS  API"), "{text}");
         assert!(lines[1].starts_with("peer1  stopped  -        127.0.0.1:8001"), "{text}");
         assert_eq!(lines.last(), Some(&"no node answers"));
     }

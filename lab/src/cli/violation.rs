@@ -88,7 +88,7 @@ mod tests {
         let expected = "The chain has forked: two blocks were decided at height 7.\n  \
                         block aaaaaaaaaaaa in view 0: votes of peer1, peer2, peer3\n  \
                         block bbbbbbbbbbbb in view 0: votes of peer1, peer2, peer4\n\
-                        Voted for both, which proves that they are dishonest: peer1, peer2.\n\
+                        Voted for both, which proves that they are Byzantine: peer1, peer2.\n\
                         With `--json`, `violation` has the certificates and all signatures.";
         assert_eq!(text(&ViolationInfo { height: Height(7), blocks }), expected);
     }
