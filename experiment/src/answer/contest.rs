@@ -2,8 +2,11 @@
 //!
 //! Cells that differ only on this axis have the same seeds, and with them the same topologies,
 //! links and transactions. Their differences are therefore taken run by run. Positive metrics are
-//! tested by the logarithms of their ratios, since a large value also varies much. The tests of one
-//! metric in one setting, which make a column of a table, share the significance level (Holm 1979).
+//! tested by the logarithms of their ratios, since a large value also varies much.
+//!
+//! All tests of an experiment share its significance level. Half of it goes to the reference
+//! setting, which the answer is about, and half to all others. Within each half, Holm's correction
+//! applies (1979).
 
 use std::collections::{BTreeMap, BTreeSet};
 
