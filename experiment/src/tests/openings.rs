@@ -116,7 +116,7 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
     for name in ["report.html", "summary.md"] {
         let report = fs::read_to_string(folder.path().join(name)).expect(name);
         let parts =
-            ["With 4 simulated peers", "For pbft", "Details", "processor time of the simulator"];
+            ["With 4 simulated nodes", "For pbft", "Details", "processor time of the simulator"];
         let positions = parts.map(|part| report.find(part).expect(part));
         assert!(positions.is_sorted(), "{name}: {positions:?}");
     }
