@@ -20,12 +20,10 @@ pub(super) fn page() -> String {
     for option in program.get_arguments().filter(|it| it.is_global_set() && is_shown(it)) {
         write_argument(&mut page, option);
     }
-    for group in &GROUPS {
-        page.heading(2, group.heading);
-        for name in group.commands {
-            let command = program.find_subcommand(name).expect("a group names commands");
-            write_command(&mut page, command, 3);
-        }
+    // A heading for each group would come before the how-to pages in the book's search.
+    for name in GROUPS.iter().flat_map(|group| group.commands) {
+        let command = program.find_subcommand(name).expect("a group names commands");
+        write_command(&mut page, command, 2);
     }
     page.finish()
 }
@@ -84,7 +82,8 @@ fn write_argument(page: &mut Markdown, argument: &Arg) {
     // A default that the parser does not know is at the end of the help.
     let stated = help.strip_suffix(']').and_then(|help| help.rsplit_once(" [default: "));
     let short = argument.get_short().map(|letter| format!("`-{letter}`, ")).unwrap_or_default();
-    let meaning = sentence(stated.map_or(&help, |(meaning, _)| meaning));
+    let paragraphs = stated.map_or(help.as_str(), |(meaning, _)| meaning).split("\n\n");
+    let meaning = Vec::from_iter(paragraphs.map(sentence)).join(" ");
     let mut text = format!("{short}`{argument}`: {meaning}");
     let takes_values = argument.get_action().takes_values();
     let defaults = argument.get_default_values();

@@ -48,7 +48,7 @@ fn write_route<'a>(page: &mut Markdown, types: &mut Types<'a>, route: &'a Value)
 fn body<'a>(types: &mut Types<'a>, message: &'a Value) -> String {
     let forms = entries(&message["content"]).into_iter().map(|(media, content)| match media {
         "application/json" => types.kind(&content["schema"], ""),
-        "text/event-stream" => format!("events, each {}", types.kind(&content["schema"], "")),
+        "text/event-stream" => format!("a stream of {}", types.kind(&content["schema"], "")),
         other => format!("`{other}`"),
     });
     Vec::from_iter(forms).join(" or ")

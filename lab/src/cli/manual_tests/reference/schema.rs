@@ -58,7 +58,8 @@ impl<'a> Types<'a> {
             section.heading(level, &title);
             self.write_type(&mut section, &self.definitions[name], &path, level);
             // Tables come before the types that they share.
-            sections.insert((!title.starts_with('`'), title), section.finish());
+            let place = (!title.starts_with('`'), title.replace('`', ""));
+            sections.insert(place, section.finish());
         }
         for section in sections.values() {
             page.block(section);
@@ -90,11 +91,12 @@ impl<'a> Types<'a> {
             return self.link(name, path);
         }
         if schema["items"].is_object() {
-            return format!("list, each {}", self.kind(&schema["items"], path));
+            return format!("list of {}", plural(&self.kind(&schema["items"], path)));
         }
         let table = if self.format == Format::Json { "object" } else { "table" };
         if schema["additionalProperties"].is_object() {
-            return format!("{table}, each {}", self.kind(&schema["additionalProperties"], path));
+            let values = self.kind(&schema["additionalProperties"], path);
+            return format!("{table} of {}", plural(&values));
         }
         let plain = schema["type"].as_str().into_iter();
         let plain = plain.chain(list(&schema["type"]).iter().filter_map(Value::as_str));
@@ -262,6 +264,16 @@ fn literal(value: &Value) -> String {
         }
         Value::Bool(_) | Value::Null | Value::Number(_) | Value::String(_) => value.to_string(),
     }
+}
+
+/// The plural of what [`Types::kind`] returns. The name of a type stays as it is.
+fn plural(kind: &str) -> String {
+    let of_one = |kind: &str| {
+        let end = kind.find([' ', ']']).unwrap_or(kind.len());
+        let (noun, rest) = kind.split_at(end);
+        if noun.ends_with('`') { kind.to_owned() } else { format!("{noun}s{rest}") }
+    };
+    Vec::from_iter(kind.split(" or ").map(of_one)).join(" or ")
 }
 
 fn capitalised(text: &str) -> String {
