@@ -83,8 +83,6 @@ mod play_with_faults;
 mod readiness;
 #[path = "system/reading.rs"]
 mod reading;
-#[path = "system/readme.rs"]
-mod readme;
 #[path = "system/released.rs"]
 mod released;
 #[path = "system/selfish.rs"]
@@ -107,5 +105,7 @@ mod supervisor;
 mod support;
 #[path = "system/text_files.rs"]
 mod text_files;
+#[path = "system/tutorials.rs"]
+mod tutorials;
 #[path = "system/witness.rs"]
 mod witness;

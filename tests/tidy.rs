@@ -1,5 +1,8 @@
 //! Rules for the source tree that the compiler does not check.
 
+#[path = "tidy/book.rs"]
+mod book;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};

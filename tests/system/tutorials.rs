@@ -1,0 +1,116 @@
+//! Runs the commands of the README and of the tutorials as they are written, and compares their
+//! output with what the pages show. `CONTRIBUTING.md` describes the form of such a page.
+
+#[path = "tutorials/transcript.rs"]
+mod transcript;
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use tempfile::TempDir;
+
+use self::transcript::{Ids, Step};
+use crate::support::{PATIENCE, program, synod_in};
+
+/// The commands that change nothing. They are repeated until the network has the state shown.
+const QUERIES: [&str; 10] = [
+    "synod block",
+    "synod chain",
+    "synod fault show",
+    "synod mempool",
+    "synod peers",
+    "synod status",
+    "synod tx list",
+    "synod tx show",
+    "synod wallet balance",
+    "synod wallet utxos",
+];
+/// The time between two runs of a query.
+const POLL: Duration = Duration::from_millis(200);
+
+#[test]
+fn the_example_of_the_readme_works_as_written() {
+    follow(include_str!("../../README.md"));
+}
+
+#[test]
+fn breaking_a_network_works_as_written() {
+    follow(include_str!("../../docs/tutorials/break-a-network.md"));
+}
+
+#[test]
+fn comparing_consensus_works_as_written() {
+    follow(include_str!("../../docs/tutorials/compare-consensus.md"));
+}
+
+fn follow(page: &str) {
+    let steps = transcript::steps(page);
+    assert!(steps.len() >= 3, "found only {} commands in `console` blocks", steps.len());
+    let mut reader = Reader::new();
+    for step in &steps {
+        reader.take(step);
+    }
+}
+
+/// Somebody who follows a page in an empty folder. Stops the networks there when dropped.
+struct Reader {
+    folder: TempDir,
+    ids: Ids,
+}
+
+impl Reader {
+    fn new() -> Self {
+        Self { folder: tempfile::tempdir().expect("a temporary folder"), ids: Ids::default() }
+    }
+
+    fn take(&mut self, step: &Step) {
+        let command = self.ids.replace_in(step.command);
+        let is_query = QUERIES.iter().any(|query| command.starts_with(query));
+        let begin = Instant::now();
+        loop {
+            let (has_succeeded, output) = shell(self.folder.path(), &command);
+            match step.compare(has_succeeded, &output) {
+                Ok(ids) => {
+                    println!("$ {command}\n{output}");
+                    self.ids.extend(ids);
+                    return;
+                }
+                Err(difference) => assert!(
+                    is_query && begin.elapsed() < PATIENCE,
+                    "line {}: {difference}\n$ {command}\n{output}",
+                    step.line
+                ),
+            }
+            std::thread::sleep(POLL);
+        }
+    }
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        let entries = fs::read_dir(self.folder.path()).into_iter().flatten().flatten();
+        let default = self.folder.path().join(".synod/net");
+        for dir in entries.map(|entry| entry.path()).chain([default]) {
+            if dir.join("net.toml").exists() {
+                synod_in(&dir, &["down"]);
+            }
+        }
+    }
+}
+
+/// Runs a command in `folder`. Returns whether it succeeded, and all that it printed.
+fn shell(folder: &Path, command: &str) -> (bool, String) {
+    let script = format!("synod() {{ \"$PROGRAM\" \"$@\"; }}\nexec 2>&1\n{command}");
+    let output = Command::new("bash")
+        .args(["-o", "pipefail", "-c", &script])
+        .current_dir(folder)
+        .env("PROGRAM", program())
+        .env("NO_COLOR", "1")
+        .env_remove("COLUMNS")
+        .env_remove("SYNOD_DIR")
+        .output()
+        .expect("bash runs");
+    (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
