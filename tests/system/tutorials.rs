@@ -41,6 +41,11 @@ fn breaking_a_network_works_as_written() {
 }
 
 #[test]
+fn the_double_spend_works_as_written() {
+    follow(include_str!("../../docs/tutorials/double-spend.md"));
+}
+
+#[test]
 fn comparing_consensus_works_as_written() {
     follow(include_str!("../../docs/tutorials/compare-consensus.md"));
 }
