@@ -170,7 +170,7 @@ pub(crate) fn answered(
             .tell(&headline, experiment)
     });
     if let Some(table) = of_contest.as_mut().and_then(|opening| opening.table.as_mut()) {
-        table.notes.extend(energy.as_ref().and_then(|_| energy::range(&lineup)));
+        table.notes.extend(energy.as_ref().and_then(|_| energy::examples(&lineup)));
     }
 
     let (mut verdict, crossings) =

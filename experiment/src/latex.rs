@@ -32,13 +32,17 @@ fn float(table: &Table) -> String {
         r"\toprule".to_owned(),
         line(family.map(str::to_owned).into_iter().chain(titles)),
     ];
+    let letters_max = |column: usize| {
+        table.rows.iter().map(|row| row.entries[column].letters.len()).max().unwrap_or(0)
+    };
     for (index, row) in table.rows.iter().enumerate() {
         let begins = table.family_beginning_at(index);
         if index == 0 || begins.is_some() {
             lines.push(r"\midrule".to_owned());
         }
         let family = family.map(|_| escape::latex(begins.unwrap_or_default()));
-        lines.push(line(family.into_iter().chain(row.entries.iter().map(entry))));
+        let entries = row.entries.iter().enumerate().map(|(at, it)| entry(it, letters_max(at)));
+        lines.push(line(family.into_iter().chain(entries)));
     }
     lines.extend([r"\bottomrule", r"\end{tabular}", r"\end{table*}"].map(str::to_owned));
     lines.join("\n") + "\n"
@@ -51,12 +55,19 @@ fn heading(title: &str, alignment: char) -> String {
     format!(r"\shortstack[{alignment}]{{{}}}", lines.join(r"\\"))
 }
 
-fn entry(entry: &Entry) -> String {
-    let text = escape::latex(&entry.text);
-    if entry.letters.is_empty() {
+/// An entry with room for `letters_max` letters, so that the numbers of a column stay aligned. A
+/// superscript after a unit would read as an exponent.
+fn entry(entry: &Entry, letters_max: usize) -> String {
+    let power = entry.text.split_once('e').filter(|_| entry.text.parse::<f64>().is_ok());
+    let text = match power.filter(|_| entry.mean.is_some()) {
+        Some((factor, exponent)) => format!(r"${factor} \times 10^{{{exponent}}}$"),
+        None => escape::latex(&entry.text).to_string(),
+    };
+    if letters_max == 0 {
         return text;
     }
-    format!(r"{text}\textsuperscript{{{}}}", escape::latex(&entry.letters))
+    let letters = escape::latex(&entry.letters);
+    format!(r"{text}\enspace\makebox[{}em][l]{{\itshape {letters}}}", letters_max as f64 / 2.0)
 }
 
 fn line(cells: impl Iterator<Item = String>) -> String {

@@ -182,6 +182,9 @@ impl Plot {
     /// Says below the title what hollow markers and vertical lines are.
     fn draw_key(&self, drawing: &mut Drawing) {
         let mut entries = Vec::new();
+        if !self.published.is_empty() {
+            entries.push((Some(Marker { colour: BLACK, ..Style(0).marker() }), "synod"));
+        }
         for is_missed in [false, true] {
             if self.published.iter().any(|marker| marker.is_missed == is_missed) {
                 let marker = Marker { colour: BLACK, ..Style(0).published(is_missed) };
@@ -243,7 +246,7 @@ impl Plot {
 }
 
 const fn published_name(is_missed: bool) -> &'static str {
-    if is_missed { "published, missed" } else { "published" }
+    if is_missed { "published, not matched" } else { "published" }
 }
 
 /// A warning if the PDF files of an experiment's figures cannot show all their letters.

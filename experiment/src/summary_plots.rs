@@ -186,9 +186,23 @@ fn by_axis(
     if numbers.is_none() && series.len() == 1 {
         styles = styles::of_labels(&axis.values);
     }
-    let lines = if theory.is_some() { " (lines: theory)" } else { "" };
+    let lacks_line = |series: &Series| series.line.is_empty() && !series.points.is_empty();
+    let lines = match theory {
+        Some(_) if series.iter().any(lacks_line) => " (lines: theory, where known)",
+        Some(_) => " (lines: theory)",
+        None => "",
+    };
+    if metric.id == Some(AttackMetric::RevenueShare.into()) && axis.name == "share" {
+        // An honest miner earns its share of the hash rate.
+        let shares = numbers.iter().flatten().map(|share| (*share, share * factor));
+        series.push(Series { name: "honest".to_owned(), points: vec![], line: shares.collect() });
+    }
     Plot {
-        title: format!("{} by {}{lines}", capitalised(&title(metric)), words::axis_title(axis)),
+        title: format!(
+            "{} by {}{lines}",
+            capitalised(&title(metric)),
+            words::axis_title(&axis.name)
+        ),
         x: axis_label(axis),
         y: with_unit(&title(metric), unit),
         is_log_x: numbers.clone().is_some_and(grows_by_factors),
@@ -294,7 +308,7 @@ fn connect(series: &mut Series) {
 
 fn axis_label(axis: &Axis) -> String {
     with_unit(
-        &words::axis_title(axis),
+        &words::axis_title(&axis.name),
         if axis.numbers().is_some() { axis.numbers_unit() } else { "" },
     )
 }

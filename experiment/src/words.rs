@@ -164,8 +164,8 @@ pub fn capitalised(text: &str) -> String {
 }
 
 /// What people call an axis.
-pub(crate) fn axis_title(axis: &Axis) -> String {
-    if axis.name == "peers" { "nodes".to_owned() } else { axis.name.replace('-', " ") }
+pub(crate) fn axis_title(name: &str) -> String {
+    if name == "peers" { "nodes".to_owned() } else { name.replace('-', " ") }
 }
 
 /// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.
@@ -174,7 +174,10 @@ pub(crate) fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
     match (axis.name.as_str(), axis.unit.as_str()) {
         (_, PAYMENTS_PER_SECOND) => payments_per_second(&labels),
         (name, _) if labels == "none" => format!("no {}", name.replace('-', " ")),
-        ("confirmations" | "peers" | "replicas", _) => format!("{labels} {}", axis_title(axis)),
+        ("confirmations" | "peers" | "replicas", _) => {
+            format!("{labels} {}", axis_title(&axis.name))
+        }
+        ("fault", _) => format!("the fault \"{labels}\""),
         ("engine" | "gossip" | "mode", _) => labels,
         (name, _) => format!("{} {labels}", name.replace('-', " ")),
     }

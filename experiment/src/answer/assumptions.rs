@@ -230,7 +230,7 @@ fn consensus(scenario: &Scenario) -> String {
 /// When blocks come, and when their transactions count.
 pub(super) fn when_payments_count(scenario: &Scenario) -> String {
     if scenario.chain.engine.about().is_final() {
-        return "blocks are final at once".to_owned();
+        return "a transaction counts once it is committed".to_owned();
     }
     let interval = time(scenario.chain.block_time);
     if engines::has_delayed_finality(scenario) {

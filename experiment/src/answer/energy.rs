@@ -4,6 +4,7 @@
 use synod_scenario::energy::{EnergyModel, Usage};
 use synod_scenario::metrics::ChainMetric;
 
+use super::engines::Finality;
 use super::lineup::{Lineup, Member};
 use super::table::{Column, Entry, Table};
 use crate::summary::{Metric, Platform};
@@ -50,17 +51,35 @@ pub(super) fn prices(model: &EnergyModel) -> String {
     model.assumptions().map(|(_, _, words, _)| words).join("; ")
 }
 
-/// The least and the most energy of the members, in a sentence.
-pub(super) fn range(lineup: &Lineup<'_>) -> Option<String> {
+/// The energy of a few members in a sentence: of the first engine for each kind of block maker, or
+/// else of the members with the least and the most.
+pub(super) fn examples(lineup: &Lineup<'_>) -> Option<String> {
     let id = ChainMetric::JoulesPerPayment;
-    let mut joules: Vec<(&str, f64)> =
-        lineup.members.iter().filter_map(|it| Some((it.label, mean(lineup, it, id)?))).collect();
-    joules.sort_by(|one, other| one.1.total_cmp(&other.1));
-    let [(_, least), .., (label, most)] = joules[..] else { return None };
-    let [least, most] = [least, most].map(|joules| words::quantity(&Metric::of(id), joules));
+    let members = lineup.members.iter();
+    let mut joules = Vec::from_iter(members.filter_map(|it| Some((it, mean(lineup, it, id)?))));
+    let makers = |member: &Member<'_>| member.engine.as_ref().map(|engine| engine.makers);
+    // Of those with validators, an engine whose blocks are final at once is the most typical.
+    joules.sort_by_key(|(it, _)| {
+        it.engine.as_ref().map(|it| it.promise.finality == Finality::Delayed)
+    });
+    let mut shown: Vec<(&Member<'_>, f64)> = Vec::new();
+    for (member, joules) in &joules {
+        if shown.iter().all(|(other, _)| makers(other) != makers(member)) {
+            shown.push((member, *joules));
+        }
+    }
+    if shown.len() < 2 {
+        joules.sort_by(|one, other| one.1.total_cmp(&other.1));
+        let [least, .., most] = joules[..] else { return None };
+        shown = vec![least, most];
+    }
+    let example = |(member, joules): &(&Member<'_>, f64)| {
+        format!("{} with {}", words::quantity(&Metric::of(id), *joules), member.label)
+    };
     Some(format!(
-        "Energy is not measured: at assumed prices, a transaction takes from {least} up to {most} \
-         ({label})."
+        "Energy is not measured. At assumed prices of hashes, processors and traffic, a \
+         transaction takes {}.",
+        words::list(&Vec::from_iter(shown.iter().map(example)), "and")
     ))
 }
 

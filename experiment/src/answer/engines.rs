@@ -21,7 +21,28 @@ pub(super) struct EngineFacts {
 pub(super) struct Promise {
     /// The faults that it tolerates.
     pub(super) faults: String,
-    pub(super) finality: &'static str,
+    pub(super) finality: Finality,
+}
+
+/// When a block can no longer be replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Finality {
+    /// When votes make it final, some time after it was made.
+    Delayed,
+    /// As soon as it is committed.
+    Immediate,
+    /// Never for certain.
+    Probabilistic,
+}
+
+impl Finality {
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Delayed => "delayed",
+            Self::Immediate => "immediate",
+            Self::Probabilistic => "probabilistic",
+        }
+    }
 }
 
 /// The facts of each cell. Empty unless all cells have a chain, and their engines differ.
@@ -69,11 +90,11 @@ impl EngineFacts {
             (_, Faults::Crashes | Faults::Minority) => format!("< 1/2 {kind}"),
         };
         let finality = if about.is_final() && !profile.is_probabilistic {
-            "immediate"
+            Finality::Immediate
         } else if has_delayed_finality {
-            "delayed"
+            Finality::Delayed
         } else {
-            "probabilistic"
+            Finality::Probabilistic
         };
         Self {
             name: about.name,

@@ -5,6 +5,7 @@ use synod_consensus::engine::Makers;
 use synod_scenario::metrics::ChainMetric::MessagesPerPayment;
 
 use super::contest::{Contest, Ranked};
+use super::engines::Promise;
 use super::lineup::{Lineup, Member};
 use super::table::{Column, Entry, Table};
 use super::thresholds::about_runs;
@@ -127,7 +128,8 @@ impl<'a> ContestOpening<'a> {
         let mut table = self.lineup.table("answer", caption, columns, |member| {
             let figures = headline.iter().map(|it| Entry::figure(self.summary, member.index, it));
             let Some(engine) = &member.engine else { return figures.collect() };
-            let promise = [&*engine.promise.faults, engine.promise.finality].map(Entry::text);
+            let promise =
+                [&*engine.promise.faults, engine.promise.finality.name()].map(Entry::text);
             let formula = has_messages.then(|| Entry::text(engine.messages));
             promise.into_iter().chain(figures).chain(formula).collect()
         });
@@ -135,7 +137,13 @@ impl<'a> ContestOpening<'a> {
             row.family = member.engine.as_ref().map(|engine| engine.family.name().to_owned());
         }
         if table.has_letters() {
-            let note = "Values in a column that share a letter do not differ significantly.";
+            let note = "Values in a column that share a letter do not differ significantly. Runs \
+                        are compared seed by seed, so close values can differ.";
+            table.notes.push(note.to_owned());
+        }
+        if has_messages && table.has_families() {
+            let note = "The formulas count only the consensus of n validators, and the measured \
+                        messages all traffic.";
             table.notes.push(note.to_owned());
         }
         table.notes.extend(self.membership());
@@ -168,15 +176,20 @@ impl<'a> ContestOpening<'a> {
     /// The largest group that promises the same, the best first. Of two such groups, it is the one
     /// with the best mean.
     fn rivals(&self, metric: &Metric) -> Vec<Ranked<'a>> {
-        let promise = |label: &str| {
-            let member = self.lineup.members.iter().find(|member| member.label == label)?;
-            member.engine.as_ref().map(|engine| &engine.promise)
-        };
         let ranked = self.ranked(metric);
         let group = |(one, _): &Ranked<'a>| -> Vec<Ranked<'a>> {
-            ranked.iter().copied().filter(|(other, _)| promise(one) == promise(other)).collect()
+            ranked
+                .iter()
+                .copied()
+                .filter(|(other, _)| self.promise(one) == self.promise(other))
+                .collect()
         };
         ranked.iter().rev().map(group).max_by_key(Vec::len).unwrap_or_default()
+    }
+
+    fn promise(&self, label: &str) -> Option<&'a Promise> {
+        let member = self.lineup.members.iter().find(|member| member.label == label)?;
+        member.engine.as_ref().map(|engine| &engine.promise)
     }
 
     /// Which of the rivals is best, and from which the runs do not tell it.
@@ -191,11 +204,13 @@ impl<'a> ContestOpening<'a> {
             return format!("{title} ranges from {first} to {last}, but their guarantees differ");
         }
         let figure = quantity(rivals[0]);
-        let among = match rivals.len() {
-            count if count < all.len() => {
-                format!(" of the {count} engines with the same guarantees")
-            }
-            _ => String::new(),
+        let among = match self.promise(best).filter(|_| rivals.len() < all.len()) {
+            Some(Promise { faults, finality }) => format!(
+                " of the {} engines that tolerate {faults} with {} finality",
+                rivals.len(),
+                finality.name()
+            ),
+            None => String::new(),
         };
         let ties = |rival: &&String| self.contest.tie(metric, self.reference, best, rival);
         let (equal, open): (Vec<&String>, Vec<&String>) =

@@ -115,7 +115,12 @@ impl Table {
     /// All tables of a report, except that of all means.
     pub fn all(summary: &Summary) -> Vec<Self> {
         let answer = &summary.answer;
-        let mut tables = Vec::from_iter(answer.opening.table.iter().chain(&answer.tables).cloned());
+        let mut tables = Vec::from_iter(answer.opening.table.clone());
+        // On paper, the table stands without the text around it.
+        if let Some(table) = tables.first_mut() {
+            table.caption.clone_from(&answer.opening.conditions);
+        }
+        tables.extend_from_slice(&answer.tables);
         tables.push(Self::of_cells(summary));
         for (published, number) in published_tables(summary).into_iter().zip(1..) {
             let labels = published.axes.iter().map(|name| Column::label(name));
@@ -155,8 +160,9 @@ impl Table {
 const METRICS_ACROSS_MAX: usize = 4;
 
 impl Column {
-    pub(super) fn label(title: &str) -> Self {
-        Self { title: title.to_owned(), kind: ColumnKind::Label }
+    /// The column of an axis.
+    pub(super) fn label(axis: &str) -> Self {
+        Self { title: words::axis_title(axis), kind: ColumnKind::Label }
     }
 
     pub(super) fn text(title: &str) -> Self {

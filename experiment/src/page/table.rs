@@ -40,7 +40,7 @@ pub(super) fn answer_table(table: &Table, has_files: bool) -> Markup {
         }
         p class="hint" {
             @for note in &table.notes { (note) br; }
-            @if has_files { a href=(table_file(table)) { "LaTeX" } }
+            @if has_files { a href=(table_file(table)) { "This table for LaTeX" } }
         }
     }
 }

@@ -52,9 +52,15 @@ pub(super) fn label(ink: &mut Drawing, mut ends: Vec<End>, area: Area) -> bool {
         if place.left - x > 2 * NEAR_MAX || (middle - y).abs() > NEAR_MAX {
             ink.lines.insert(0, (vec![(x, y), (place.left - 4, middle)], LEADER));
         }
-        ink.tags.push(*place);
         ink.block(&end.lines, (place.left, place.top), Align::Left, end.style.colour());
-        ink.markers.push(((place.right - MARKER_WIDTH / 2 + 1, middle), end.style.marker()));
+        // Between the axes, a marker would be taken for a value.
+        let marker = (place.right - MARKER_WIDTH / 2 + 1, middle);
+        if marker.0 > area.right {
+            ink.tags.push(*place);
+            ink.markers.push((marker, end.style.marker()));
+        } else {
+            ink.tags.push(Area { right: place.right - MARKER_WIDTH, ..*place });
+        }
     }
     places.iter().all(|place| place.right <= WIDTH - BORDER)
 }

@@ -49,7 +49,8 @@ pub(super) const GRID: Stroke = Stroke { colour: RGBColor(228, 228, 228), ..AXIS
 pub(super) const VERTICAL: Stroke = Stroke { dashes: Some((6, 6)), ..AXIS };
 pub(super) const TAG: RGBColor = RGBColor(240, 240, 240);
 /// Leads from the end of a curve to its label.
-pub(super) const LEADER: Stroke = Stroke { colour: RGBColor(150, 150, 150), ..AXIS };
+pub(super) const LEADER: Stroke =
+    Stroke { colour: RGBColor(150, 150, 150), width: 2, dashes: Some((2, 5)) };
 
 /// The look of a series. The first twelve differ in both colour and marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -167,7 +167,7 @@ fn the_first_figure_has_every_point_on_the_series_of_its_cell() {
     // Three rings for the first series, and two in the legend.
     let svg = figure.svg();
     assert_eq!(svg.matches(" r=\"14\"").count(), 5, "{svg}");
-    assert!(svg.contains("published, missed"), "{svg}");
+    assert!(svg.contains("published, not matched"), "{svg}");
     let mut moved = figure.clone();
     moved.published[0].point.y = 2.2;
     assert_ne!(moved.pdf(), figure.pdf());
