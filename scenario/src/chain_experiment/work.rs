@@ -1,10 +1,11 @@
-//! What a peer computes in a step: the signatures that it checks and makes, and the transactions that
-//! it executes.
+//! What a peer computes in a step: the signatures that it checks and makes, and the transactions
+//! that it executes.
 //!
 //! Simulated replicas share their verdicts, so they report the signatures that a real node would
-//! check. Here these get their prices, which are the same for all engines. A transaction's signatures
-//! are checked once: when it enters the mempool, or else in its block or proposal. A bundle costs
-//! as much as its transactions, with the messages and records that each of them would have had.
+//! check. Here these get their prices, which are the same for all engines. A transaction's
+//! signatures are checked once: when it enters the mempool, or else in its block or proposal. A
+//! bundle costs as much as its transactions, with the messages and records that each of them would
+//! have had.
 
 use synod_consensus::engine::EngineEvent;
 use synod_consensus::{Command as ReplicaCommand, Event as ReplicaEvent, Replica};
