@@ -307,7 +307,7 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
     net.start(&[0, 1, 2, 3]).await;
     check_refused(&net, &["--from", "bob"], "must be different wallets", 2);
     check_refused(&net, &["--share", "1"], "expected a share", 2);
-    check_refused(&net, &["--peer", "peer9"], "no peer is called peer9", 2);
+    check_refused(&net, &["--peer", "peer9"], "no node is called peer9", 2);
     assert!(net.synod(&["fault", "partition", "peer1"]).status.success());
     check_refused(&net, &[], "synod fault heal", 2);
 

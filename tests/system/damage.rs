@@ -38,7 +38,7 @@ async fn up_starts_the_other_peers_and_names_the_damaged_one() {
     let message = text(&error["message"]);
     assert!(message.starts_with("peer1 has stopped: "), "{message}");
     assert!(message.contains("peer1/data/store.redb: the store is damaged"), "{message}");
-    assert!(message.ends_with("2 peers are running"), "{message}");
+    assert!(message.ends_with("2 nodes are running"), "{message}");
     assert!(text(&error["hint"]).contains("`synod fault restart peer1`"), "{error}");
     let id = net.run("tx send --from alice --to bob --amount 2 --wait 1")["id"].clone();
     assert!(net.refuse("fault restart peer1").contains("store.redb: the store is damaged"));

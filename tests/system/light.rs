@@ -209,7 +209,7 @@ async fn light_mode_is_refused_where_it_cannot_work() {
     let output = net.synod(&["node", "--config", config, "--light"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(
-        text.contains("proves nothing there without the coins") && text.contains("as a full peer"),
+        text.contains("proves nothing there without the UTXOs") && text.contains("as a full node"),
         "{text}"
     );
     assert_eq!(output.status.code(), Some(3));

@@ -42,7 +42,7 @@ async fn a_network_without_a_quorum_says_how_many_validators_are_connected() {
     wait("the validators to confirm the payment", async || net.status(0).await.height.0 > 0).await;
     wait("the reason to go away", async || {
         let text = status_text(&net);
-        text.contains("no payment is pending") && !text.contains("no quorum")
+        text.contains("no transaction is pending") && !text.contains("no quorum")
     })
     .await;
 }

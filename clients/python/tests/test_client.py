@@ -11,7 +11,7 @@ import pytest
 from synod_client import ApiError, Coin, Network, Wallet, coins
 from synod_client.wallet import decode_address, encode_address
 
-DOCUMENT = Path(__file__).parents[3] / "docs" / "wallet.md"
+DOCUMENT = Path(__file__).parents[3] / "docs" / "how-to" / "write-a-wallet.md"
 # `scripts/test-long clients` raises it.
 REPEATS = int(os.environ.get("SYNOD_REPEATS", "2"))
 

@@ -50,7 +50,7 @@ fn a_refused_payment_has_a_reason() {
     let effects = node.submit(&second);
     assert_eq!(effects[0], "conflict: first kept, second refused");
     assert!(
-        effects[1].starts_with("refused: coin ") && effects[1].contains("which came first"),
+        effects[1].starts_with("refused: UTXO ") && effects[1].contains("which came first"),
         "{effects:?}"
     );
     assert_eq!(node.submit(&second).len(), 1, "a known conflict must not be reported again");

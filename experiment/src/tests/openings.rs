@@ -108,7 +108,8 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
     assert!(opening.sentences[0].starts_with("With 4 simulated nodes and 2 tx/s, "));
     let conditions = "4 simulated nodes; 2 tx/s; a link delay of 50 ms; no faults. For pow: \
                       a block every 5 s, and a transaction counts when it is 2 deep. For pbft: a \
-                      transaction counts once it is committed. Means of 2 runs, with 95 % intervals.";
+                      transaction counts once it is committed. Means of 2 runs, with 95 % \
+                      intervals.";
     assert_eq!(opening.conditions, conditions);
     assert!(opening.sentences[0].ends_with("(pow), but their guarantees differ."));
     let latex = fs::read_to_string(folder.path().join("tables/answer.tex")).expect("it is written");

@@ -285,7 +285,7 @@ fn invalid_values_name_the_field_and_the_line() {
              [4]\nbehaviour = 'silent'\n",
             "line 9, column 9: adversaries[0].peers: expected validators, got node 4",
         ),
-        ("[chain]\ncoins = 0\n", "chain: the balance of \"person0\" cannot be split into 0 coins"),
+        ("[chain]\ncoins = 0\n", "chain: the balance of \"person0\" cannot be split into 0 UTXOs"),
         (
             "[mining]\npower = { kind = 'listed', shares = [1, 2] }\n",
             "line 7, column 37: mining.power.shares: expected one share for each of the 12 \

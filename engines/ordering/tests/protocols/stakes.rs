@@ -67,7 +67,7 @@ fn a_double_spend_takes_the_heavy_validator_alone() {
     assert_eq!((&attack.needs.colluders[..], attack.share()), (&[2][..], 0.4));
     let ended = simulated::play(&scenario, &attack, 1, &|| false).expect("the run holds");
     assert_eq!(ended.expect("nothing stops it").outcome, Outcome::Undone);
-    assert!(against(2).is_err_and(|error| error.contains("the merchant's peer")));
+    assert!(against(2).is_err_and(|error| error.contains("the merchant's node")));
 }
 
 #[test]
