@@ -122,7 +122,7 @@ fn gamma(shape: u32, rng: &mut Rng) -> f64 {
         let x = normal(rng);
         let root = 1.0 + c * x;
         let v = root * root * root;
-        if v > 0.0 && uniform(rng).ln() < 0.5 * x * x + d - d * v + d * v.ln() {
+        if v > 0.0 && libm::log(uniform(rng)) < 0.5 * x * x + d - d * v + d * libm::log(v) {
             return d * v;
         }
     }
@@ -130,13 +130,13 @@ fn gamma(shape: u32, rng: &mut Rng) -> f64 {
 
 /// Draws an exponential variable of mean 1.
 pub(crate) fn exponential(rng: &mut Rng) -> f64 {
-    -uniform(rng).ln()
+    -libm::log(uniform(rng))
 }
 
 /// Draws a standard normal variable (Box and Muller 1958).
 fn normal(rng: &mut Rng) -> f64 {
     let radius = (2.0 * exponential(rng)).sqrt();
-    radius * (std::f64::consts::TAU * uniform(rng)).cos()
+    radius * libm::cos(std::f64::consts::TAU * uniform(rng))
 }
 
 /// Draws a number above 0 and at most 1.

@@ -20,6 +20,7 @@ pub mod energy;
 pub mod forge;
 pub mod input;
 pub mod measure;
+mod memory_peak;
 pub mod metrics;
 mod mining_process;
 mod observe;

@@ -67,7 +67,7 @@ impl Race {
     pub(crate) fn wait(&mut self) -> Duration {
         // Uniform in (0, 1], so that the logarithm is finite.
         let uniform = ((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64;
-        Duration::from_secs_f64((-uniform.ln() / (self.rate * self.easiest)).min(SECS_MAX))
+        Duration::from_secs_f64((-libm::log(uniform) / (self.rate * self.easiest)).min(SECS_MAX))
     }
 
     /// Draws the miner of a tick.
@@ -174,6 +174,6 @@ mod tests {
         let mean = waits.iter().sum::<f64>() / waits.len() as f64;
         assert!((0.2467..0.2533).contains(&mean), "{mean}");
         let longer = waits.iter().filter(|wait| **wait > 0.5).count() as f64 / waits.len() as f64;
-        assert!((longer - (-2.0_f64).exp()).abs() < 0.005, "{longer}");
+        assert!((longer - libm::exp(-2.0)).abs() < 0.005, "{longer}");
     }
 }

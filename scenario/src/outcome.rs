@@ -205,7 +205,7 @@ fn cost(world: &World<Trial>, wall: Duration) -> Cost {
         delivered_per_second: (stats.delivered as f64 / secs).round(),
         node_blocks,
         node_blocks_per_second: (node_blocks as f64 / secs).round(),
-        memory_peak_bytes: memory_peak(),
+        memory_peak_bytes: crate::memory_peak::bytes(),
     }
 }
 
@@ -336,13 +336,6 @@ fn messages(world: &World<Trial>) -> Vec<KindFigures> {
         per_node_block: ratio(sent.messages as f64, node_blocks),
     };
     sent_by_kind(world).map(figures).collect()
-}
-
-/// The process's peak resident memory as reported by Linux, in bytes.
-fn memory_peak() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
-    Some(line.split_whitespace().nth(1)?.parse::<u64>().ok()? * 1024)
 }
 
 fn seconds(span: Duration) -> f64 {

@@ -164,7 +164,7 @@ impl Payer {
         if self.hot == 0.0 {
             return self.rng.below(u64::from(PEOPLE)) as usize;
         }
-        let weight = |user: usize| (user as f64 + 1.0).powf(-self.hot);
+        let weight = |user: usize| libm::pow(user as f64 + 1.0, -self.hot);
         let total: f64 = (0..self.keys.len()).map(weight).sum();
         let drawn = (self.rng.next_u64() >> 11) as f64 / (1_u64 << 53) as f64 * total;
         let mut sum = 0.0;

@@ -219,7 +219,7 @@ pub fn fisher(one: Counts, other: Counts) -> f64 {
     for moved in 0..=fewer.successes.min(more.trials - more.successes).min(FISHER_TERMS_MAX) {
         let ln_ways = ln_binomial(fewer.trials, fewer.successes - moved)
             + ln_binomial(more.trials, more.successes + moved);
-        let term = (ln_ways - ln_tables).exp();
+        let term = libm::exp(ln_ways - ln_tables);
         tail += term;
         if term <= tail * 1e-12 {
             break;
@@ -289,7 +289,7 @@ pub fn kolmogorov(figures: &[f64], cdf: impl Fn(f64) -> f64) -> (f64, f64) {
     if scaled < SCALED_MIN {
         return (distance, 1.0);
     }
-    let term = |j: i32| (-1_f64).powi(j - 1) * (-2.0 * f64::from(j * j) * scaled * scaled).exp();
+    let term = |j: i32| (-1_f64).powi(j - 1) * libm::exp(-2.0 * f64::from(j * j) * scaled * scaled);
     let p_value = 2.0 * (1..=TERMS).map(term).sum::<f64>();
     (distance, p_value.clamp(0.0, 1.0))
 }

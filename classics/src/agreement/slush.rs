@@ -118,7 +118,7 @@ impl Process for Node {
 /// Sets the timer to an exponentially distributed time.
 fn wait(cx: &mut Context<'_, Node>) {
     let uniform = (1 + cx.below(1 << 30)) as f64 / f64::from(1 << 30);
-    cx.set((), POLL_INTERVAL.mul_f64(-uniform.ln()));
+    cx.set((), POLL_INTERVAL.mul_f64(-libm::log(uniform)));
 }
 
 /// The polls for each node until all agree. A step adds one node to the larger camp, takes one from

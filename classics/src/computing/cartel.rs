@@ -285,7 +285,7 @@ fn divergence(one: &Workload, other: &Workload) -> f64 {
     let from_mean = |own: &Workload, other: &Workload| {
         let term = |(class, own): (&Class, &usize)| {
             let mean = (own + other.get(class).unwrap_or(&0)) as f64 / 2.0;
-            *own as f64 / REQUESTS as f64 * (*own as f64 / mean).log2()
+            *own as f64 / REQUESTS as f64 * libm::log2(*own as f64 / mean)
         };
         own.iter().map(term).sum::<f64>()
     };

@@ -40,7 +40,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     costs: &[Cost {
         figure: "false alarms in 1,000 heartbeats",
         formula: "1000 (1 − p) pᵏ, if k heartbeats fit into the timeout and p = 20 % are lost",
-        theory: |timeout| 1000.0 * 0.8 * 0.2_f64.powf((timeout / 100.0).floor()),
+        theory: |timeout| 1000.0 * 0.8 * libm::pow(0.2, (timeout / 100.0).floor()),
         bound: Bound::About(0.1),
         axis: Axis::Param("timeout"),
         values: &[150, 250, 350, 450],

@@ -9,8 +9,8 @@
 
 use std::collections::VecDeque;
 
-use statrs::distribution::{ContinuousCDF, Normal};
 use statrs::statistics::Statistics;
+use synod_sim::model::normal_quantile;
 
 use crate::prelude::*;
 
@@ -40,7 +40,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     costs: &[Cost {
         figure: "false alarms in 1,000 heartbeats",
         formula: "1000 / 10^φ",
-        theory: |phi| 1000.0 / 10_f64.powf(phi),
+        theory: |phi| 1000.0 / libm::pow(10.0, phi),
         bound: Bound::About(0.25),
         axis: Axis::Param("phi"),
         values: &[1, 2, 3],
@@ -125,12 +125,9 @@ impl Process for Node {
             .for_each(|last| self.intervals.push_front(cx.now.since(last).as_secs_f64()));
         if WINDOW.contains(&self.intervals.len()) {
             // Equations 2 and 3, solved for the time.
-            let usual = Normal::new(self.intervals.iter().mean(), self.intervals.iter().std_dev())
-                .expect("the intervals differ");
-            cx.set(
-                (),
-                Duration::from_secs_f64(usual.inverse_cdf(1.0 - 0.1_f64.powi(threshold(cx.setup)))),
-            );
+            let deviations = normal_quantile(1.0 - libm::exp10(-f64::from(threshold(cx.setup))));
+            let wait = self.intervals.iter().mean() + self.intervals.iter().std_dev() * deviations;
+            cx.set((), Duration::from_secs_f64(wait));
         }
     }
 
@@ -145,7 +142,7 @@ impl Process for Node {
         let Some(last) = run.facts.last().filter(|_| heartbeats > 0) else {
             return Ok(Seen::idle("the monitor is still learning"));
         };
-        let expected = heartbeats as f64 * 0.1_f64.powi(threshold(&run.setup));
+        let expected = heartbeats as f64 * libm::exp10(-f64::from(threshold(&run.setup)));
         let mut seen = Seen::new(format!(
             "{} in {heartbeats} heartbeats after 100 to learn from, where {expected:.1} are \
              expected",

@@ -31,7 +31,7 @@ pub(crate) const CLASSIC: Classic = Classic {
         Cost {
             figure: "periods until a crash is noticed",
             formula: "1 / (1 − (1 − 1/(n − 1))ⁿ⁻¹), which stays below e / (e − 1)",
-            theory: |n| 1.0 / (1.0 - (1.0 - 1.0 / (n - 1.0)).powf(n - 1.0)),
+            theory: |n| 1.0 / (1.0 - libm::pow(1.0 - 1.0 / (n - 1.0), n - 1.0)),
             bound: Bound::About(0.0),
             options: "--crash last",
             seeds: 100,

@@ -35,7 +35,7 @@ pub(crate) const CLASSIC: Classic = Classic {
         },
         Cost {
             formula: "at most (d/4) n^(1/d), with d = 4",
-            theory: |n| n.powf(0.25),
+            theory: |n| libm::pow(n, 0.25),
             bound: Bound::AtMost,
             options: "--set d=4",
             ..HOPS

@@ -256,14 +256,14 @@ impl Decoder {
 fn robust_soliton(k: usize) -> Vec<f64> {
     let k_real = k as f64;
     // The expected size of the ripple, which must be one symbol at least.
-    let r = (C * (k_real / DELTA).ln() * k_real.sqrt()).max(1.0);
+    let r = (C * libm::log(k_real / DELTA) * k_real.sqrt()).max(1.0);
     let spike = (k_real / r).round() as usize;
     let weight = |degree: usize| {
         let i = degree as f64;
         let rho = if degree == 1 { 1.0 / k_real } else { 1.0 / (i * (i - 1.0)) };
         let tau = match degree.cmp(&spike) {
             std::cmp::Ordering::Less => r / (i * k_real),
-            std::cmp::Ordering::Equal => r * (r / DELTA).ln() / k_real,
+            std::cmp::Ordering::Equal => r * libm::log(r / DELTA) / k_real,
             std::cmp::Ordering::Greater => 0.0,
         };
         rho + tau

@@ -20,7 +20,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "every look-up finds its item, in about log n hops to the base 2^b = 16",
     costs: &[Cost {
         formula: "log₁₆ n",
-        theory: |n| n.log(16.0),
+        theory: |n| libm::log2(n) / 4.0,
         bound: Bound::About(0.15),
         ..HOPS
     }],

@@ -113,8 +113,8 @@ pub fn catch_up(share: f64, behind: i64, behind_max: Option<u64>) -> f64 {
         return 1.0;
     }
     let missing = (behind + 1) as f64;
-    let log_r = (share / (1.0 - share)).ln();
-    let Some(behind_max) = behind_max else { return (missing * log_r).exp().min(1.0) };
+    let log_r = libm::log(share / (1.0 - share));
+    let Some(behind_max) = behind_max else { return libm::exp(missing * log_r).min(1.0) };
     if behind as u64 >= behind_max {
         return 0.0;
     }
@@ -124,10 +124,10 @@ pub fn catch_up(share: f64, behind: i64, behind_max: Option<u64>) -> f64 {
     if log_r == 0.0 {
         1.0 - missing / barrier
     } else if log_r < 0.0 {
-        (missing * log_r).exp() * ((barrier - missing) * log_r).exp_m1()
-            / (barrier * log_r).exp_m1()
+        libm::exp(missing * log_r) * libm::expm1((barrier - missing) * log_r)
+            / libm::expm1(barrier * log_r)
     } else {
-        ((missing - barrier) * log_r).exp_m1() / (-barrier * log_r).exp_m1()
+        libm::expm1((missing - barrier) * log_r) / libm::expm1(-barrier * log_r)
     }
 }
 
@@ -285,8 +285,8 @@ pub fn vector76(share: f64, merchant: f64, confirmations: u64) -> f64 {
 /// the hash power. In a tie, the share γ of the honest miners mines on the pool's block (Eyal and
 /// Sirer 2014, equation 8). α must be below one half; a larger pool eventually gets all blocks.
 pub fn selfish_revenue(alpha: f64, gamma: f64) -> f64 {
-    let pool =
-        alpha * (1.0 - alpha).powi(2) * (4.0 * alpha + gamma * (1.0 - 2.0 * alpha)) - alpha.powi(3);
+    let pool = alpha * (1.0 - alpha).powi(2) * (4.0 * alpha + gamma * (1.0 - 2.0 * alpha))
+        - alpha * alpha * alpha;
     pool / (1.0 - alpha * (1.0 + (2.0 - alpha) * alpha))
 }
 
@@ -323,7 +323,7 @@ impl Attack {
         let mut log_chance = self.log_of_none();
         let mut sum = 0.0;
         for found in 0_u64.. {
-            let chance = log_chance.exp();
+            let chance = libm::exp(log_chance);
             let behind = self.confirmations as i64 - self.in_hand as i64 - found as i64;
             sum += chance * catch_up(self.share, behind, self.behind_max);
             if found as f64 >= self.mean() && chance <= TERM_SHARE_MIN * sum {
@@ -341,7 +341,7 @@ impl Attack {
             *log += self.log_of_one_more(found);
             Some(*log)
         });
-        [self.log_of_none()].into_iter().chain(steps).map(f64::exp).collect()
+        [self.log_of_none()].into_iter().chain(steps).map(libm::exp).collect()
     }
 
     /// The mean number of blocks that the attacker finds until the payment has its confirmations.
@@ -355,7 +355,7 @@ impl Attack {
     fn log_of_none(&self) -> f64 {
         match self.wait {
             Wait::Held => -self.mean(),
-            Wait::Raced => self.confirmations as f64 * (1.0 - self.share).ln(),
+            Wait::Raced => self.confirmations as f64 * libm::log(1.0 - self.share),
         }
     }
 
@@ -363,19 +363,19 @@ impl Attack {
     fn log_of_one_more(&self, found: u64) -> f64 {
         let one_more = (found + 1) as f64;
         match self.wait {
-            Wait::Held => (self.mean() / one_more).ln(),
-            Wait::Raced => (self.share * (found + self.confirmations) as f64 / one_more).ln(),
+            Wait::Held => libm::log(self.mean() / one_more),
+            Wait::Raced => libm::log(self.share * (found + self.confirmations) as f64 / one_more),
         }
     }
 }
 
 /// Returns the Poisson probabilities of 0, 1, … `upto` events.
 fn poisson(mean: f64, upto: u64) -> Vec<f64> {
-    let steps = (0..upto).scan((-mean).exp(), |chance, found| {
+    let steps = (0..upto).scan(libm::exp(-mean), |chance, found| {
         *chance *= mean / (found + 1) as f64;
         Some(*chance)
     });
-    [(-mean).exp()].into_iter().chain(steps).collect()
+    [libm::exp(-mean)].into_iter().chain(steps).collect()
 }
 
 /// V(d) of the module documentation, for d from 0 to `behind_max` − 1.

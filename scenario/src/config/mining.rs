@@ -76,7 +76,7 @@ impl MiningConfig {
                     ));
                 }
                 let share = |rank: usize| {
-                    (ZIPF_FIRST * (rank as f64).powf(-exponent)).round().max(1.0) as u64
+                    (ZIPF_FIRST * libm::pow(rank as f64, -exponent)).round().max(1.0) as u64
                 };
                 (1..=miners.len()).map(share).collect()
             }

@@ -17,7 +17,7 @@ impl Zipf {
     /// A distribution over `ranks` ranks. Panics if `ranks` is 0.
     pub fn new(ranks: usize, exponent: f64) -> Self {
         assert!(ranks > 0, "Zipf's law needs at least one rank");
-        let weights: Vec<f64> = (1..=ranks).map(|rank| (rank as f64).powf(-exponent)).collect();
+        let weights: Vec<f64> = (1..=ranks).map(|rank| libm::pow(rank as f64, -exponent)).collect();
         let sum: f64 = weights.iter().sum();
         let mut probability = 0.0;
         let mut add = |weight: &f64| {

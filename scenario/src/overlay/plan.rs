@@ -57,7 +57,7 @@ impl OverlayPlan {
 
     /// How much later than the first peer this one starts.
     pub(crate) fn start_delay(&self, peer: PeerId) -> Duration {
-        self.doubling.mul_f64(f64::from(peer.0 + 1).log2())
+        self.doubling.mul_f64(libm::log2(f64::from(peer.0 + 1)))
     }
 
     /// The setup of a peer. `start` differs between its starts.

@@ -71,7 +71,7 @@ impl SearchTheory {
                 // Half of log2 N hops lead to the key's predecessor (Stoica et al. 2003, section
                 // V-C). A successor list of length r saves half of log2 r.
                 let saved = if plan.tables.shortcut { plan.tables.successors as f64 } else { 1.0 };
-                let steps = (peers / saved).log2().max(0.0) / 2.0;
+                let steps = libm::log2(peers / saved).max(0.0) / 2.0;
                 if holders == 0.0 {
                     return spread_evenly(2.0 * steps, steps, peers);
                 }
@@ -93,7 +93,7 @@ impl SearchTheory {
             Overlay::Kademlia => {
                 // Each hop gains log2 k bits and one more (Cai and Devroye 2013), with α requests.
                 let k = f64::from(plan.tables.k);
-                let hops = (peers.log2() / (k.log2() + 1.0)).max(1.0);
+                let hops = (libm::log2(peers) / (libm::log2(k) + 1.0)).max(1.0);
                 let parallel = f64::from(plan.tables.alpha) * hops;
                 // A lookup then asks all of the k closest. A read ends at the first records, and
                 // stores each at a node on its path, if it had more than one hop (Maymounkov and
@@ -113,7 +113,7 @@ impl SearchTheory {
                 let degree = (wiring.superpeer_degree as f64).min(count - 1.0).max(0.0);
                 let flood = Flooding::on_links(count, degree, wiring.ttl);
                 let attachments = holders * wiring.redundancy as f64;
-                let knowing = count * (1.0 - (1.0 - 1.0 / count).powf(attachments));
+                let knowing = count * (1.0 - libm::pow(1.0 - 1.0 / count, attachments));
                 let among = flood.queries + flood.hits(knowing);
                 let is_leaf = 1.0 - count / peers;
                 let to_others = 1.0 - knowing / count;
@@ -168,7 +168,7 @@ impl Flooding {
         let mut left = (peers - 1.0 - degree).max(0.0);
         for _ in 1..ttl {
             let sent = fanout * reached[reached.len() - 1];
-            let new = left * (1.0 - (-sent / peers).exp());
+            let new = left * (1.0 - libm::exp(-sent / peers));
             queries += sent;
             left -= new;
             reached.push(new);
@@ -189,7 +189,7 @@ impl Flooding {
         let mut sum = 0.0;
         for (hop, count) in (1..).zip(&self.reached) {
             unreached = (unreached - count / (self.peers - 1.0).max(1.0)).max(0.0);
-            let still_missed = f64::powf(unreached, holders);
+            let still_missed = libm::pow(unreached, holders);
             sum += f64::from(hop) * (missed - still_missed);
             missed = still_missed;
         }

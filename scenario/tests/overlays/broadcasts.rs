@@ -63,7 +63,7 @@ fn a_payment_takes_one_message_for_each_other_peer() {
 #[test]
 fn chord_reaches_all_peers_in_logarithmic_time() {
     let delay = measured(network(TREES[0], WORK)).figures["block_delay_p99"];
-    assert!(delay < f64::from(PEERS).log2() * 0.09, "{delay} s");
+    assert!(delay < libm::log2(f64::from(PEERS)) * 0.09, "{delay} s");
 }
 
 #[test]

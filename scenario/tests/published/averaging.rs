@@ -48,5 +48,5 @@ fn mean_factor(seed: u64, cycles: u32) -> f64 {
     let links = links
         .compile(seed, |_| unreachable!("no model refers to a file"))
         .expect("the link model is valid");
-    average(seed, PEERS, cycles, links).variance.powf(1.0 / f64::from(cycles))
+    libm::pow(average(seed, PEERS, cycles, links).variance, 1.0 / f64::from(cycles))
 }

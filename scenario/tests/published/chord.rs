@@ -116,7 +116,7 @@ fn longer_successor_lists_shorten_paths_as_published() {
             hops(&mut ring(1, NODES, successors, true), 3_000 * sample_multiplier() as usize);
         let interval = mean(&paths, SIGNIFICANCE / 3.0);
         let path = f64::midpoint(interval.low, interval.high) + 1.0;
-        let published = (f64::from(NODES).log2() - (successors as f64).log2()) / 2.0 + 1.0;
+        let published = (libm::log2(f64::from(NODES)) - libm::log2(successors as f64)) / 2.0 + 1.0;
         println!("| {NODES} | {successors} | {published} | {path:.3} |");
         assert!(
             (path - published).abs() < 0.15,

@@ -76,7 +76,7 @@ impl Churn {
         config.params.successors = 20;
         config.params.shortcut = false;
         let doubling = config.doubling;
-        let start_delay = |peer: u32| doubling.mul_f64(f64::from(peer + 1).log2());
+        let start_delay = |peer: u32| doubling.mul_f64(libm::log2(f64::from(peer + 1)));
         let mut ring = Ring::new(config);
         (0..NODES).for_each(|peer| ring.start(PeerId(peer), start_delay(peer)));
         ring.run_for(start_delay(NODES) + Duration::from_secs(120));
@@ -94,7 +94,7 @@ impl Churn {
     /// Draws the time to the next event of a Poisson process with this rate per second.
     fn draw_interval(&mut self, rate: f64) -> Duration {
         let unit = (self.rng.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
-        Duration::from_secs_f64(-(1.0 - unit).ln() / rate)
+        Duration::from_secs_f64(-libm::log(1.0 - unit) / rate)
     }
 
     fn run(mut self, rate: f64) -> LookupCounts {

@@ -121,8 +121,8 @@ impl Forks {
 
     /// The fork rate that the model predicts. `interval` is the block interval in seconds.
     fn expected(&self, interval: f64) -> f64 {
-        let per_second = 1.0 - (-1.0 / interval).exp();
-        1.0 - (1.0 - per_second).powf(self.integral)
+        let per_second = 1.0 - libm::exp(-1.0 / interval);
+        1.0 - libm::pow(1.0 - per_second, self.integral)
     }
 
     fn measured(&self, significance: f64) -> Interval {

@@ -39,7 +39,7 @@ fn block_intervals_are_exponential_and_peers_find_blocks_in_proportion_to_their_
         previous = block.at;
     }
     let (distance, p_value) =
-        kolmogorov(&spans, |span| 1.0 - (-span / BLOCK_TIME.as_secs_f64()).exp());
+        kolmogorov(&spans, |span| 1.0 - libm::exp(-span / BLOCK_TIME.as_secs_f64()));
     let mean = exponential_mean(&spans, SIGNIFICANCE);
     println!(
         "\nTimes between {} blocks: Kolmogorov-Smirnov distance {distance:.4}, p {p_value:.3}",

@@ -108,11 +108,11 @@ fn lookups_send_little_more_than_k_requests_and_take_at_most_log2_n_plus_one_hop
             "lookups must not send far fewer requests than others: {requests:?}"
         );
         assert!(
-            hops.high < f64::from(peers).log2() + 1.0,
+            hops.high < libm::log2(f64::from(peers)) + 1.0,
             "too many hops with {peers} peers: {hops:?}"
         );
         if let Some((previous_peers, previous_hops)) = previous {
-            let doublings = f64::from(peers / previous_peers).log2();
+            let doublings = libm::log2(f64::from(peers / previous_peers));
             assert!(
                 hops.high - previous_hops.low < doublings,
                 "hops must grow by less than one per doubling: {previous_hops:?} with \

@@ -201,7 +201,7 @@ fn push_gossip_reaches_all_peers_in_about_log2_n_plus_ln_n_rounds() {
         );
         let rounds: Vec<f64> = spreads.iter().map(|spread| spread.rounds as f64).collect();
         let interval = mean(&rounds, SIGNIFICANCE / SIZES.len() as f64);
-        let sum = f64::from(peers).log2() + f64::from(peers).ln();
+        let sum = libm::log2(f64::from(peers)) + libm::log(f64::from(peers));
         let count = spreads.len();
         println!("| {peers} | {count} | {sum:.2} | {} | {} |", show(bounds), show(interval));
         assert!(

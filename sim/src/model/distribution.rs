@@ -1,17 +1,16 @@
 //! [`Distribution`]: distributions of durations, as a scenario describes them, with their means and
 //! quantiles.
 //!
-//! The mathematics is mostly that of the crate statrs. This module adds units and bounds, and the
-//! length-biased distributions that renewal theory needs (Cox 1962, "Renewal theory", chapter 5).
+//! It also has the length-biased distributions that renewal theory needs (Cox 1962, "Renewal
+//! theory", chapter 5).
 
 use std::fmt;
 
 use schemars::{JsonSchema, Schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use statrs::distribution::{ContinuousCDF, Exp, Gamma, LogNormal, Pareto, Uniform, Weibull};
-use statrs::function::gamma::gamma;
 
+use super::special::{gamma_quantile, normal_quantile};
 use super::{ModelError, Span};
 
 /// A duration, either constant or random.
@@ -126,18 +125,18 @@ impl Distribution {
         match *self {
             Self::Constant { value } => value.secs(),
             Self::Exponential { mean } => mean.secs(),
-            Self::LogNormal { median, sigma } => median.secs() * (sigma * sigma / 2.0).exp(),
+            Self::LogNormal { median, sigma } => median.secs() * libm::exp(sigma * sigma / 2.0),
             Self::Pareto { shape, most: None, .. } if shape <= 1.0 => f64::INFINITY,
             Self::Pareto { scale, shape, most: None } => scale.secs() * shape / (shape - 1.0),
             Self::Pareto { scale, shape, most: Some(max) } => {
                 // The integral of x f(x) up to the maximum, divided by the probability of a
                 // duration up to the maximum. f is the density without truncation.
                 let ratio = max.secs() / scale.secs();
-                let probability = 1.0 - ratio.powf(-shape);
+                let probability = 1.0 - libm::pow(ratio, -shape);
                 scale.secs() * shape * power_integral(ratio, -shape) / probability
             }
             Self::Uniform { least: min, most: max } => f64::midpoint(min.secs(), max.secs()),
-            Self::Weibull { scale, shape } => scale.secs() * gamma(1.0 + 1.0 / shape),
+            Self::Weibull { scale, shape } => scale.secs() * libm::tgamma(1.0 + 1.0 / shape),
         }
     }
 
@@ -150,19 +149,17 @@ impl Distribution {
         assert!((0.0..1.0).contains(&p), "a quantile must be at least 0 and below 1, not {p}");
         match *self {
             Self::Constant { value } => value.secs(),
-            Self::Exponential { mean } => {
-                Exp::new(1.0 / mean.secs()).expect(CHECKED).inverse_cdf(p)
+            Self::Exponential { mean } => mean.secs() * -libm::log1p(-p),
+            Self::LogNormal { median, sigma } => {
+                median.secs() * libm::exp(sigma * normal_quantile(p))
             }
-            Self::LogNormal { median, sigma } => log_normal(median, sigma).inverse_cdf(p),
             Self::Pareto { scale, shape, most: max } => {
-                let pareto = Pareto::new(scale.secs(), shape).expect(CHECKED);
-                pareto.inverse_cdf(p * max.map_or(1.0, |max| pareto.cdf(max.secs())))
+                let beyond = max.map_or(0.0, |max| libm::pow(scale.secs() / max.secs(), shape));
+                scale.secs() * libm::pow(1.0 - p * (1.0 - beyond), -1.0 / shape)
             }
-            Self::Uniform { least: min, most: max } => {
-                Uniform::new(min.secs(), max.secs()).expect(CHECKED).inverse_cdf(p)
-            }
+            Self::Uniform { least: min, most: max } => (max.secs() - min.secs()) * p + min.secs(),
             Self::Weibull { scale, shape } => {
-                Weibull::new(shape, scale.secs()).expect(CHECKED).inverse_cdf(p)
+                scale.secs() * libm::pow(-libm::log1p(-p), 1.0 / shape)
             }
         }
     }
@@ -184,12 +181,8 @@ impl Distribution {
         );
         match *self {
             Self::Constant { value } => value.secs(),
-            Self::Exponential { mean } => {
-                Gamma::new(2.0, 1.0 / mean.secs()).expect(CHECKED).inverse_cdf(p)
-            }
-            Self::LogNormal { median, sigma } => {
-                log_normal(median, sigma).inverse_cdf(p) * (sigma * sigma).exp()
-            }
+            Self::Exponential { mean } => mean.secs() * gamma_quantile(2.0, p),
+            Self::LogNormal { sigma, .. } => self.quantile_secs(p) * libm::exp(sigma * sigma),
             Self::Pareto { scale, shape, most: max } => {
                 let ratio = max.map_or(f64::INFINITY, |max| max.secs() / scale.secs());
                 scale.secs() * power_quantile(ratio, shape - 1.0, p)
@@ -200,32 +193,29 @@ impl Distribution {
                 (min_squared + p * (max_squared - min_squared)).sqrt()
             }
             Self::Weibull { scale, shape } => {
-                let gamma = Gamma::new(1.0 + 1.0 / shape, 1.0).expect(CHECKED);
-                scale.secs() * gamma.inverse_cdf(p).powf(1.0 / shape)
+                scale.secs() * libm::pow(gamma_quantile(1.0 + 1.0 / shape, p), 1.0 / shape)
             }
         }
     }
 }
 
-const CHECKED: &str = "`Distribution::check` accepted the parameters";
-
-fn log_normal(median: Span, sigma: f64) -> LogNormal {
-    LogNormal::new(median.secs().ln(), sigma).expect(CHECKED)
-}
-
 /// The integral of x^power from 1 to `max`.
 fn power_integral(max: f64, power: f64) -> f64 {
     let exponent = power + 1.0;
-    if exponent.abs() < NEARLY_ZERO { max.ln() } else { (max.powf(exponent) - 1.0) / exponent }
+    if exponent.abs() < NEARLY_ZERO {
+        libm::log(max)
+    } else {
+        (libm::pow(max, exponent) - 1.0) / exponent
+    }
 }
 
 /// The quantile `p` of a distribution on 1 to `max` whose density is proportional to x^(-shape -
 /// 1).
 fn power_quantile(max: f64, shape: f64, p: f64) -> f64 {
     if shape.abs() < NEARLY_ZERO {
-        max.powf(p)
+        libm::pow(max, p)
     } else {
-        (1.0 - p * (1.0 - max.powf(-shape))).powf(-1.0 / shape)
+        libm::pow(1.0 - p * (1.0 - libm::pow(max, -shape)), -1.0 / shape)
     }
 }
 

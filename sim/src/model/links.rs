@@ -191,7 +191,7 @@ impl Links {
         let spread = self.spread.filter(|&spread| spread > 0.0).map(|sigma| {
             // With this median, the mean of the factor is 1.
             let median =
-                Span::from_nanos((UNIT as f64 * (-sigma * sigma / 2.0).exp()).round() as u64);
+                Span::from_nanos((UNIT as f64 * libm::exp(-sigma * sigma / 2.0)).round() as u64);
             QuantileTable::new(&Distribution::LogNormal { median, sigma })
         });
         Ok(Latency::Regional { count, nanos, spread: spread.transpose()? })

@@ -43,7 +43,7 @@ fn a_round_of_a_linear_protocol_grows_linearly_and_so_do_its_bytes_with_aggregat
         let exponents = |fields| {
             let [small, large] = [8, 32].map(|peers| measured(name, peers, 7, fields).figures);
             ["consensus_messages_per_round", "consensus_bytes_per_round"]
-                .map(|metric| (large[metric] / small[metric]).log(31.0 / 7.0))
+                .map(|metric| libm::log(large[metric] / small[metric]) / libm::log(31.0 / 7.0))
         };
         let [messages, list_bytes] = exponents("");
         let [_, aggregate_bytes] = exponents(AGGREGATE);

@@ -30,7 +30,7 @@ pub fn pre_mining(share: f64, confirmations: u64, gamma: f64, behind_max: Option
     let mut chance = 0.0;
     let mut sum = 0.0;
     for blocks in 0_u64.. {
-        chance = ratio * chance + (1.0 - ratio) * log_of_found.exp();
+        chance = ratio * chance + (1.0 - ratio) * libm::exp(log_of_found);
         let deficit = confirmations as i64 - blocks as i64;
         sum += chance * if deficit < 0 { 1.0 } else { ties_from(deficit) * wins_tie };
         if deficit < 0 && chance <= (TERM_SHARE_MIN * sum).max(f64::MIN_POSITIVE) {

@@ -283,7 +283,7 @@ impl<P: ChordProtocol> Ring<P> {
         let peers = config.peers;
         let doubling = config.doubling;
         let mut ring = Self::with_protocol(config);
-        let start_delay = |peer: u32| doubling.mul_f64(f64::from(peer + 1).log2());
+        let start_delay = |peer: u32| doubling.mul_f64(libm::log2(f64::from(peer + 1)));
         for peer in 0..peers {
             ring.start(PeerId(peer), start_delay(peer));
         }

@@ -50,7 +50,7 @@ const fn pace(mode: Mode) -> (Duration, u32) {
 /// The scenario of a comparison, without its churn.
 pub(crate) fn scenario(config: &ComparisonConfig, settings: ComparisonSettings) -> Scenario {
     let (round, rounds) = pace(config.mode);
-    let shared = DOUBLING.mul_f64(f64::from(config.peers).log2().ceil()) + round * rounds;
+    let shared = DOUBLING.mul_f64(libm::log2(f64::from(config.peers)).ceil()) + round * rounds;
     let departure = config.churn.as_ref().map_or(Duration::ZERO, |_| DEPARTURE_TIME);
     let from = shared + SHARING_TIME + departure;
     let mut scenario = Scenario::parse(BASE).expect("the base is valid");

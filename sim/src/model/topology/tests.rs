@@ -106,7 +106,7 @@ fn the_degrees_of_a_scale_free_graph_follow_a_power_law() {
     let tail_min = 20;
     let tail: Vec<_> = degrees.iter().filter(|&&degree| degree >= tail_min).collect();
     let logs: f64 =
-        tail.iter().map(|&&degree| (degree as f64 / (tail_min as f64 - 0.5)).ln()).sum();
+        tail.iter().map(|&&degree| libm::log(degree as f64 / (tail_min as f64 - 0.5))).sum();
     let exponent = 1.0 + tail.len() as f64 / logs;
     assert!((2.8..3.2).contains(&exponent), "exponent {exponent}, from {} peers", tail.len());
     // The maximum degree grows with the square root of the number of nodes: about 4 * 224 here.
