@@ -19,6 +19,7 @@ use std::time::{Duration, Instant, SystemTime};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_machine::text;
+use sysinfo::{CpuRefreshKind, System};
 
 use crate::definition::digest;
 use crate::grid::GridCell;
@@ -84,26 +85,22 @@ pub struct ComputerInfo {
 }
 
 impl ComputerInfo {
-    /// The computer that this program runs on. Some values are only known on Linux.
+    /// The computer that this program runs on.
     pub fn this() -> Self {
-        let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-        let field = |text: &str, name: &str| {
-            let line = text.lines().find(|line| line.starts_with(name))?;
-            Some(line.split_once(':')?.1.trim().to_owned())
-        };
-        let kilobytes = field(&read("/proc/meminfo"), "MemTotal")
-            .and_then(|text| text.split(' ').next()?.parse::<u64>().ok());
+        let mut system = System::new();
+        system.refresh_cpu_list(CpuRefreshKind::nothing());
+        system.refresh_memory();
+        let model = system.cpus().first().map(|cpu| cpu.brand().trim());
         Self {
             system: format!(
                 "{} {} {}",
                 std::env::consts::OS,
-                read("/proc/sys/kernel/osrelease").trim(),
+                System::kernel_version().unwrap_or_default(),
                 std::env::consts::ARCH
             ),
-            processor: field(&read("/proc/cpuinfo"), "model name")
-                .unwrap_or_else(|| "unknown".to_owned()),
+            processor: model.filter(|model| !model.is_empty()).unwrap_or("unknown").to_owned(),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
-            memory_bytes: kilobytes.map(|kilobytes| kilobytes * 1_024),
+            memory_bytes: Some(system.total_memory()).filter(|bytes| *bytes > 0),
         }
     }
 }

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{self, Signal};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpgid};
 use serde::{Deserialize, Serialize};
 use sysinfo::{ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
@@ -87,8 +87,7 @@ pub fn check_visible() -> Result<(), LocalnetError> {
 /// Sends SIGTERM to this process as soon as the process `pid` has ended.
 pub fn end_with(pid: u32) -> io::Result<()> {
     let watch = move || {
-        let is_zombie = |process: &sysinfo::Process| is_dead(process.status());
-        while exists(pid) && inspect(pid, ProcessRefreshKind::nothing(), is_zombie) != Some(true) {
+        while !has_ended(pid) {
             thread::sleep(SUPERVISOR_CHECK_INTERVAL);
         }
         signal::kill(Pid::this(), Signal::SIGTERM).expect("a process can signal itself");
@@ -233,9 +232,17 @@ fn inspect<T>(
     None
 }
 
+/// Whether a process is gone, or is a zombie.
+fn has_ended(pid: u32) -> bool {
+    let is_zombie = |process: &sysinfo::Process| is_dead(process.status());
+    !exists(pid) || inspect(pid, ProcessRefreshKind::nothing(), is_zombie) == Some(true)
+}
+
+/// Whether the system can describe this process. Linux describes zombies, and macOS does not.
+/// `getpgid` agrees with each, whereas `kill` finds zombies on both.
 fn exists(pid: u32) -> bool {
     let Ok(pid) = i32::try_from(pid) else { return false };
-    signal::kill(Pid::from_raw(pid), None) != Err(Errno::ESRCH)
+    getpgid(Some(Pid::from_raw(pid))) != Err(Errno::ESRCH)
 }
 
 /// How often a process that exists is read again, and the time in between.
@@ -320,10 +327,10 @@ mod tests {
     #[test]
     fn a_zombie_process_does_not_count_as_running() {
         let mut child = waiting();
+        assert!(!has_ended(child.id()));
         signal::kill(Pid::from_raw(child.id() as i32), Signal::SIGKILL)
             .expect("the signal is sent");
-        // The command line of a zombie is empty.
-        while fs::read(format!("/proc/{}/cmdline", child.id())).is_ok_and(|line| !line.is_empty()) {
+        while !has_ended(child.id()) {
             std::thread::yield_now();
         }
         assert_eq!(activity(child.id(), Path::new("600")), None);

@@ -29,7 +29,9 @@ fn folder() -> TempDir {
 /// limit fails the test and not the machine.
 fn synod(folder: &Path, line: &str, memory_mb: Option<&str>) -> Output {
     let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -c 0; ulimit -t 60; ulimit -v 3000000; exec \"$0\" \"$@\""]);
+    // macOS cannot limit the address space.
+    let script = "ulimit -c 0; ulimit -t 60; ulimit -v 3000000 2>/dev/null; exec \"$0\" \"$@\"";
+    command.args(["-c", script]);
     command.arg(program()).args(line.split(' ')).current_dir(folder);
     // Threads reserve address space, and there is one for each core.
     command.env("TOKIO_WORKER_THREADS", "2").env_remove("SYNOD_MEMORY_MB");
@@ -122,7 +124,6 @@ fn parallel_runs_and_real_peers_share_the_memory() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn the_memory_of_the_oracles_grows_linearly() {
     let folder = folder();
     let peak = |blocks: u64| {
@@ -136,7 +137,7 @@ fn the_memory_of_the_oracles_grows_linearly() {
             (&run["failed"], &run["outcome"]["chain"]["height"]),
             (&Value::Null, &blocks.into())
         );
-        run["outcome"]["cost"]["memory_peak_bytes"].as_f64().expect("Linux reports the peak")
+        run["outcome"]["cost"]["memory_peak_bytes"].as_f64().expect("the system reports the peak")
     };
     // With a copy of the coins for each block, the longer run takes more than four times as much.
     let short = peak(250);

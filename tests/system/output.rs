@@ -1,8 +1,8 @@
 //! Output that cannot be written, paths that are no valid text, and commands that are printed to be
 //! copied.
 
-use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
+use std::ffi::OsStr;
+use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -71,7 +71,8 @@ fn output_that_cannot_be_written_is_an_error() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     fs::write(folder.path().join("idle.toml"), NO_BLOCKS).expect("a writable folder");
     for args in OFFLINE {
-        let full = File::options().write(true).open("/dev/full").expect("Linux has this device");
+        let full =
+            fs::File::options().write(true).open("/dev/full").expect("Linux has this device");
         let output =
             synod(folder.path(), args).stdout(full).output().expect("the program can be started");
         assert_eq!(output.status.code(), Some(10), "{args:?}: {}", stderr(&output));
@@ -82,7 +83,7 @@ fn output_that_cannot_be_written_is_an_error() {
         );
     }
     // The error that ends a command is not lost either, and decides the exit code.
-    let full = File::options().write(true).open("/dev/full").expect("Linux has this device");
+    let full = fs::File::options().write(true).open("/dev/full").expect("Linux has this device");
     let output = synod(folder.path(), &["status", "--json"])
         .stdout(full)
         .output()
@@ -104,6 +105,7 @@ fn a_closed_pipe_is_no_error() {
     }
 }
 
+#[cfg(target_os = "linux")] // The file system of macOS refuses such names.
 #[test]
 fn paths_that_are_not_utf8_can_be_printed_as_json() {
     let base = tempfile::tempdir().expect("a temporary folder");
@@ -112,7 +114,7 @@ fn paths_that_are_not_utf8_can_be_printed_as_json() {
     let scenario = folder.join(OsStr::from_bytes(b"idle\xff.toml"));
     fs::write(&scenario, NO_BLOCKS).expect("a writable folder");
     let path = |name: &str| folder.join(name).into_os_string();
-    let words = |words: &[&str]| words.iter().map(OsString::from).collect::<Vec<OsString>>();
+    let words = |words: &[&str]| words.iter().map(std::ffi::OsString::from).collect::<Vec<_>>();
     let small = [
         "compare",
         "consensus",

@@ -15,6 +15,7 @@ use synod_localnet::network::Network;
 use synod_localnet::settings::Settings;
 use synod_node::api::client::Client;
 use synod_node::api::types::{Status, TransactionStatus};
+use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
 use tempfile::TempDir;
 
 /// The longest that a test waits for a state. Generous, because other tests may keep the machine
@@ -211,4 +212,11 @@ impl Net {
     pub(crate) fn api_address(&self, index: usize) -> String {
         format!("127.0.0.1:{}", self.network.peers()[index].api_port)
     }
+}
+
+/// The processes of this machine, with the details of `kind`.
+pub(crate) fn processes(kind: ProcessRefreshKind) -> System {
+    let mut system = System::new();
+    system.refresh_processes_specifics(ProcessesToUpdate::All, true, kind.without_tasks());
+    system
 }

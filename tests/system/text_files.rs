@@ -1,7 +1,6 @@
 //! Text files in the encodings in which people save them, and passphrases.
 
 use std::fs::{self, File};
-use std::path::Path;
 use std::process::{Command, Stdio};
 
 use nix::pty::openpty;
@@ -9,8 +8,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::termios::{LocalFlags, tcgetattr};
 use nix::unistd::Pid;
 use serde_json::Value;
+use sysinfo::{ProcessRefreshKind, UpdateKind};
 
-use crate::support::{Net, json, program, synod_in, wait};
+use crate::support::{Net, json, processes, program, synod_in, wait};
 
 const SCENARIO: &str = "\
 name = 'encoded'
@@ -194,10 +194,10 @@ fn nodes_do_not_inherit_the_passphrase() {
         json(args, &command.output().expect("the program can be started"))
     };
     let status = synod(&["up", "--nodes", "1", "--detach", "--json"]);
-    let environment =
-        fs::read(Path::new("/proc").join(status["peers"][0]["pid"].to_string()).join("environ"));
+    let all = processes(ProcessRefreshKind::nothing().with_environ(UpdateKind::Always));
     synod(&["down", "--json"]);
-    let environment = String::from_utf8_lossy(&environment.expect("the node runs")).into_owned();
+    let node = all.processes().values().find(|it| status["peers"][0]["pid"] == it.pid().as_u32());
+    let environment = format!("{:?}", node.expect("the node ran").environ());
     assert!(
         environment.contains("SYNOD_DIR=") && !environment.contains("open sesame"),
         "{environment}"

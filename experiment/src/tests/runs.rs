@@ -481,3 +481,10 @@ fn each_group_of_rivals_gets_its_curves_of_latency_by_load() {
         assert_eq!(Vec::from_iter(plot.series.iter().map(|line| &line.name)), ["pow", "pbft"]);
     }
 }
+
+#[test]
+fn the_processor_and_the_memory_of_this_computer_are_known() {
+    let computer = crate::folder::ComputerInfo::this();
+    assert_ne!(computer.processor, "unknown");
+    assert!(computer.memory_bytes > Some(100_000_000), "{computer:?}");
+}

@@ -11,6 +11,7 @@
 pub(crate) mod workers;
 
 use std::future::Future;
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, Mutex, PoisonError, mpsc};
 use std::time::{Duration, Instant};
@@ -26,11 +27,13 @@ use crate::shell::Shell;
 
 /// Installs the signal handlers and starts the listener on the current async runtime.
 pub(super) fn listen(shell: Shell) {
-    // Installing a handler would undo the effect of `nohup`.
-    let hangup = (!ignores_hangup()).then(SignalKind::hangup);
-    let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hangup);
+    let handle = |kind| signal(kind).expect("the signal's handler can be set");
     let mut signals: Vec<Signal> =
-        kinds.map(|kind| signal(kind).expect("the signal's handler can be set")).collect();
+        vec![handle(SignalKind::interrupt()), handle(SignalKind::terminate())];
+    // Installing a handler would undo the effect of `nohup`.
+    if !ignores_hangup() {
+        signals.push(handle(SignalKind::hangup()));
+    }
     tokio::spawn(async move {
         loop {
             select_all(signals.iter_mut().map(|signal| signal.recv().boxed())).await;
@@ -130,11 +133,31 @@ fn end_process(shell: Shell) -> ! {
 /// How long the error may take to be printed.
 const PRINT_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Whether this process ignores SIGHUP, as after `nohup`. Always false on systems other than Linux.
+/// Whether this process ignores SIGHUP, as after `nohup`. Safe Rust cannot ask for that, but a child
+/// inherits it, and then survives the signal.
 fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
-    // Signal number n is bit n - 1.
-    mask.is_some_and(|mask| mask & (1 << (nix::sys::signal::Signal::SIGHUP as u32 - 1)) != 0)
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", "kill -s HUP $$"]).env_clear();
+    shell.output().is_ok_and(|output| output.status.success())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs itself again, under `nohup`.
+    #[tokio::test]
+    async fn nohup_is_noticed() {
+        const IS_CHILD: &str = "SYNOD_TEST_NOHUP";
+        if std::env::var_os(IS_CHILD).is_some() {
+            assert!(ignores_hangup());
+            let _handler = signal(SignalKind::hangup()).expect("the handler can be set");
+            assert!(!ignores_hangup());
+            return;
+        }
+        let mut nohup = Command::new("nohup");
+        nohup.arg(std::env::current_exe().expect("the test's program is known"));
+        let output = nohup.arg("nohup_is_noticed").env(IS_CHILD, "1").output().expect("nohup runs");
+        assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+    }
 }

@@ -55,10 +55,10 @@ impl Meter {
             let Some(usage) = usages.get(&index) else { continue };
             counters.cpu_seconds = usage.cpu_seconds;
             counters.core_wait_seconds = usage.core_wait_seconds;
-            if let Some(peak) = usage.memory_peak_bytes {
-                let highest = self.memory_peaks.entry(index).or_default();
-                *highest = peak.max(*highest);
-            }
+            // Where the system keeps no peak, the highest reading stands for it.
+            let peak = usage.memory_peak_bytes.unwrap_or(usage.memory_bytes);
+            let highest = self.memory_peaks.entry(index).or_default();
+            *highest = peak.max(*highest);
             self.by_process.insert((index, pid), counters);
         }
     }

@@ -1,17 +1,21 @@
 //! Starts a command, waits until it is at work, signals it once, and checks how it ends.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 use serde_json::Value;
+use synod_localnet::process::ResourceUsage;
+use sysinfo::{ProcessRefreshKind, UpdateKind};
 
-use crate::support::{Net, Running, program, wait};
+use crate::support::{Net, Running, processes, program, wait};
 
 /// A command that runs for long, and what it does after a signal.
 pub(super) struct Case {
@@ -126,6 +130,7 @@ async fn check(case: &Case, user: User, net: Option<&Net>) {
 
     let mut child = start(case.line, user, folder, &dir);
     let pid = child.0.id();
+    let started = Instant::now();
     for &state in case.states {
         let height_before = height().await.unwrap_or_default();
         wait(&format!("{name} to reach {state:?}"), async || {
@@ -136,7 +141,9 @@ async fn check(case: &Case, user: User, net: Option<&Net>) {
                 State::Busy => ticks(pid) >= COMPUTED_TICKS,
                 State::Computed => worker_ticks(pid) >= COMPUTED_TICKS,
                 State::Exists(path) => has_content(&folder.join(path)),
-                State::Listening => is_listening(pid),
+                State::Listening => {
+                    is_listening(pid).unwrap_or_else(|| started.elapsed() > START_TIME)
+                }
                 State::Nodes(count) => count_nodes() >= nodes_before + count,
                 State::Printed(text) => output().contains(text),
                 State::Restarted => first_peer() != first_peer_before && height().await.is_some(),
@@ -153,7 +160,10 @@ async fn check(case: &Case, user: User, net: Option<&Net>) {
     sent.expect("the process runs");
     let mut status = None;
     wait(&format!("{name} to end"), async || {
-        assert!(ticks(pid) - ticks_before < ENDING_TICKS_MAX, "{name} works on after the signal");
+        assert!(
+            ticks(pid).saturating_sub(ticks_before) < ENDING_TICKS_MAX,
+            "{name} works on after the signal"
+        );
         status = child.0.try_wait().expect("the process can be asked");
         status.is_some()
     })
@@ -237,37 +247,45 @@ fn has_content(path: &Path) -> bool {
 /// The number of processes whose command line names a path in `folder`, as that of a node does.
 fn count_processes(folder: &Path) -> usize {
     let folder = folder.to_str().expect("a UTF-8 path");
-    let processes = fs::read_dir("/proc").expect("the system lists its processes").flatten();
-    let lines = processes.filter_map(|it| fs::read_to_string(it.path().join("cmdline")).ok());
-    lines.filter(|line| line.contains(folder)).count()
+    let all = processes(ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always));
+    let names_folder = |word: &OsString| word.to_string_lossy().contains(folder);
+    all.processes().values().filter(|it| it.cmd().iter().any(names_folder)).count()
 }
 
 /// The processor time of a process, in ticks of 10 ms.
 fn ticks(pid: u32) -> u64 {
-    read_ticks(&format!("/proc/{pid}/stat"))
+    ResourceUsage::of(pid).map_or(0, |usage| (usage.cpu_seconds * 100.0).round() as u64)
 }
 
 /// The processor time of all threads of a process but the main one.
 fn worker_ticks(pid: u32) -> u64 {
-    ticks(pid).saturating_sub(read_ticks(&format!("/proc/{pid}/task/{pid}/stat")))
+    ticks(pid).saturating_sub(main_thread_ticks(pid).unwrap_or(MAIN_THREAD_TICKS))
 }
 
-/// See proc(5): `utime` and `stime` are the twelfth and thirteenth fields after the program's name,
-/// which is in parentheses.
-fn read_ticks(stat_file: &str) -> u64 {
-    let stat = fs::read_to_string(stat_file).expect("the process is listed");
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-    fields.skip(11).take(2).map(|field| field.parse::<u64>().expect("a number")).sum()
+/// Known on Linux only. See proc(5): `utime` and `stime` are the twelfth and thirteenth fields
+/// after the program's name, which is in parentheses.
+fn main_thread_ticks(pid: u32) -> Option<u64> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/task/{pid}/stat")).ok()?;
+    let fields = stat.rsplit(')').next()?.split_whitespace();
+    fields.skip(11).take(2).map(|field| field.parse::<u64>().ok()).sum()
 }
 
-/// See proc(5): in the mask `SigCgt`, signal number n is bit n - 1.
-fn is_listening(pid: u32) -> bool {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("the process is listed");
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap_or_default();
+/// Known on Linux only. See proc(5): in the mask `SigCgt`, signal number n is bit n - 1.
+fn is_listening(pid: u32) -> Option<bool> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:"))?;
     let mask = u64::from_str_radix(mask.trim(), 16).expect("the mask is hexadecimal");
-    [Signal::SIGINT, Signal::SIGTERM].iter().all(|signal| mask >> (*signal as u64 - 1) & 1 == 1)
+    Some(
+        [Signal::SIGINT, Signal::SIGTERM]
+            .iter()
+            .all(|signal| mask >> (*signal as u64 - 1) & 1 == 1),
+    )
 }
 
+/// Where the system does not tell: the time after which a command surely catches signals, and more
+/// processor time than its main thread takes.
+const START_TIME: Duration = Duration::from_secs(5);
+const MAIN_THREAD_TICKS: u64 = 200;
 /// Enough processor time for a command to have first results.
 const COMPUTED_TICKS: u64 = 30;
 /// The processor time that a command may use after the signal: two seconds to stop, and three for
