@@ -1,7 +1,6 @@
 //! Networks that span machines. Here a machine is a folder and an address of loopback, which a
 //! stand-in for `ssh` gives it. `scripts/machines-test` has real SSH and Slurm.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
@@ -10,32 +9,51 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
-use synod_localnet::machines::Host;
+use sysinfo::{ProcessRefreshKind, UpdateKind};
 use tempfile::TempDir;
 
-use crate::support::{Running, json, program, wait};
+use crate::support::{Running, json, processes, program, wait};
 
 const SSH: &str = r#"#!/bin/sh
 while [ "$1" != -- ]; do shift; done
 [ -d "$2" ] || { echo "ssh: connect to host $2: No route to host" >&2; exit 255; }
 printf 'Welcome to %s\nNo mail.' "$2"
-SSH_CONNECTION="127.0.0.1 1 127.0.0.1${2#rack} 22" SYNOD_MACHINE_DIR="$PWD/$2" sh -c "$3"
+address=127.0.0.1${OWN_ADDRESSES:+${2#rack}}
+SSH_CONNECTION="127.0.0.1 1 $address 22" SYNOD_MACHINE_DIR="$PWD/$2" sh -c "$3"
 "#;
+
+/// Whether each machine has its own address. The loopback of macOS has only 127.0.0.1.
+const OWN_ADDRESSES: bool = cfg!(target_os = "linux");
 
 /// A folder with the machines rack1 and rack2.
 struct Racks(TempDir);
 
 impl Racks {
     fn new(hosts: &str) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = |name| folder.path().join(name);
-        fs::write(path("hosts.txt"), hosts).expect("a writable folder");
-        fs::write(path("ssh"), SSH).expect("a writable folder");
-        fs::set_permissions(path("ssh"), fs::Permissions::from_mode(0o700)).expect("our file");
+        let racks = Self(tempfile::tempdir().expect("a folder"));
+        fs::write(racks.0.path().join("hosts.txt"), hosts).expect("a writable folder");
+        racks.write_script("ssh", SSH);
         for rack in ["rack1", "rack2"] {
-            fs::create_dir(path(rack)).expect("a writable folder");
+            fs::create_dir(racks.0.path().join(rack)).expect("a writable folder");
         }
-        Self(folder)
+        racks
+    }
+
+    /// Writes a command that all machines find first, and returns its path.
+    fn write_script(&self, name: &str, text: &str) -> String {
+        let path = self.0.path().join(name);
+        fs::write(&path, text).expect("a writable folder");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o700)).expect("our file");
+        path.display().to_string()
+    }
+
+    /// Another file that is the same program, and whose processes count as those of rack1.
+    fn other_build(&self) -> String {
+        let copy = self.0.path().join("rack1/build");
+        assert!(
+            Command::new("cp").arg(program()).arg(&copy).status().expect("cp starts").success()
+        );
+        self.write_script("other-build", &format!("#!/bin/sh\nexec '{}' \"$@\"\n", copy.display()))
     }
 
     fn command(&self, line: &str) -> Command {
@@ -44,6 +62,7 @@ impl Racks {
         command.args(line.split(' ')).arg("--json").current_dir(self.0.path());
         command.env("PATH", path).env("SYNOD_DIR", "net");
         command.env("SYNOD_MACHINE_DIR", self.0.path().join("localhost"));
+        command.envs(OWN_ADDRESSES.then_some(("OWN_ADDRESSES", "1")));
         command
     }
 
@@ -67,11 +86,12 @@ impl Racks {
     /// The processes that run a machine's copy of the program.
     fn processes(&self, rack: &str) -> Vec<Pid> {
         let folder = self.0.path().canonicalize().expect("the folder exists").join(rack);
-        let all = fs::read_dir("/proc").expect("a list of processes").flatten();
-        let own = all.filter(|process| {
-            fs::read_link(process.path().join("exe")).is_ok_and(|it| it.starts_with(&folder))
-        });
-        own.filter_map(|it| it.file_name().to_str()?.parse().ok().map(Pid::from_raw)).collect()
+        let all = processes(ProcessRefreshKind::nothing().with_exe(UpdateKind::Always));
+        let own = all
+            .processes()
+            .values()
+            .filter(|it| it.exe().is_some_and(|exe| exe.starts_with(&folder)));
+        own.map(|it| Pid::from_raw(it.pid().as_u32().cast_signed())).collect()
     }
 
     fn kill(&self, rack: &str) {
@@ -134,7 +154,8 @@ async fn a_network_on_two_machines_takes_load_and_faults_and_goes_on_at_home() {
     let tip = racks.peers("/status/tip")[0].as_str().expect("an id").to_owned();
     assert_eq!(racks.run("down")["stopped"], json!(["peer1", "peer2", "peer3", "peer4"]));
     racks.wait_empty("").await;
-    assert!(racks.run("logs peer2 -n 9999").to_string().contains("API on http://127.0.0.12:"));
+    let api = if OWN_ADDRESSES { "API on http://127.0.0.12:" } else { "API on http://127.0.0.1:" };
+    assert!(racks.run("logs peer2 -n 9999").to_string().contains(api));
     assert_eq!(racks.run("up --on here --detach").get("machines"), None);
     racks.run(&format!("block show {tip}"));
 }
@@ -226,13 +247,48 @@ async fn a_store_comes_home_without_its_key_and_a_failed_move_is_forgotten() {
 }
 
 #[tokio::test]
+async fn a_machine_of_another_kind_runs_the_named_program_also_after_restarts() {
+    let racks = Racks::new("rack1 1\n");
+    racks.write_script("uname", "#!/bin/sh\necho Plan9 mips\n");
+    let up = "up --hosts hosts.txt --consensus raft --detach";
+    let name = |path: &str| {
+        let line = format!("rack1 1 program={path}");
+        fs::write(racks.0.path().join("hosts.txt"), line).expect("a writable folder");
+    };
+    racks.assert_fails(up, 4, "add program=/PATH to its line");
+    name("synod");
+    racks.assert_fails(up, 3, "whole path");
+    name(&format!("{}/missing", racks.0.path().display()));
+    racks.assert_fails(up, 3, "missing");
+    name(&racks.write_script("broken", "#!/bin/sh\nexit 1\n"));
+    racks.assert_fails(up, 4, "synod cannot run in");
+    name(&racks.write_script("old", "#!/bin/sh\necho synod 0.0.1\n"));
+    racks.assert_fails(up, 4, "its program= is synod 0.0.1, but this is synod ");
+
+    name(&racks.other_build());
+    racks.run(up);
+    racks.kill("rack1");
+    racks.wait_empty("rack1").await;
+    racks.run("fault restart rack1");
+    racks.run("down");
+    racks.run("up --detach");
+    assert_eq!(racks.peers("/machine"), ["rack1"]);
+}
+
+#[cfg(target_os = "linux")] // It needs a second address of loopback.
+#[tokio::test]
 async fn every_field_of_a_host_changes_the_network() {
-    // What follows `localhost` or `rack1` in the line. `DISK` stands for a folder of the test.
+    use std::collections::BTreeSet;
+
+    use synod_localnet::machines::Host;
+
+    // What follows `localhost` or `rack1` in the line. `DISK` and `BUILD` stand for paths.
     let values = [
         ("address", "address=127.0.0.77"),
         ("folder", "folder=DISK"),
         ("name", "name=other"),
         ("nodes", "2"),
+        ("program", "program=BUILD"),
         ("region", "eu-west-1"),
     ];
     let host = serde_json::to_value(Host::default()).expect("a host can be written as JSON");
@@ -243,6 +299,8 @@ async fn every_field_of_a_host_changes_the_network() {
     let observe = |destination: &str, field: &str, value: &str| {
         let racks = Racks::new("");
         let value = value.replace("DISK", &format!("{}/disk", racks.0.path().display()));
+        let value =
+            if field == "program" { value.replace("BUILD", &racks.other_build()) } else { value };
         let nodes = if field == "nodes" { "" } else { "1" };
         let line = format!("{destination} {nodes} {value}");
         fs::write(racks.0.path().join("hosts.txt"), line).expect("a writable folder");
@@ -252,7 +310,9 @@ async fn every_field_of_a_host_changes_the_network() {
         let peers = manifest["peers"].as_array().expect("a list").iter();
         let places: Vec<_> = peers.map(|peer| peer.get("place").cloned()).collect();
         let disk = racks.find("store.redb")[0].iter().nth(1).map(ToOwned::to_owned);
-        (places, disk)
+        let is_other =
+            |copy: &PathBuf| racks.0.path().join(copy).metadata().is_ok_and(|it| it.len() < 1_000);
+        (places, disk, racks.find("synod").iter().any(is_other))
     };
     let plain = ["localhost", "rack1"].map(|destination| {
         let plain = observe(destination, "", "");

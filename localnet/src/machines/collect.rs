@@ -131,7 +131,8 @@ fn reach(
         let host = machine.host.as_ref().filter(|_| holds_peers).ok_or(error)?;
         let never = AtomicBool::new(false);
         let deadline = Deadline::new(LAUNCH_TIME_MAX, &never);
-        let launched = Launcher::new(dir, roster, program)?.launch(host, &deadline);
+        let launcher = Launcher::new(dir, roster, program, std::slice::from_ref(host))?;
+        let launched = launcher.launch(host, &deadline);
         // The old one may have been cut off only for a moment.
         launched.or_else(|error| hold().or(Err(error)))
     })

@@ -115,7 +115,12 @@ impl Network {
                 let _lock = Roster::lock(self.dir())?;
                 let Some(mut roster) = Roster::load(self.dir())? else { return Err(failure) };
                 let host = roster.find(name).and_then(|it| it.host.clone()).ok_or(failure)?;
-                let launcher = Launcher::new(self.dir(), &roster, self.program())?;
+                let launcher = Launcher::new(
+                    self.dir(),
+                    &roster,
+                    self.program(),
+                    std::slice::from_ref(&host),
+                )?;
                 let never = AtomicBool::new(false);
                 let session = launcher.launch(&host, &Deadline::new(limit, &never))?;
                 let mut started = [Started { session, host: Some(host) }];
@@ -154,7 +159,8 @@ impl Network {
             Placement::Here => Ok(Vec::new()),
             Placement::Hosts(hosts) => {
                 on_progress(format!("starting synod on {} machines", hosts.len()));
-                launch_hosts(&Launcher::new(self.dir(), roster, self.program())?, hosts, deadline)
+                let launcher = Launcher::new(self.dir(), roster, self.program(), hosts)?;
+                launch_hosts(&launcher, hosts, deadline)
             }
             Placement::Slurm(options) => {
                 let cluster = SlurmCluster {

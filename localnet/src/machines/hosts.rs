@@ -1,12 +1,13 @@
 //! Reads a file of hosts. Each line has a destination as `ssh` takes it, and in any order a number
-//! of nodes, a region, `name=NAME`, `address=IP` and `folder=PATH`, all of which are optional.
+//! of nodes, a region, `name=NAME`, `address=IP`, `folder=PATH` and `program=PATH`, all of which
+//! are optional.
 
 mod destination;
 pub(super) mod folder;
 mod words;
 
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use synod_node::config::ConfigError;
@@ -35,6 +36,8 @@ pub struct Host {
     /// The folder on its own disk in which the program and the nodes' files lie. It may have
     /// variables, such as `$USER`.
     pub folder: Option<String>,
+    /// The file on this machine that is copied there. By default, the program that runs.
+    pub program: Option<PathBuf>,
 }
 
 impl Host {
@@ -69,9 +72,10 @@ impl Host {
                     host.folder.replace(text.to_owned()).is_some()
                 }
                 Some(("name", text)) => name.replace(text.to_owned()).is_some(),
+                Some(("program", text)) => host.program.replace(parse_program(text)?).is_some(),
                 Some(_) => {
                     return Err(format!(
-                        "{word:?}: expected name=NAME, address=IP or folder=/PATH"
+                        "{word:?}: expected name=NAME, address=IP, folder=/PATH or program=/PATH"
                     ));
                 }
                 None if word.starts_with(char::is_alphabetic) => {
@@ -131,6 +135,14 @@ fn is_word(text: &str, extra: &str) -> bool {
         |it: char| it.is_ascii_alphanumeric() || "._-".contains(it) || extra.contains(it);
     let begins_well = |part: &str| !part.starts_with(['-', '.']);
     !text.is_empty() && text.chars().all(is_allowed) && text.split(['@', '/']).all(begins_well)
+}
+
+/// The path is absolute, because later commands use it from other folders.
+fn parse_program(text: &str) -> Result<PathBuf, String> {
+    if !text.starts_with('/') {
+        return Err(format!("{text:?}: expected the program's whole path, without quotes"));
+    }
+    Ok(text.into())
 }
 
 fn parse_address(text: &str) -> Result<IpAddr, String> {

@@ -3,6 +3,7 @@
 # supervisor. ssh.rs joins the lines, so every command ends with a semicolon.
 fail() { echo "$*" >&2; exit 1; };
 read -r digest bytes system;
+read -r version;
 # The folder comes as texts and the names of variables in turn.
 folder=;
 while IFS= read -r text && folder="$folder$text" && read -r name && [ -n "$name" ]; do
@@ -11,7 +12,9 @@ while IFS= read -r text && folder="$folder$text" && read -r name && [ -n "$name"
     folder="$folder$value";
 done;
 case $folder in "" | /*) ;; *) fail "its folder $folder does not begin with /" ;; esac;
-[ "$(uname -sm)" = "$system" ] || fail "it is $(uname -sm), but this synod is built for $system";
+advice="add program=/PATH to its line of the hosts, with a synod of this release for $(uname -sm)";
+[ -z "$system" ] || [ "$(uname -sm)" = "$system" ] ||
+    fail "it is $(uname -sm), but this synod is built for $system; $advice";
 
 umask 077;
 export SYNOD_MACHINE_DIR="${folder:-${SYNOD_MACHINE_DIR:-/var/tmp}}";
@@ -36,9 +39,13 @@ program="$PWD/program-$digest/synod";
     ln "$draft" "$program" 2>/dev/null || [ -x "$program" ] || mv -f "$draft" "$program";
     rm -f "$draft";
 };
-"$program" --version </dev/null >/dev/null || {
+found=$("$program" --version </dev/null) || {
     rm -f "$program";
-    fail "synod cannot run in $base";
+    fail "synod cannot run in $base; give the host another folder=, or $advice";
+};
+[ -z "$version" ] || [ "$found" = "$version" ] || {
+    rm -f "$program";
+    fail "its program= is ${found:-not synod}, but this is $version; name one of the same release";
 };
 echo "synod says: ready";
 # Without `exec`, the supervisor stays when this shell is killed.

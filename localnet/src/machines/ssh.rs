@@ -4,8 +4,10 @@
 //! its standard input. Once the supervisor is held, the connection is no longer needed.
 
 mod login;
+mod payload;
 
-use std::fs::{self, File};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -16,10 +18,9 @@ use std::time::Instant;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use sha2::{Digest as _, Sha256};
-use synod_machine::Bytes;
 
 use self::login::{Login, Turn};
+use self::payload::Payload;
 use super::deadline::Deadline;
 use super::hosts::{Destination, folder};
 use super::roster::{self, Roster};
@@ -33,9 +34,8 @@ use crate::network::POLL;
 pub(super) struct Launcher<'a> {
     dir: &'a Path,
     roster: &'a Roster,
-    program: Vec<u8>,
-    /// The first line that the script reads: the program's digest, size and system.
-    description: String,
+    /// The programs to copy, by [`Host::program`].
+    payloads: BTreeMap<Option<PathBuf>, Payload>,
     /// Whether a host has failed, so that those which wait for their turn need not try.
     has_failed: AtomicBool,
 }
@@ -48,23 +48,22 @@ enum Attempt {
 }
 
 impl<'a> Launcher<'a> {
+    /// Reads the programs of these hosts. Those that name none get `own`.
     pub(super) fn new(
         dir: &'a Path,
         roster: &'a Roster,
-        path: &Path,
+        own: &Path,
+        hosts: &[Host],
     ) -> Result<Self, LocalnetError> {
-        let failed = |error| LocalnetError::io(path, error);
-        let program = fs::read(path).map_err(failed)?;
-        let digest = Bytes::<32>(Sha256::digest(&program).into()).to_string();
-        let system = nix::sys::utsname::uname().map_err(|error| failed(error.into()))?;
-        let description = format!(
-            "{} {} {} {}",
-            &digest[..DIGEST_DIGITS],
-            program.len(),
-            system.sysname().display(),
-            system.machine().display()
-        );
-        Ok(Self { dir, roster, program, description, has_failed: AtomicBool::new(false) })
+        let mut payloads = BTreeMap::new();
+        for named in BTreeSet::from_iter(hosts.iter().map(|host| &host.program)) {
+            let payload = match named {
+                Some(path) => Payload::named(path, own)?,
+                None => Payload::own(own)?,
+            };
+            payloads.insert(named.clone(), payload);
+        }
+        Ok(Self { dir, roster, payloads, has_failed: AtomicBool::new(false) })
     }
 
     /// Starts a supervisor, which ends with the returned session. A host that still waits for its
@@ -170,11 +169,12 @@ impl<'a> Launcher<'a> {
         input: &mut ChildStdin,
         output: &mut Output<impl BufRead>,
     ) -> io::Result<Greeting> {
-        writeln!(input, "{}\n{folder}\n", self.description)?;
+        let payload = &self.payloads[&host.program];
+        writeln!(input, "{}\n{folder}\n", payload.description())?;
         let word = output.next_word()?;
         drop(turn);
         if word == "missing" {
-            input.write_all(&self.program)?;
+            input.write_all(&payload.bytes)?;
             output.next_word()?;
         }
         let assignment = Assignment {
@@ -258,8 +258,6 @@ fn exit_code(child: &mut Child) -> Option<i32> {
     None
 }
 
-/// Enough to tell the builds of one user apart.
-const DIGEST_DIGITS: usize = 16;
 /// Far more than any login prints.
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const EXIT_POLLS_MAX: usize = 40;
@@ -268,6 +266,7 @@ const SSH_FAILED: i32 = 255;
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::MetadataExt as _;
     use std::time::Duration;
 
@@ -297,7 +296,8 @@ mod tests {
 
         fn launcher(&self) -> Launcher<'_> {
             let dir = self.base.path();
-            Launcher::new(dir, &self.roster, &dir.join("program")).expect("a readable program")
+            Launcher::new(dir, &self.roster, &dir.join("program"), &[Host::default()])
+                .expect("a readable program")
         }
     }
 
@@ -323,9 +323,9 @@ mod tests {
             error.starts_with("machine rack1: libc is too old; synod cannot run in"),
             "{error}"
         );
-        launcher.description = "0 1 Plan9 mips".to_owned();
+        launcher.payloads.get_mut(&None).expect("our program").system = "Plan9 mips".to_owned();
         let error = failure(&launcher, "");
-        assert!(error.ends_with("but this synod is built for Plan9 mips"), "{error}");
+        assert!(error.contains("but this synod is built for Plan9 mips; add program="), "{error}");
     }
 
     #[test]
@@ -349,12 +349,13 @@ mod tests {
     fn a_copy_of_the_program_never_replaces_one_that_was_faster() {
         let site = Site::new("");
         let launcher = site.launcher();
+        let payload = &launcher.payloads[&None];
         let host = Host { destination: "localhost".to_owned(), ..Host::default() };
         let copying = [(); 2].map(|()| {
             let mut command = command(&host, &Login::new()).expect("a valid host");
             let mut child = command.spawn().expect("sh starts");
             let mut input = child.stdin.take().expect("a pipe");
-            writeln!(input, "{}\n{}\n", launcher.description, launcher.dir.display())
+            writeln!(input, "{}\n{}\n", payload.description(), launcher.dir.display())
                 .expect("open");
             let lines = BufReader::new(child.stdout.take().expect("a pipe"));
             let mut output = Output { lines, log: tempfile::tempfile().expect("a file") };
@@ -362,9 +363,9 @@ mod tests {
             (child, input, output)
         });
         let inodes = copying.map(|(mut child, mut input, _output)| {
-            input.write_all(&launcher.program).expect("the script reads");
+            input.write_all(&payload.bytes).expect("the script reads");
             assert!(child.wait().expect("it ends").success());
-            let digest = &launcher.description[..DIGEST_DIGITS];
+            let digest = &payload.digest;
             let copy = format!("synod-{}/program-{digest}/synod", nix::unistd::getuid());
             launcher.dir.join(copy).metadata().expect("the copy exists").ino()
         });
