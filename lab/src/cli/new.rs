@@ -42,7 +42,7 @@ pub(super) struct NewArgs {
     #[arg(value_parser = name)]
     name: String,
     /// The checkout of synod that the crate depends on, or the URL of its git repository [default:
-    /// the checkout, or the URL and commit, that this program was built from]
+    /// the sources in this program's package, or those that it was built from]
     #[arg(long, value_name = "FOLDER|URL")]
     synod: Option<String>,
 }
@@ -121,29 +121,27 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
     let manifest = include_str!("../../templates/manifest.toml").replace("NAME", name);
     let mut files = vec![
         (".gitignore", "/target\n/.synod\n/runs\n".to_owned()),
-        ("Cargo.toml", manifest.replace("path = \"SOURCE\"", &source.dependency())),
+        ("Cargo.toml", source.manifest(&manifest)),
         ("README.md", fill(template.readme)),
         ("src/lib.rs", fill(template.lib)),
         ("src/main.rs", fill(template.main)),
     ];
     files.extend(template.test.map(|text| ("tests/conformance.rs", fill(text))));
-    // The versions of libraries with which synod is tested.
-    files.extend(source.lock_file().map(|text| ("Cargo.lock", text)));
     fs::create_dir(folder).map_err(|error| match error.kind() {
         std::io::ErrorKind::AlreadyExists => {
             CommandError::usage(format!("`{name}` exists; remove it, or take another name"))
         }
         _ => CommandError::io(folder, error),
     })?;
-    let written = files.iter().try_for_each(|(path, text)| {
-        let path = folder.join(path);
-        fs::create_dir_all(path.parent().unwrap_or(folder))?;
-        fs::write(path, text)
+    let written = source.copy_into(folder).and_then(|()| {
+        // The versions of libraries with which synod is tested.
+        files.extend(source.lock_file(folder).map(|text| ("Cargo.lock", text)));
+        write_files(folder, &files).map_err(|error| CommandError::io(folder, error))
     });
     if let Err(error) = written {
         // The folder is new, so nothing of the user's is in it.
         let _ = fs::remove_dir_all(folder);
-        return Err(CommandError::io(folder, error));
+        return Err(error);
     }
     let names: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
     context.shell.result(&serde_json::json!({ "folder": name, "files": names }), || {
@@ -156,6 +154,14 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
         )
     });
     Ok(())
+}
+
+fn write_files(folder: &Path, files: &[(&str, String)]) -> std::io::Result<()> {
+    files.iter().try_for_each(|(path, text)| {
+        let path = folder.join(path);
+        fs::create_dir_all(path.parent().unwrap_or(folder))?;
+        fs::write(path, text)
+    })
 }
 
 impl NewArgs {
