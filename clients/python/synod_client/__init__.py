@@ -1,10 +1,12 @@
-"""Wallets, transactions and devnets for synod, on the HTTP API of a node.
+"""Wallets, transactions, devnets, simulations and experiments for synod.
 
 The formats are those of docs/how-to/write-a-wallet.md.
 """
 
 from .network import Network
 from .node import ApiError, Block, Node
+from .program import ProgramError, find_program
+from .runs import run_experiment, simulate
 from .wallet import COIN, Address, Coin, Payment, Wallet, coins
 
 __all__ = [
@@ -16,6 +18,10 @@ __all__ = [
     "Network",
     "Node",
     "Payment",
+    "ProgramError",
     "Wallet",
     "coins",
+    "find_program",
+    "run_experiment",
+    "simulate",
 ]

@@ -9,16 +9,14 @@ import shutil
 import subprocess
 import tempfile
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any
 
 from .node import Node
+from .program import Option, find_program, option_words
 from .wallet import Wallet
-
-Option = str | int | os.PathLike[str] | Sequence[str] | None
-"""The value of an option of `synod up`. `True` sets a flag, and a list repeats the option."""
 
 
 class Network:
@@ -27,7 +25,7 @@ class Network:
     By default it has one node and the seed 1, and makes blocks on demand. The seed determines all
     keys, and so the ids of transactions and blocks. Further arguments are options of `synod up`,
     such as `consensus="pbft"`. With `copy_of`, the folder of a network or a snapshot, the settings
-    are those of the original. The program is `synod` in `PATH`, or `SYNOD` in the environment.
+    are those of the original. `find_program` says which program runs it.
     """
 
     def __init__(
@@ -45,12 +43,12 @@ class Network:
         else:
             arguments = {"nodes": 1, "seed": 1, "mine": "on-demand", **arguments}
         self._pid = os.getpid()
-        self._program = os.environ.get("SYNOD", "synod")
+        self._program = find_program()
         self._folder = Path(tempfile.mkdtemp(prefix="synod-"))
         self.dir = self._folder / "net"
         command = [self._program, "up", "--dir", str(self.dir), "--json", "--with-parent"]
         for name, value in arguments.items():
-            command += _words(name, value)
+            command += option_words(name, value)
         self._errors = self._folder / "errors"
         try:
             with self._errors.open("wb") as errors:
@@ -146,13 +144,6 @@ def _option(argument: str) -> str:
     """The option for an argument. `from` is the other name of `copy-of`, and a keyword."""
     name = argument.rstrip("_").replace("_", "-")
     return "copy-of" if name == "from" else name
-
-
-def _words(name: str, value: Option) -> list[str]:
-    if isinstance(value, bool):
-        return [f"--{name}"] if value else []
-    values = value if isinstance(value, list | tuple) else [value]
-    return [f"--{name}={one}" for one in values]
 
 
 def _drain(output: IO[bytes]) -> None:
