@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import json
+import math
 import os
 import re
 import sys
@@ -29,7 +30,8 @@ def simulate(
     """
     if "outputs" in scenario:
         raise ValueError("`simulate` writes no files; remove `outputs`, or use `synod sim run`")
-    with _as_file(scenario) as file, tempfile.TemporaryDirectory(prefix="synod-") as out:
+    named = {"name": "scenario", **scenario}
+    with _as_file(named) as file, tempfile.TemporaryDirectory(prefix="synod-") as out:
         run(["sim", "run", file, f"--out={out}", *option_words("seed", seed)], progress)
         (outcome,) = Path(out).iterdir()
         result: dict[str, Any] = json.loads(outcome.read_bytes())
@@ -74,9 +76,13 @@ def run_experiment(
         print(f"report: {folder / 'report.html'}", file=sys.stderr)
     rows = [_row(json.loads(line)) for line in (folder / "records.jsonl").read_bytes().splitlines()]
     try:
-        return importlib.import_module("pandas").DataFrame(rows)
+        pandas = importlib.import_module("pandas")
     except ImportError:
         return rows
+    # With `None`, a metric that no run has measured would not be a column of numbers.
+    return pandas.DataFrame(
+        [{name: math.nan if it is None else it for name, it in row.items()} for row in rows]
+    )
 
 
 def _row(record: Mapping[str, Any]) -> dict[str, Any]:

@@ -15,7 +15,6 @@ import synod_client
 from synod_client import ProgramError, find_program, run_experiment, simulate
 
 SCENARIO: dict[str, Any] = {
-    "name": "small",
     "about": 'Quotes ", a \\, a line\nand 🦀.',
     "peers": 4,
     "topology": {"kind": "complete"},
