@@ -12,7 +12,7 @@ use synod_sim::model::{Churn, ModelError, Span};
 
 use crate::words;
 
-/// The section `[search]`. The fields from `timeout` on become [`ComparisonSettings`].
+/// The section `[search]`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SearchConfig {

@@ -120,13 +120,13 @@ enum Command {
     /// Run one machine's share of a network, for `synod up`
     #[command(hide = true)]
     Machine(machines::MachineArgs),
-    /// Create, list, import and export wallets, and show balances
+    /// Create, list, import and export wallets, and show balances and UTXOs
     #[command(
         subcommand,
         after_help = "Example:\n  synod wallet balance\n  synod wallet new frank"
     )]
     Wallet(wallet::WalletCommand),
-    /// Send, show and list transactions
+    /// Send, sign, submit, show and list transactions
     #[command(
         subcommand,
         after_help = "Example:\n  synod tx send --from alice --to bob --amount 12.5 --wait 3\n  \
@@ -169,24 +169,24 @@ enum Command {
     /// Make blocks on demand, on a devnet (`synod up --mine`)
     #[command(after_help = "Example:\n  synod mine\n  synod mine 6 --to bob")]
     Mine(play::MineArgs),
-    /// Replace the last blocks of a devnet by a longer branch
+    /// Replace the last blocks by a longer branch (needs `synod up --mine`)
     #[command(
         after_help = "Example:\n  synod reorg --depth 3\n  synod reorg --depth 1 --replace 5f1c..."
     )]
     Reorg(play::ReorgArgs),
-    /// Send test coins to an address on a devnet, and confirm them at once
+    /// Send test coins to an address, and confirm them at once (needs `synod up --mine`)
     #[command(after_help = "Example:\n  synod fund bob 100\n  synod fund syn1... 0.5")]
     Fund(play::FundArgs),
-    /// Show the time of a devnet's chain, or move it forward
+    /// Show the chain's time, or move it forward (needs `synod up --mine`)
     #[command(subcommand, after_help = "Example:\n  synod time forward 1h\n  synod time show")]
     Time(play::TimeCommand),
-    /// Save the state of a devnet, and return to it
+    /// Save the network's state, and return to it (needs `synod up --mine`)
     #[command(
         subcommand,
         after_help = "Example:\n  synod snapshot save paid\n  synod snapshot revert paid"
     )]
     Snapshot(play::SnapshotCommand),
-    /// Partition the network, degrade links, and pause, kill or restart nodes
+    /// Partition the network, degrade links, and pause, crash or restart nodes
     #[command(
         subcommand,
         after_help = "Example:\n  synod fault partition peer1,peer2\n  synod fault delay all \

@@ -19,7 +19,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::CoinsInUse { .. } => "nothing was paid; try again after the next block",
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
-        E::Conflicted { .. } => "`synod mempool` shows the conflicting transactions",
+        E::Conflicted { .. } => "`synod tx show ID` names the other transaction",
         E::Contradiction { .. } => "to create another network, use another --dir",
         E::ForeignDirectory { .. } | E::NetworkExists { .. } => {
             "use --dir with an empty or new directory"

@@ -10,6 +10,7 @@
 
 pub mod attack;
 pub mod balances;
+pub mod behaviours;
 pub mod bench;
 pub mod block_tree;
 pub mod connectivity;

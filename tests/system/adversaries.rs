@@ -132,7 +132,7 @@ fn invalid_adversary_options_are_refused() {
             2,
             "unknown behaviour rude; expected one of: amnesiac, colluder, ",
         ),
-        (&["--consensus", "pbft", "--adversary", "peer1"], 2, "expected PEER=BEHAVIOUR"),
+        (&["--consensus", "pbft", "--adversary", "peer1"], 2, "expected NODE=BEHAVIOUR"),
     ] {
         let output = synod_in(&dir, &[&["up"], args].concat());
         let text = String::from_utf8_lossy(&output.stderr);

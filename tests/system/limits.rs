@@ -61,7 +61,7 @@ fn a_size_on_the_command_line_is_refused_with_its_limit() {
         (sim(&format!("--set about={nested}")), 2, "at most 32 levels"),
         (sim("--set chain.engine={kind='pbft',validators=1000000000}"), 3, "at most 128"),
         (sim("--set chain.engine={kind='pos',minters=1000000000}"), 3, "at most 100000"),
-        (sim("--trace t.json --trace-peers 0-4000000000"), 2, "--trace-peers"),
+        (sim("--trace t.json --trace-peers 0-4000000000"), 2, "--trace-nodes"),
         (format!("compare consensus --only {}=1", dots(60_000)), 3, "at most 32 names"),
         ("compare search --only peers=1000000000".to_owned(), 3, "at most 1000000,"),
         ("compare search --only search.queries=1000000000".to_owned(), 3, "at most 10000000,"),
@@ -69,7 +69,7 @@ fn a_size_on_the_command_line_is_refused_with_its_limit() {
         ("run /dev/zero".to_owned(), 1, "limit of 16777216 bytes"),
         ("node --config /dev/zero".to_owned(), 3, "limit of 16777216 bytes"),
         ("bench sync --empty 18446744073709551615".to_owned(), 2, "at most 2000000 blocks"),
-        ("bench sync --payments 6000".to_owned(), 2, "at most 5250 payments"),
+        ("bench sync --payments 6000".to_owned(), 2, "at most 5250 transactions"),
         (format!("attack selfish-mining --sim --alpha {shares} --gamma {shares}"), 2, "10000 comb"),
         (format!("attack double-spend --sim --share {shares} --delay {shares}"), 2, "10000 comb"),
     ];

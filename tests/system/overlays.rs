@@ -274,7 +274,7 @@ fn a_file_that_is_too_long_to_share_is_refused_with_the_limit() {
     file.set_len(17 << 20).expect("a sparse file");
     let output = synod_in(folder.path(), &["put", path.to_str().expect("a path in UTF-8")]);
     let error = String::from_utf8_lossy(&output.stderr);
-    assert!(error.contains("has 17825792 bytes; peers share at most 16777216"), "{error}");
+    assert!(error.contains("has 17825792 bytes; nodes share at most 16777216"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -146,5 +146,5 @@ async fn selfish_mining_is_refused_without_miners_and_with_bad_options() {
     check_refused(&idle, &[], "this network has no miners");
     check_refused(&idle, &["--share", "0"], "the pool must mine to withhold blocks");
     check_refused(&idle, &["--gamma", "0.5"], "--sim");
-    check_refused(&idle, &["--sim", "--share", "0.5"], "cannot be used with");
+    check_refused(&idle, &["--share", "0.3,0.5"], "needs `--sim`");
 }

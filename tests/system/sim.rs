@@ -64,7 +64,7 @@ fn runs_with_the_same_seed_have_the_same_trace_hash() {
     let shown = text(&sim(&["run", path(&file), "--seed", "3"]));
     let hash = first["outcome"]["trace_hash"].as_str().expect("the outcome has a trace hash");
     assert!(shown.contains(hash), "{shown}");
-    assert!(shown.contains("pow-small, seed 3, 12 peers"), "{shown}");
+    assert!(shown.contains("pow-small, seed 3, 12 nodes"), "{shown}");
 }
 
 #[test]

@@ -201,7 +201,7 @@ pub(crate) fn actions_text(actions: &[Action]) -> Option<String> {
 }
 
 /// The name of a behaviour in scenarios.
-pub(crate) fn behaviour_name(behaviour: PeerBehaviour) -> String {
+fn behaviour_name(behaviour: PeerBehaviour) -> String {
     serde_json::json!(behaviour).as_str().unwrap_or_default().to_owned()
 }
 

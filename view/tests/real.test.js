@@ -148,7 +148,7 @@ for (const [engine, seal] of Object.entries({ pos: /Draw.*won by peer\d/, pbft: 
     }
     await press(other, "peer2");
     await press(other, "Kill");
-    await sees(other, "#pressed", `synod --dir ${engine} fault kill peer2`);
+    await sees(other, "#pressed", `synod --dir ${engine} fault crash peer2`);
     writeFileSync(join(bench.folder, "pressed.toml"), await saved(other, "#save-scenario"));
     await bench.synod("sim", "run", "pressed.toml");
     await other.close();

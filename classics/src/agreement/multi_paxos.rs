@@ -21,7 +21,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     sizes: 3..=100,
     moments: &["after-election", "after-third-decree"],
     shown: "--crash p0@after-third-decree",
-    broken: "--crash p0,p1,p2@after-third-decree+1ms --amnesia",
+    broken: "--crash p0,p1,p2@after-third-decree+1ms --wipe",
     broken_by: "acceptors forget their logs in a crash",
     costs: &[Cost {
         figure: "messages a decree, after phase 1",

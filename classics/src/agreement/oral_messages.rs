@@ -18,8 +18,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     model: Model { failures: Failures::Lie(Tolerated::Third), ..Model::SYNCHRONOUS },
     params: &[ORDER, LIES],
     sizes: 3..=10,
-    shown: "--traitors last",
-    broken: "--nodes 3 --traitors p2",
+    shown: "--byzantine last",
+    broken: "--nodes 3 --byzantine p2",
     broken_by: "one traitor among three generals, so n = 3m",
     costs: &[Cost {
         formula: "(n − 1) + (n − 1)(n − 2) + …, with m + 1 terms",

@@ -53,7 +53,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     moments: &["after-promise", "after-accept"],
     shown: "--crash alice@35ms",
     broken: "--crash p2@after-accept+1ms --crash p3@after-accept+1ms --crash p4@after-accept+1ms \
-             --amnesia",
+             --wipe",
     broken_by: "acceptors forget in a crash what they have accepted",
     run: simulate::<Node>,
     ..Classic::USUAL

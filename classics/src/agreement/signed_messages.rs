@@ -33,8 +33,8 @@ pub(crate) const CLASSIC: Classic = Classic {
         })
     },
     sizes: 3..=100,
-    shown: "--traitors commander,last",
-    broken: "--traitors commander,p3 --set m=1",
+    shown: "--byzantine commander,last",
+    broken: "--byzantine commander,p3 --set m=1",
     broken_by: "two traitors, but only two rounds",
     costs: &[Cost {
         formula: "(n − 1)², with a loyal commander",

@@ -23,7 +23,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     sizes: 4..=5_000,
     until: Duration::from_secs(40),
     quiet: &["query", "answer"],
-    broken: "--nodes 6 --traitors 3",
+    broken: "--nodes 6 --byzantine 3",
     broken_by: "Byzantine nodes tell each node its own colour, so no majority against it arises",
     costs: &[Cost {
         figure: "polls",

@@ -31,7 +31,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     nodes: 5,
     sizes: 3..=3_000,
     quiet: &["query", "answer", "tip", "order"],
-    broken: "--nodes 10 --traitors 2 --set traitors-know=all",
+    broken: "--nodes 10 --byzantine 2 --set traitors-know=all",
     broken_by: "Byzantine nodes keep the camps even; among 2,000 nodes, 2.8 % are enough",
     costs: &[Cost {
         figure: "messages of a poll",
@@ -214,8 +214,8 @@ mod tests {
             println!("{options}: {stalled} of 4");
             stalled
         };
-        assert_eq!(stalled("--traitors 56"), 0);
-        assert!(stalled("--traitors 104") >= 2);
-        assert!(stalled("--traitors 56 --set traitors-know=all") >= 3);
+        assert_eq!(stalled("--byzantine 56"), 0);
+        assert!(stalled("--byzantine 104") >= 2);
+        assert!(stalled("--byzantine 56 --set traitors-know=all") >= 3);
     }
 }

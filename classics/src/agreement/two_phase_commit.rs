@@ -26,7 +26,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     moments: &["after-votes", "after-first-decision", "after-preparing"],
     quiet: &["what-is-decided"],
     shown: "--crash coordinator@after-votes",
-    broken: "--crash coordinator@after-first-decision --amnesia",
+    broken: "--crash coordinator@after-first-decision --wipe",
     broken_by: "the coordinator forgets in a crash what it has decided",
     costs: &[Cost {
         formula: "3(n − 1), without acknowledgements",

@@ -26,7 +26,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     moments: &["after-vote", "after-victory"],
     quiet: &["heartbeat"],
     shown: "--partition p0,p1@400ms+700ms",
-    broken: "--nodes 3 --crash p0@after-vote+1ms --amnesia --delay 5ms..80ms",
+    broken: "--nodes 3 --crash p0@after-vote+1ms --wipe --delay 5ms..80ms",
     broken_by: "a node forgets its vote in a crash, and votes again",
     run: simulate::<Server>,
     ..Classic::USUAL

@@ -10,7 +10,7 @@
 //! | fail-stop | `--crash p0@mid-broadcast` | stops, perhaps in the middle of sending |
 //! | omission | `--omit p0` | leaves out some messages, and goes on |
 //! | timing | `--pause p0@0ms+40ms` | does all, but too late |
-//! | Byzantine | `--traitors p0` | says what it likes |
+//! | Byzantine | `--byzantine p0` | says what it likes |
 
 use crate::prelude::*;
 
@@ -19,7 +19,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     source: "Cristian 1991; Lynch 1996, section 6.2",
     file: file!(),
     claim: "FloodSet agrees despite a crash (--crash), but not despite omissions (--omit), \
-            lateness (--pause) or Byzantine nodes (--traitors)",
+            lateness (--pause) or Byzantine nodes (--byzantine)",
     safety: "no two correct nodes decide differently",
     progress: "every correct node decides",
     model: Model {

@@ -46,7 +46,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     sizes: 2..=2,
     moments: &["after-delivery"],
     shown: "--delay 8ms --partition receiver@after-delivery+20ms",
-    broken: "--delay 8ms --crash receiver@after-delivery+20ms --amnesia",
+    broken: "--delay 8ms --crash receiver@after-delivery+20ms --wipe",
     broken_by: "the receiver forgets in a crash what it has delivered",
     costs: &[Cost {
         figure: "transmissions",

@@ -24,8 +24,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     has_traitors: true,
     roles: &["alice", "bob", "carol", "sequencer"],
     nodes: 7,
-    shown: "--traitors 1",
-    broken: "--traitors 2",
+    shown: "--byzantine 1",
+    broken: "--byzantine 2",
     broken_by: "two of three replicas are Byzantine, and outvote the third",
     run: simulate::<Service<StateMachine>>,
     ..LINEARIZABLE

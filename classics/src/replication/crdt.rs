@@ -22,7 +22,7 @@ pub(super) const CRDT: Classic = Classic {
     until: ms(6_000),
     quiet: &["gossip"],
     shown: "--partition p0@1ms+300ms",
-    broken: "--crash p0@150ms+1ms --amnesia",
+    broken: "--crash p0@150ms+1ms --wipe",
     broken_by: "a replica forgets its own updates in a crash, and counts from the start again",
     ..Classic::USUAL
 };

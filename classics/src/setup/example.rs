@@ -14,11 +14,11 @@ const OPTIONS: [(&str, Form); 13] = [
     ("nodes", Form::Value),
     ("omit", Form::Value),
     ("seed", Form::Seed),
-    ("traitors", Form::Value),
+    ("byzantine", Form::Value),
     ("crash", Form::Episode),
     ("partition", Form::Episode),
     ("pause", Form::Episode),
-    ("amnesia", Form::Switch),
+    ("wipe", Form::Switch),
     ("reorder", Form::Switch),
 ];
 /// The maximum number of lines, which is enough for several lists with an item on each line.
@@ -130,6 +130,7 @@ impl Example {
             return Err(format!("an example has at most {LINES_MAX} lines"));
         }
         let (name, value) = name_and_value(content);
+        let name = if self.classic.param(&name).is_some() { name } else { renamed(&name).into() };
         let Some(form) = self.form(&name) else {
             return Err(format!("unknown name `{name:.40}`; {}", self.expected()));
         };
@@ -203,12 +204,21 @@ fn locate(error: SetupError, lines: &[&Line]) -> ExampleError {
     ExampleError::Line { line: line.number, reason }
 }
 
+/// The current name of an option, for the names of earlier releases too.
+fn renamed(option: &str) -> &str {
+    match option {
+        "amnesia" => "wipe",
+        "traitors" => "byzantine",
+        _ => option,
+    }
+}
+
 /// The name that an option has in a file. For `--set`, it is that of the parameter.
 fn name_in_file(option: &str, value: &str) -> String {
     let name = if OptionKind::of(option) == OptionKind::Set {
         value.split('=').next().unwrap_or(value)
     } else {
-        option
+        renamed(option)
     };
     name.trim().to_lowercase()
 }

@@ -41,7 +41,7 @@ pub(super) enum OptionKind {
 impl OptionKind {
     pub(super) fn of(name: &str) -> Self {
         match name {
-            "amnesia" => Self::Amnesia,
+            "amnesia" | "wipe" => Self::Amnesia,
             "arrivals" => Self::Arrivals,
             "crash" => Self::Crash,
             "delay" => Self::Delay,
@@ -53,7 +53,7 @@ impl OptionKind {
             "pause" => Self::Pause,
             "reorder" => Self::Reorder,
             "set" => Self::Set,
-            "traitors" => Self::Traitors,
+            "byzantine" | "traitors" => Self::Traitors,
             _ => Self::Unknown,
         }
     }

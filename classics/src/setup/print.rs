@@ -37,7 +37,7 @@ impl Setup {
             options.push(format!("--omit {}", self.nodes_text(&faults.omitters)));
         }
         if !faults.traitors.is_empty() {
-            options.push(format!("--traitors {}", self.nodes_text(&faults.traitors)));
+            options.push(format!("--byzantine {}", self.nodes_text(&faults.traitors)));
         }
         if faults.loss > 0.0 {
             options.push(format!("--loss {}", faults.loss));
@@ -54,7 +54,7 @@ impl Setup {
             options.push(format!("--arrivals {}", arrivals.join(",")));
         }
         if faults.amnesia {
-            options.push("--amnesia".to_owned());
+            options.push("--wipe".to_owned());
         }
         // Options without any fault would bring back those of the run that is shown by default.
         let needs_an_option = *faults == calm && !self.classic.shown.is_empty();

@@ -28,7 +28,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     moments: &["after-tentative"],
     quiet: &["work"],
     shown: "--crash p2@250ms+50ms",
-    broken: "--crash p2@250ms+50ms --amnesia",
+    broken: "--crash p2@250ms+50ms --wipe",
     broken_by: "the checkpoints are lost in the crash",
     costs: &[Cost {
         figure: "messages a checkpoint",

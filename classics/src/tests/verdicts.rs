@@ -44,7 +44,7 @@ fn safety_is_told_from_progress() {
         ("total-order-broadcast", "--loss 100%", (Verdict::FailsAsItMay, NotTried, Fails)),
         ("oral-messages", "--pause p1+forever", (Verdict::FailsAsItMay, Holds, Fails)),
         ("signed-messages", "--pause p1+forever", (Verdict::FailsAsItMay, Holds, Fails)),
-        ("oral-messages", "--nodes 3 --traitors p2", (Verdict::FailsAsItMay, Fails, Holds)),
+        ("oral-messages", "--nodes 3 --byzantine p2", (Verdict::FailsAsItMay, Fails, Holds)),
     ] {
         let report = report(name, options, 10);
         assert_eq!(verdicts(&report), expected, "{name} {options}: {}", report.seen);

@@ -39,15 +39,15 @@ impl Feature {
     /// Its name in the manual.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Payments => "payments",
+            Self::Payments => "transactions",
             Self::Restart => "restart",
             Self::CatchingUp => "catching up",
             Self::CrashOfTheLeader => "crash of the leader",
             Self::Adversaries => "adversaries",
-            Self::LightPeers => "light peers",
+            Self::LightPeers => "light clients",
             Self::Finality => "finality in the API",
             Self::LeaderInStatus => "leader in `status`",
-            Self::PaymentsToTheLeader => "payments to the leader",
+            Self::PaymentsToTheLeader => "transactions to the leader",
             Self::BlocksOnDemand => "blocks on demand",
             Self::Snapshots => "snapshots",
         }

@@ -382,7 +382,7 @@ impl RunArgs {
         let single = [
             ("nodes", nodes),
             ("omit", omit),
-            ("traitors", traitors),
+            ("byzantine", traitors),
             ("loss", loss),
             ("delay", delay),
             ("drift", drift),
@@ -393,7 +393,7 @@ impl RunArgs {
             .map(|(name, value)| (name, value.as_slice()))
             .into_iter()
             .chain(lists.map(|(name, values)| (name, &values[..])));
-        let flags = [("amnesia", amnesia), ("reorder", reorder)]
+        let flags = [("wipe", amnesia), ("reorder", reorder)]
             .into_iter()
             .filter(|(_, is_set)| **is_set)
             .map(|(name, _)| (name, ""));

@@ -51,32 +51,41 @@ struct GridArgs {
     precision: Option<Precision>,
     /// The number of parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
+    #[arg(help_heading = "Where to run")]
     jobs: Option<u16>,
     /// Use real nodes instead of the simulator, one run at a time
     #[arg(long)]
+    #[arg(help_heading = "Where to run")]
     real: bool,
     /// With --real: spread each network over the machines in this file, as `synod up` does
     #[arg(long, value_name = "FILE", conflicts_with = "on")]
+    #[arg(help_heading = "Where to run")]
     hosts: Option<PathBuf>,
     /// Where to run: on this machine, or on a Slurm cluster that has this folder and this program
     /// at the same paths
     #[arg(long, value_enum, value_name = "WHERE", default_value = "here")]
+    #[arg(help_heading = "Where to run")]
     on: RunLocation,
     /// An option for Slurm's sbatch, such as --sbatch=--partition=long; can be repeated
     #[arg(long, value_name = "OPTION", allow_hyphen_values = true)]
+    #[arg(help_heading = "Where to run")]
     sbatch: Vec<String>,
     /// With --on slurm: the maximum number of tasks of the job, which each do an equal share of the
     /// runs [default: 1000]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4_000_000))]
+    #[arg(help_heading = "Where to run")]
     tasks: Option<u32>,
     /// The folder for the results of all experiments
     #[arg(long, alias = "runs", value_name = "DIR", default_value = "runs")]
+    #[arg(help_heading = "Output")]
     results: PathBuf,
     /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
     #[arg(long, alias = "record", conflicts_with = "real")]
+    #[arg(help_heading = "Output")]
     record_pages: bool,
     /// Print the experiment file instead of running it
     #[arg(long)]
+    #[arg(help_heading = "Output")]
     print: bool,
 }
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use serde_json::json;
-use synod_localnet::LocalnetError;
 use synod_localnet::faults::{PeerFaults, selection};
 use synod_localnet::network::{Network, PeerState};
 use synod_localnet::settings::Gossip;
+use synod_localnet::{LocalnetError, behaviours};
 use synod_node::api::types::{Faults, Shape};
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
@@ -131,13 +131,13 @@ Validators do not mine, so under an engine with validators this changes nothing,
         drift_ppm: i64,
     },
     /// Change the behaviour of nodes until `synod fault heal`
-    #[command(after_help = "Example:\n  synod fault turn peer2 mute")]
+    #[command(after_help = "Example:\n  synod fault turn peer2 silent")]
     Turn {
         /// A comma-separated list of nodes, or all
         #[arg(value_name = "NODES")]
         peers: String,
-        /// accuse, corrupt, deny, exaggerate, grind, hoard, honest, multi-mint, mute, repeat,
-        /// sabotage or selfish
+        /// accuse, corrupt, deny, exaggerate, grinder, hoard, honest, multi-minter, repeat,
+        /// saboteur, selfish-miner or silent
         #[arg(value_parser = parse_behaviour)]
         behaviour: PeerBehaviour,
     },
@@ -158,14 +158,15 @@ Validators do not mine, so under an engine with validators this changes nothing,
         #[arg(value_name = "NODES")]
         peers: String,
     },
-    /// Kill nodes without warning (SIGKILL)
-    #[command(after_help = "Example:\n  synod fault kill peer1,peer4")]
+    /// Crash nodes: kill their processes without warning (SIGKILL)
+    #[command(name = "crash", alias = "kill")]
+    #[command(after_help = "Example:\n  synod fault crash peer1,peer4")]
     Kill {
         /// A comma-separated list of nodes, or all
         #[arg(value_name = "NODES")]
         peers: String,
     },
-    /// Kill nodes and erase their chains; they keep their keys
+    /// Crash nodes and erase their chains; they keep their keys
     #[command(after_help = "Example:\n  synod fault wipe peer4\n  synod fault restart peer4")]
     Wipe {
         /// A comma-separated list of nodes, or all
@@ -196,8 +197,9 @@ fn parse_limit(text: &str) -> Result<Limit, ModelError> {
     }
 }
 
-fn parse_behaviour(text: &str) -> Result<PeerBehaviour, serde_json::Error> {
-    serde_json::from_value(text.into())
+fn parse_behaviour(text: &str) -> Result<PeerBehaviour, String> {
+    let names = behaviours::ALL.map(behaviours::name);
+    behaviours::named(text).ok_or_else(|| format!("expected one of: {}", names.join(", ")))
 }
 
 /// What the nodes of a fault must be for it to be given.
@@ -424,7 +426,7 @@ fn other_faults(faults: &Faults) -> String {
         has_lost_links.then_some("silent cut"),
         (faults.omit_sent + faults.omit_received > 0.0).then_some("omissions"),
         faults.clock.map(|_| "wrong clock"),
-        faults.behaviour.as_deref(),
+        faults.behaviour.as_deref().and_then(behaviours::named).map(behaviours::name),
     ];
     let others: Vec<&str> = others.into_iter().flatten().collect();
     if others.is_empty() { "-".to_owned() } else { others.join(", ") }

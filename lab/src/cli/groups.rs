@@ -15,7 +15,7 @@ pub(super) const GROUPS: [Group; 8] = [
         ],
     },
     Group { heading: "Ledger", commands: &["wallet", "tx", "stake", "block", "chain", "mempool"] },
-    Group { heading: "Devnets", commands: &["mine", "reorg", "fund", "time", "snapshot"] },
+    Group { heading: "Blocks on demand", commands: &["mine", "reorg", "fund", "time", "snapshot"] },
     Group { heading: "Overlays", commands: &["put", "find", "peers", "overlay"] },
     Group { heading: "Attacks", commands: &["attack", "merchant"] },
     Group { heading: "Simulation", commands: &["sim", "swarm", "classic", "tour"] },

@@ -80,7 +80,7 @@ shown with their defaults:
                          transactions from others
   prune = false                        # whether it deletes old blocks, which no reorganisation \
                          can reach
-  mine = \"on-demand\"                   # when it makes blocks on a devnet; or \"payments\"
+  mine = \"on-demand\"                   # with blocks on demand: when it makes them; or \"payments\"
   mine_after = []                      # with \"payments\": ids of peers whose block it waits for
   [mining]                             # without this section the node does not mine
   address = \"syn1...\"                  # receives the block rewards

@@ -152,8 +152,8 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
         let height =
             receipt.height.map_or_else(String::new, |height| format!(" in block {height}"));
         format!(
-            "{} coins from {} to {to}: {}{height}\n{}",
-            receipt.amount, receipt.from, receipt.status, receipt.id
+            "{} coins from {} to {}: {}{height}\n{}",
+            receipt.amount, receipt.from, args.to, receipt.status, receipt.id
         )
     });
     Ok(())

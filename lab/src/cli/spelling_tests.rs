@@ -254,6 +254,40 @@ fn every_option_that_chooses_an_engine_is_called_consensus() {
 }
 
 #[test]
+fn a_fault_of_the_classics_has_the_same_name_on_a_network() {
+    let program = Cli::command();
+    let find = |name| program.find_subcommand(name).expect("the command exists");
+    for name in ["crash", "delay", "loss", "omit", "partition", "pause", "wipe"] {
+        assert!(find("classic").get_arguments().any(|it| it.get_long() == Some(name)), "{name}");
+        assert!(find("fault").get_subcommands().any(|it| it.get_name() == name), "{name}");
+    }
+    assert!(parse("fault crash peer1").is_ok());
+    assert_eq!(parse("fault kill peer1"), parse("fault crash peer1"));
+}
+
+#[test]
+fn an_adversary_has_the_same_name_from_the_start_and_as_a_fault() {
+    let program = Cli::command();
+    let fault = program.find_subcommand("fault").expect("the command exists");
+    let mut turn = fault.find_subcommand("turn").expect("the command exists").clone();
+    let help = turn.render_long_help().to_string();
+    let words: BTreeSet<&str> = help.split([' ', ',', '\n']).collect();
+    for (old, new) in [
+        ("grind", "grinder"),
+        ("multi-mint", "multi-minter"),
+        ("mute", "silent"),
+        ("sabotage", "saboteur"),
+        ("selfish", "selfish-miner"),
+    ] {
+        assert!(parse(&format!("up --adversary peer1={new}")).is_ok(), "{new}");
+        let expected = parse(&format!("fault turn peer1 {new}"));
+        assert!(expected.is_ok(), "{new}");
+        assert_eq!(parse(&format!("fault turn peer1 {old}")), expected);
+        assert!(words.contains(new) && !words.contains(old), "{new}: {help}");
+    }
+}
+
+#[test]
 fn every_hidden_spelling_of_an_option_is_tested() {
     for (path, command) in all_commands() {
         for option in command.get_arguments() {
@@ -268,7 +302,7 @@ fn every_hidden_spelling_of_an_option_is_tested() {
 }
 
 /// The most options that a reader finds at a glance.
-const OPTIONS_PER_HEADING_MAX: usize = 14;
+const OPTIONS_PER_HEADING_MAX: usize = 12;
 
 #[test]
 fn a_long_list_of_options_has_headings() {
@@ -294,4 +328,22 @@ fn the_version_names_the_commit_if_it_is_known() {
         commit => format!("synod {number} ({commit})\n"),
     };
     assert_eq!(Cli::command().render_version(), expected);
+}
+
+#[test]
+fn the_example_file_of_a_classic_takes_old_and_new_names() {
+    let options = |classic: &str, text: &str| {
+        let classic = synod_classics::find(classic).expect("the classic exists");
+        let example = synod_classics::Example::parse(classic, text).expect("the file is valid");
+        let setup = example.setup(1, false, &[]).expect("the options are valid");
+        let effort =
+            synod_classics::Effort { seeds: 0, jobs: 1, keeps_faults: true, must_fail: false };
+        synod_classics::examine(&setup, effort, &|| false).options
+    };
+    for name in ["byzantine", "traitors"] {
+        assert!(options("oral-messages", &format!("{name} = p2")).contains("--byzantine p2"));
+    }
+    for name in ["amnesia", "wipe"] {
+        assert!(options("paxos", &format!("crash = p2\n{name}")).contains("--wipe"));
+    }
 }

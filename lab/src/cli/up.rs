@@ -72,11 +72,6 @@ pub(super) struct UpArgs {
     /// The consensus engine [default: pow]
     #[arg(long, value_name = "ENGINE", value_parser = choices::consensus())]
     consensus: Option<Consensus>,
-    /// The number of light clients, which store headers only and fetch blocks from others; needs
-    /// --dht [default: 0]
-    #[arg(long, aliases = ["light", "light-peers"], value_name = "N")]
-    #[arg(help_heading = "Networking and overlays")]
-    light_clients: Option<usize>,
     /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", help_heading = "Consensus")]
@@ -123,25 +118,30 @@ pub(super) struct UpArgs {
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     #[arg(help_heading = "Consensus")]
     block_time: Option<Duration>,
-    /// Make this a devnet, which makes blocks at once when they are needed [default: no devnet, or
+    /// Make blocks at once when they are needed, for tests [default: by the engine's own pace, or
     /// `payments` with --seed]
     #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
-    #[arg(help_heading = "Devnet")]
+    #[arg(help_heading = "Blocks on demand")]
     mine: Option<MineWhen>,
     /// Derive all keys from a number, so that transactions and blocks have the same ids every time;
-    /// makes this a devnet
-    #[arg(long, value_name = "N", help_heading = "Devnet")]
+    /// implies --mine
+    #[arg(long, value_name = "N", help_heading = "Blocks on demand")]
     seed: Option<u64>,
-    /// The API port of a devnet's first node; the other nodes take the following ports
+    /// With --mine: the first node's API port; the other nodes take the following ports
     /// [default: random]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
-    #[arg(help_heading = "Devnet")]
+    #[arg(help_heading = "Blocks on demand")]
     api_port: Option<u16>,
-    /// Start from a copy of another devnet, or of one of its snapshots, on other ports
+    /// Start from a copy of another devnet with --mine, or of its snapshot, on other ports
     #[arg(long, alias = "from", value_name = "FOLDER")]
     #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
-    #[arg(help_heading = "Devnet")]
+    #[arg(help_heading = "Blocks on demand")]
     copy_of: Option<PathBuf>,
+    /// The number of light clients, which store headers only and fetch blocks from others; needs
+    /// --dht [default: 0]
+    #[arg(long, aliases = ["light", "light-peers"], value_name = "N")]
+    #[arg(help_heading = "Networking and overlays")]
+    light_clients: Option<usize>,
     /// The transport protocol; link faults need tcp [default: tcp]
     #[arg(long, value_parser = choices::transport())]
     #[arg(help_heading = "Networking and overlays")]

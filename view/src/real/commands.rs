@@ -10,6 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use synod_dht::search::Question;
+use synod_localnet::behaviours;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
 use synod_peer::observation::{ShortId, short_id};
@@ -18,7 +19,7 @@ use synod_sim::model::Span;
 
 use super::follow::Merged;
 use super::{RealNetwork, lock, modes};
-use crate::command::{Command, actions_text, behaviour_name};
+use crate::command::{Command, actions_text};
 use crate::paths::Path;
 use crate::record::{Note, Search};
 
@@ -199,11 +200,13 @@ fn arguments(
             [words("attack double-spend"), vec![format!("--strategy={strategy}")], words(&options)]
                 .concat()
         }
-        Command::Behave { behaviour, .. } => fault("turn", &[behaviour_name(*behaviour)]),
+        Command::Behave { behaviour, .. } => {
+            fault("turn", &[behaviours::name(*behaviour).to_owned()])
+        }
         Command::Cut { .. } => fault("partition", &[]),
         Command::Delay { delay_ms, .. } => fault("delay", &[format!("{delay_ms}ms")]),
         Command::Heal => words("fault heal"),
-        Command::Kill { .. } => fault("kill", &[]),
+        Command::Kill { .. } => fault("crash", &[]),
         Command::Link { cut: true, .. } => fault("link", &words("--cut")),
         Command::Link { delay_ms, loss, .. } => {
             fault("link", &words(&format!("--delay {delay_ms}ms --loss {loss}")))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use synod_consensus::engine;
-use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
+use synod_localnet::behaviours;
 
 use super::schema::words;
 use super::text::{Markdown, code_list};
@@ -21,8 +21,7 @@ pub(super) fn page() -> String {
 
     page.heading(2, "Any node");
     let rows = words(&schema["$defs"]["Conduct"]).into_iter().map(|(in_files, does)| {
-        let renamed = COMMAND_LINE_NAMES.iter().find(|(name, _)| *name == in_files);
-        let name = renamed.map_or(in_files, |(_, name)| name);
+        let name = behaviours::name(behaviours::named(in_files).expect("it is a behaviour"));
         [format!("`{name}`"), format!("`{in_files}`"), does]
     });
     page.table(["Adversary", "In the action `turn`", "What it does"], rows);
@@ -57,13 +56,4 @@ const PLUGIN_ADVERSARIES: [(&str, &str); 6] = [
     ("silent", "Follows the chain, but neither votes nor makes blocks."),
     ("slow", "Is late by two fifths of the block time."),
     ("twins", "Runs twice with one key, and so equivocates."),
-];
-
-/// The behaviours that the action `turn` spells in another way than the command line.
-const COMMAND_LINE_NAMES: [(&str, &str); 5] = [
-    ("grind", GRINDER),
-    ("multi-mint", MULTI_MINTER),
-    ("mute", "silent"),
-    ("sabotage", SABOTEUR),
-    ("selfish", SELFISH_MINER),
 ];
