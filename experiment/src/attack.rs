@@ -22,7 +22,8 @@ use crate::words::percent;
 pub struct AttackConfig {
     /// The attack.
     pub kind: AttackKind,
-    /// The attacker's share of the hash rate or stake, or that of one side of a partition.
+    /// The attacker's share of the hash rate, the stake or the validators, or that of one side of a
+    /// partition.
     pub share: f64,
     /// The confirmations after which the merchant delivers.
     pub confirmations: u64,
@@ -51,7 +52,7 @@ pub struct AttackConfig {
     /// The engine whose validators are attacked; by default pBFT.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub engine: Option<String>,
-    /// The number of its validators; by default 10.
+    /// The number of validators of `engine`; by default 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub validators: Option<u64>,
 }

@@ -54,7 +54,7 @@ pub struct Experiment {
     /// only, and axes can set them like a scenario's fields.
     #[serde(default)]
     pub warm_up: Span,
-    /// The length of the measurement window.
+    /// The length of the measurement window. A scenario needs it, unless `blocks` is set.
     #[serde(default)]
     pub duration: Span,
     /// The time after the measurement window, in which transactions from the window can still be
@@ -95,7 +95,8 @@ pub struct Experiment {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plots: Vec<String>,
     /// Whether the report shows which messages a median and a slow commit have waited for, in the
-    /// first simulated run of each cell.
+    /// first simulated run of each cell. It needs at most 64 nodes, and an engine whose blocks are
+    /// final at once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub explain: bool,
     /// Whether the report shows throughput and latency second by second, with the faults marked.
@@ -133,7 +134,8 @@ pub struct Experiment {
     pub published: Vec<Published>,
 }
 
-/// The attacker that transactions must be safe from.
+/// The attacker that transactions must be safe from. The defaults are from Nakamoto 2008,
+/// section 11.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Attacker {
@@ -143,18 +145,18 @@ pub struct Attacker {
     pub risk: f64,
 }
 
-/// How to find the knee, which is the highest rate of transactions that a cell sustains.
+/// The search for a cell's capacity: the highest rate of transactions that it sustains.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Knee {
-    /// The rate at which the cell is measured, as a share of the knee.
+    /// The rate at which the cell is measured, as a share of its capacity.
     pub share: f64,
     /// A rate is sustained if its transactions have a steady wait of at most this time. By default
-    /// five times the wait at a low load.
+    /// five times the wait at an eighth of `load.rate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wait_max: Option<Span>,
-    /// Instead of that: a rate is sustained if this share of the transactions is committed within
-    /// the measurement window. The knee then depends on the window's length.
+    /// Instead of `wait-max`: a rate is sustained if this share of the transactions is committed
+    /// within the measurement window. The capacity then depends on the window's length.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed: Option<f64>,
     /// The relative precision: the search ends when the lowest rate that was not sustained is at

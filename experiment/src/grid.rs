@@ -289,7 +289,7 @@ fn scenario(experiment: &Experiment, table: &Table) -> Result<Scenario, Scenario
     if experiment.knee.is_some() && load.and_then(|load| load.rate).is_none() {
         return Err(field_error(
             "load.rate",
-            "the rate at which the search for the knee begins",
+            "the rate at which the search for the capacity begins",
             "none",
         ));
     }

@@ -204,7 +204,7 @@ fn find_knee(
 
 fn not_found(reason: &str, first: f64) -> Halt {
     Halt::Failed(format!(
-        "no knee found near a `load.rate` of {first}: {reason}; set another rate or a longer \
+        "no capacity found near a `load.rate` of {first}: {reason}; set another rate or a longer \
          `duration`"
     ))
 }

@@ -16,7 +16,7 @@ use crate::words;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SearchConfig {
-    /// The search protocol: chord, flood, index, kademlia or superpeer.
+    /// The search protocol: chord, flood, index, kademlia, superpeer, or a plugin such as can.
     pub mode: String,
     /// The number of nodes.
     pub peers: u32,

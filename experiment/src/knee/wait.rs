@@ -51,7 +51,7 @@ pub(super) fn default_limit(first: Attempt, run: &mut Run<'_>) -> Result<f64, Ha
         }
     }
     Err(Halt::Failed(format!(
-        "no knee found: transactions pile up even at {rate} a second; set a lower `load.rate` or \
+        "no capacity found: transactions pile up even at {rate} tx/s; set a lower `load.rate` or \
          a longer `duration`"
     )))
 }

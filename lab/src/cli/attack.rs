@@ -114,7 +114,7 @@ struct RolesArgs {
     #[arg(long, value_name = "WALLET|ADDRESS", default_value = "bob")]
     merchant: String,
     /// The merchant's node [default: the last full node]
-    #[arg(long, value_name = "PEER")]
+    #[arg(long, value_name = "NODE")]
     peer: Option<String>,
     #[command(flatten)]
     passphrase: PassphraseArg,

@@ -26,7 +26,7 @@ pub(super) struct Context {
 pub(super) struct PeerArg {
     /// The node to query, by name or by API address such as 127.0.0.1:8001 [default: one with the
     /// best chain]
-    #[arg(long, value_name = "PEER")]
+    #[arg(long, value_name = "NODE")]
     pub(super) peer: Option<String>,
 }
 

@@ -85,8 +85,7 @@ pub(super) struct FindArgs {
     /// Search for this exact name
     #[arg(long)]
     name: Option<String>,
-    /// The protocol: chord, kademlia, kademlia-lab, flood, superpeer, index, an added overlay, or
-    /// all
+    /// The protocol: chord, kademlia, kademlia-lab, flood, superpeer, index, a plugin, or all
     #[arg(long, default_value = "all", value_parser = mode_arg)]
     mode: ModeArg,
     /// With flood and superpeer: the maximum number of hops

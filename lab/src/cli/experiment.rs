@@ -194,8 +194,7 @@ enum Comparison {
     Load,
     /// Mysticeti's latency, beside what its authors measured on AWS
     MysticetiAws,
-    /// The cost of searches by Chord, Kademlia, flooding, superpeers, a central index and added
-    /// overlays
+    /// The cost of searches by Chord, Kademlia, flooding, superpeers, a central index and plugins
     Search,
     /// What a pool earns by withholding blocks
     SelfishMining,

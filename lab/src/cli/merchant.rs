@@ -205,7 +205,7 @@ fn text(event: &MerchantEvent) -> String {
             format!("UNDONE     {}  {amount} coins lost: a double spend was confirmed", short(id))
         }
         MerchantEvent::Warned { id, rival } => {
-            format!("warning    {}  payment {} spends the same UTXO", short(id), short(rival))
+            format!("warning    {}  transaction {} spends the same UTXO", short(id), short(rival))
         }
     }
 }

@@ -160,8 +160,8 @@ pub(super) struct UpArgs {
     #[arg(long, value_name = "LIST", value_parser = dht)]
     #[arg(help_heading = "Networking and overlays")]
     dht: Option<KindList<DhtKind>>,
-    /// The search protocols: a list of flood, superpeer, index and added overlays; all, for those
-    /// three; or none [default: none]
+    /// The search protocols: a list of flood, superpeer, index and plugins; all, for those three;
+    /// or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = search)]
     #[arg(help_heading = "Networking and overlays")]
     search: Option<KindList<SearchKind>>,

@@ -89,7 +89,7 @@ impl Roster {
             return Ok(());
         }
         let message = format!(
-            "this directory was copied from {} while its peers were on other machines; stop that \
+            "this directory was copied from {} while its nodes were on other machines; stop that \
              network, and copy it again",
             self.dir
         );

@@ -316,5 +316,5 @@ fn lost(peer: &str) -> LocalnetError {
 }
 
 fn not_running() -> LocalnetError {
-    LocalnetError::Check { what: "its peers are not running".to_owned() }
+    LocalnetError::Check { what: "its nodes are not running".to_owned() }
 }

@@ -28,7 +28,7 @@ pub(in crate::cli) struct GrindingArgs {
     #[arg(long, help_heading = "Simulation")]
     sim: bool,
     /// The node that grinds
-    #[arg(long, conflicts_with = "sim", value_name = "PEER", default_value = "peer1")]
+    #[arg(long, conflicts_with = "sim", value_name = "NODE", default_value = "peer1")]
     minter: String,
     /// How long the attack lasts
     #[arg(long = "for", conflicts_with = "sim", value_name = "TIME", default_value = "2m")]

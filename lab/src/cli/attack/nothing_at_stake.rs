@@ -22,7 +22,7 @@ Example:
 Afterwards the node is honest again, but it does not get a slashed stake back.")]
 pub(in crate::cli) struct NothingAtStakeArgs {
     /// The node that mints on every branch
-    #[arg(long, value_name = "PEER", default_value = "peer1")]
+    #[arg(long, value_name = "NODE", default_value = "peer1")]
     minter: String,
     /// Stop after this time if the stake has not been slashed
     #[arg(long = "for", value_name = "TIME", default_value = "5m")]

@@ -146,7 +146,8 @@ fn attack_section(run: &DoubleSpendRun) -> Markup {
     html! {
         h2 { "Attack " (run.number) ": " span class=(class) { (run.outcome.name()) } }
         p {
-            "Payment " code { (run.payment) } ", conflicting payment " code { (run.rival) } ". "
+            "Payment " code { (run.payment) }
+            ", conflicting transaction " code { (run.rival) } ". "
             "Reorganisation of " (run.reorganisation) " blocks; "
             (costs.blocks) " blocks mined in secret; "
             (costs.hashes) " hashes, " (format_number(costs.joules)) " J; "
@@ -160,7 +161,7 @@ fn attack_section(run: &DoubleSpendRun) -> Markup {
             }
         }
         table {
-            tr { th { "node" } th { "payment" } th { "conflicting payment" } }
+            tr { th { "node" } th { "payment" } th { "conflicting transaction" } }
             @for status in &run.pair_statuses {
                 tr {
                     td { (status.peer) }
