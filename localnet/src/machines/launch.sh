@@ -25,6 +25,9 @@ mkdir -p "$base" || fail "give the host another folder=";
 cd "$base" || exit;
 
 program="$PWD/program-$digest/synod";
+draft=;
+# A program that was there before may belong to a running network.
+discard() { [ -z "$draft" ] || rm -f "$program"; };
 [ -x "$program" ] || {
     mkdir -p "program-$digest" || exit;
     draft=$(mktemp "$program.XXXXXX") || exit;
@@ -40,11 +43,11 @@ program="$PWD/program-$digest/synod";
     rm -f "$draft";
 };
 found=$("$program" --version </dev/null) || {
-    rm -f "$program";
+    discard;
     fail "synod cannot run in $base; give the host another folder=, or $advice";
 };
 [ -z "$version" ] || [ "$found" = "$version" ] || {
-    rm -f "$program";
+    discard;
     fail "its program= is ${found:-not synod}, but this is $version; name one of the same release";
 };
 echo "synod says: ready";
