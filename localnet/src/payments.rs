@@ -124,16 +124,11 @@ pub async fn submit(
     on_confirmations: impl FnMut(u64),
 ) -> Result<PaymentReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
-    let submitting = async {
-        spending::submit(peer, reservations, tx).await?;
-        Ok::<_, LocalnetError>(
-            peer.client.transaction(tx.id()).await.ok().and_then(|info| info.fee),
-        )
-    };
-    let fee = tokio::select! {
-        fee = submitting => fee?,
+    tokio::select! {
+        accepted = spending::submit(peer, reservations, tx) => accepted?,
         () = &mut interrupt => return Err(spending::unanswered(tx.id())),
     };
+    let fee = peer.client.transaction(tx.id()).await.ok().and_then(|info| info.fee);
     let info = wait_unless_interrupted(peer, tx.id(), wait, interrupt, on_confirmations).await?;
     Ok(PaymentReceipt { fee, ..PaymentReceipt::new(peer, tx, info) })
 }
