@@ -102,7 +102,7 @@ fn assert_answers_fit(engines: &[&str]) {
             && said.contains("network lan, world"),
         "{said}"
     );
-    let opening = said.find("With 10 simulated peers and 3 payments/s, ");
+    let opening = said.find("With 10 simulated nodes and 3 tx/s, ");
     assert!(opening.is_some() && opening < said.find("ENGINE"), "{said}");
     let page = fs::read_to_string(folder.path().join("runs/consensus/latest/report.html"))
         .expect("a report");
@@ -136,7 +136,8 @@ fn a_report_plots_one_metric_against_another_and_says_what_a_commit_waited_for()
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     let page = fs::read_to_string(folder.path().join("runs/curve/latest/report.html"));
     let page = page.expect("a report");
-    for part in ["latency against payments", "A slow commit", "for vote from p", "northeast-1) to"]
+    for part in
+        ["latency against throughput", "A slow commit", "for vote from p", "northeast-1) to"]
     {
         assert!(page.contains(part), "{part}");
     }

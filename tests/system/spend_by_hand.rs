@@ -27,9 +27,14 @@ async fn under_proof_of_work_a_confirmed_transaction_is_reversed() {
         net.status(4).await.height.0 > net.status(0).await.height.0 + 5
     })
     .await;
-    let before = wait_for_outcome(&net, "honest.tx", "conflicted").await;
-    let bobs_node = &before["other_nodes"][0];
-    assert_eq!((text(&bobs_node["peer"]), text(&bobs_node["status"])), ("peer1", "confirmed"));
+    wait("the sides to disagree", async || {
+        let shown = run(&net, "tx show honest.tx");
+        let bobs_node = &shown["other_nodes"][0];
+        shown["outcome"] == "conflicted"
+            && bobs_node["peer"] == "peer1"
+            && bobs_node["status"] == "confirmed"
+    })
+    .await;
 
     run(&net, "fault heal");
     // Alice's side has never followed Bob's block, and finds the conflict in its chain.
@@ -60,9 +65,13 @@ async fn under_pbft_neither_is_final_in_a_partition_and_exactly_one_afterwards()
     assert!(print(&net, "fault rest peer1,peer2").contains("validators do not mine"));
     for submit in ["honest.tx --peer peer1 --wait 1", "back.tx --peer peer5 --wait 6 --timeout 1s"]
     {
-        let (exit, error) = refuse(&net, &format!("tx submit {submit}"));
-        assert_eq!((exit, text(&error["code"])), (9, "unknown_result"), "{error}");
-        assert!(text(&error["message"]).contains("a block needs 4 of the 5"), "{error}");
+        // The reason is left out if a node is slow to answer.
+        wait("the missing quorum to be named", async || {
+            let (exit, error) = refuse(&net, &format!("tx submit {submit}"));
+            assert_eq!((exit, text(&error["code"])), (9, "unknown_result"), "{error}");
+            text(&error["message"]).contains("a block needs 4 of the 5")
+        })
+        .await;
     }
     assert_eq!(run(&net, "tx show honest.tx --peer peer1")["outcome"], "pending");
     assert_eq!(run(&net, "tx show back.tx --peer peer5")["outcome"], "pending");

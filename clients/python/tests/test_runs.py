@@ -80,7 +80,6 @@ def test_a_dict_and_its_file_give_the_same_records() -> None:
 
 def test_a_preset_becomes_a_data_frame(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delitem(sys.modules, "pandas")
-    pytest.importorskip("pandas")
     only = {"peers": 4, "engine": ["pbft", "raft"], "load": 1}
     frame = run_experiment("consensus", only=only, repetitions=1)
     assert list(frame["engine"]) == ["pbft", "raft"]

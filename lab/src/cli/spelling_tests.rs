@@ -91,7 +91,7 @@ const RENAMED: [Renamed; 23] = [
         new: "nodes",
         value: "7",
     },
-    Renamed { command: "swarm", required: "", old: "engine", new: "consensus", value: "raft" },
+    Renamed { command: "swarm", required: "", old: "engine", new: "consensus", value: "pbft" },
     Renamed { command: "swarm", required: "", old: "from", new: "first-seed", value: "7" },
     Renamed { command: "up", required: "", old: "from", new: "copy-of", value: "other" },
     Renamed { command: "up", required: "", old: "light", new: "light-clients", value: "1" },
