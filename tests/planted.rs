@@ -242,6 +242,7 @@ fn patches() -> Vec<Patch> {
     let folder = fs::read_dir(root().join("tests/planted")).expect("a readable folder");
     let mut paths: Vec<PathBuf> =
         folder.map(|entry| entry.expect("a readable folder").path()).collect();
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "patch"));
     paths.sort();
     paths.iter().map(|path| Patch::read(path)).collect()
 }

@@ -577,7 +577,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_error_for_a_peer_that_ends_at_once_contains_its_log() {
-        let (_base, mut network) = network("/bin/false");
+        let (_base, mut network) = network("/usr/bin/false");
         network.start(1, false).expect("the peer is stopped");
         fs::write(network.log_path(1), "port in use\n").expect("the file can be written");
         let error = network

@@ -33,7 +33,8 @@ struct Folder {
 impl Folder {
     fn new() -> Self {
         let parent = tempfile::tempdir().expect("the folder can be created");
-        let path = parent.path().join(HOSTILE.replace('/', ""));
+        // The file system of macOS refuses code points that are not assigned.
+        let path = parent.path().join(HOSTILE.replace(['/', '\u{ffff}'], ""));
         fs::create_dir(&path).expect("the folder can be created");
         Self { path, _parent: parent }
     }

@@ -338,9 +338,9 @@ mod tests {
     #[test]
     fn a_folder_gets_the_variables_of_its_machine_and_stays_text() {
         let site = Site::new("echo \"in $SYNOD_MACHINE_DIR\"");
-        let path = std::env::var("PATH").expect("tests have a PATH");
-        let error = failure(&site.launcher(), " a;b#\\*/${PATH}_1");
-        assert!(error.ends_with(&format!("/ a;b#\\*/{path}_1")), "{error}");
+        let name = std::env::var("CARGO_PKG_NAME").expect("Cargo runs the tests");
+        let error = failure(&site.launcher(), " a;b#\\*/${CARGO_PKG_NAME}_1");
+        assert!(error.ends_with(&format!("/ a;b#\\*/{name}_1")), "{error}");
         let error = failure(&site.launcher(), "$NO_SUCH");
         assert!(error.ends_with("has the variable NO_SUCH, which is not set there"), "{error}");
     }
