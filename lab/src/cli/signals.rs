@@ -133,8 +133,8 @@ fn end_process(shell: Shell) -> ! {
 /// How long the error may take to be printed.
 const PRINT_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Whether this process ignores SIGHUP, as after `nohup`. Safe Rust cannot ask for that, but a child
-/// inherits it, and then survives the signal.
+/// Whether this process ignores SIGHUP, as after `nohup`. Safe Rust cannot ask for that, but a
+/// child inherits it, and then survives the signal.
 fn ignores_hangup() -> bool {
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", "kill -s HUP $$"]).env_clear();
