@@ -105,6 +105,8 @@ mod supervisor;
 mod support;
 #[path = "system/text_files.rs"]
 mod text_files;
+#[path = "system/timelines.rs"]
+mod timelines;
 #[path = "system/tutorials.rs"]
 mod tutorials;
 #[path = "system/witness.rs"]
