@@ -53,6 +53,7 @@ pub fn write_results(
     folder.write("notebook.ipynb", render_notebook(&summary).as_bytes())?;
     for (name, plot) in summary_plots::all(&summary, &results.experiment.show) {
         folder.write(&format!("{PLOTS}/{name}.svg"), plot.svg().as_bytes())?;
+        folder.write(&format!("{PLOTS}/{name}.pdf"), &plot.pdf())?;
         folder.write(&format!("{PLOTS}/{name}.csv"), plot.csv().as_bytes())?;
     }
     for (index, plot) in summary_plots::figures(&summary).iter().enumerate() {
