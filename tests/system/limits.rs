@@ -120,7 +120,7 @@ fn parallel_runs_and_real_peers_share_the_memory() {
         assert!(run("").status.success(), "by default, {line} uses as many jobs as fit");
     }
     let up = synod(folder.path(), "--dir net up --nodes 3", Some("14"));
-    assert_refused(&up, 2, "most of it for 3 peers");
+    assert_refused(&up, 2, "most of it for 3 nodes");
 }
 
 #[test]

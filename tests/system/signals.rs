@@ -16,12 +16,12 @@ use crate::support::{Net, program};
 /// The commands that end within moments, or after a few requests to each peer.
 const SHORT: &str = "\
     bench-connect bench-decode block-show chain completions diff down fault-bandwidth fault-clock \
-    fault-delay fault-heal fault-kill fault-link fault-loss fault-omit fault-partition fault-pause \
-    fault-rest fault-restart fault-resume fault-show fault-turn fault-wipe find fund man-pages \
-    invite mempool new-classic new-engine new-overlay node-init overlay peers put reorg report \
-    scenario-export sim-list sim-schema snapshot-list snapshot-remove snapshot-revert \
-    snapshot-save stake-show time-forward time-show tx-list tx-show wallet-balance wallet-export \
-    wallet-import wallet-list wallet-new wallet-show";
+    fault-crash fault-delay fault-heal fault-link fault-loss fault-omit fault-partition \
+    fault-pause fault-rest fault-restart fault-resume fault-show fault-turn fault-wipe find fund \
+    invite man-pages mempool new-classic new-engine new-overlay node-init overlay peers put reorg \
+    report scenario-export sim-list sim-schema snapshot-list snapshot-remove snapshot-revert \
+    snapshot-save stake-show time-forward time-show tx-list tx-show tx-sign wallet-balance \
+    wallet-export wallet-import wallet-list wallet-new wallet-show wallet-utxos";
 
 /// A report whose field `interrupted` is true.
 const REPORT: Partial = Partial::new("/interrupted", "true", "interrupted");
@@ -84,7 +84,9 @@ const STARTS: [Case; 3] = [
     Case::new("sim run pow-small --real", &[Nodes(2)]).prints(NOTHING),
 ];
 
-const ON_A_NETWORK: [Case; 6] = [
+const ON_A_NETWORK: [Case; 7] = [
+    // It comes first, before another command spends its UTXO.
+    Case::new("tx submit net/signed.tx --wait 1000", &[Listening, Blocks(2)]).prints(NOTHING),
     Case::new("load --rate 20 --duration 99y --out acknowledged", &[Exists("acknowledged")])
         .prints(REPORT)
         .has("/accepted"),
@@ -188,7 +190,11 @@ async fn a_signal_stops_the_peers_that_a_command_has_started() {
 
 #[tokio::test]
 async fn a_signal_ends_commands_that_follow_a_network() {
-    walk(&ON_A_NETWORK, Some(&network(1, Consensus::Pow).await)).await;
+    let net = network(1, Consensus::Pow).await;
+    let file = net.network.dir().join("signed.tx");
+    let sign = ["tx", "sign", "--from", "alice", "--to", "bob", "--amount", "1", "--out"];
+    net.synod_json(&[&sign[..], &[file.to_str().expect("UTF-8")]].concat());
+    walk(&ON_A_NETWORK, Some(&net)).await;
 }
 
 #[tokio::test]
