@@ -56,7 +56,7 @@ fn the_swarm_passes() {
 fn a_comparison_has_it_beside_pbft_and_jolteon() {
     let program = Program::new(RAFFLE, "compared");
     assert_has(
-        &program.run("compare consensus --only engine=raffle,pbft,jolteon --only peers=4,8,16"),
+        &program.run("compare consensus --only consensus=raffle,pbft,jolteon --only nodes=4,8,16"),
         &["raffle", "pbft", "jolteon"],
     );
     let report = std::fs::read_to_string(program.folder.join("runs/consensus/latest/report.html"))

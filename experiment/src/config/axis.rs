@@ -181,6 +181,7 @@ impl Experiment {
     /// Adds an axis without values for a field, and returns its index.
     fn add_axis(&mut self, field: &str) -> Result<usize, ExperimentError> {
         let field = field.strip_prefix(&format!("{}.", self.section().name())).unwrap_or(field);
+        let field = if field == "nodes" { "peers" } else { field };
         check_path(field)
             .or_else(|expected| invalid("axis", expected, field.split('.').count()))?;
         let is_known = self.common_fields().contains_key(field) || TOP_FIELDS.contains(&field);

@@ -196,6 +196,9 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
         .restrict("engine", &["paxos".to_owned()])
         .expect_err("the axis has no such case");
     assert_eq!(error.to_string(), "engine: expected one of pow, pos, pbft, got paxos");
+    experiment.restrict("nodes", &["10".to_owned()]).expect("that is the axis `peers`");
+    experiment.restrict("consensus", &["pow".to_owned()]).expect("that is the axis `engine`");
+    assert_eq!(grid::cells(&experiment, &written).expect("the cells are valid").len(), 4);
     let error = experiment.restrict("pears", &[]).expect_err("there is no such axis");
     assert!(
         error.to_string().starts_with("axis: expected one of peers, engine, network, load"),
@@ -214,7 +217,7 @@ fn a_search_for_the_knee_needs_an_initial_rate() {
     assert_eq!(knee("rate = 2.0").expect("the experiment is valid").len(), 4);
     let error = knee("clients = { count = 3 }").expect_err("a load by clients has no rate");
     let expected = "peers = 4, engine = pow: load.rate: expected the rate at which the search for \
-                    the knee begins, got none";
+                    the capacity begins, got none";
     assert!(error.ends_with(expected), "{error}");
     let error = knee("rate = 2.0\nchanges = [{ at = '1 h', rate = 4.0 }]").expect_err("two rates");
     assert!(error.contains("load.changes: expected none with `[knee]`"), "{error}");

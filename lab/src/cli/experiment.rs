@@ -135,7 +135,7 @@ fn parse_axis_values(text: &str) -> Result<AxisValues, String> {
 #[command(after_help = "\
 Example:
   synod compare consensus --print > mine.toml
-  synod run mine.toml --only peers=8,16 --repetitions 10
+  synod run mine.toml --only nodes=8,16 --repetitions 10
   synod run --resume runs/mine/latest
   synod run mine.toml --on slurm --sbatch=--partition=short
 
@@ -213,18 +213,18 @@ fn consensus_help() -> String {
 #[command(after_help = "\
 Example:
   synod compare consensus
-  synod compare consensus --only peers=4,8,16,32,64 --only engine=pbft
-  synod compare consensus --only peers=10 --only load=5 --precision 5%
+  synod compare consensus --only nodes=4,8,16,32,64 --only consensus=pbft
+  synod compare consensus --only nodes=10 --only load=5 --precision 5%
   synod compare gossip --full --jobs 1
   synod compare load --only line=1-Mbit,5-Mbit
   synod compare forks --only block-bytes=500000 --only block-time=5s,15s,1min
   synod compare double-spend --only share=0.25
-  synod compare search --only peers=100,1000,10000
-  synod compare consensus --real --only peers=4,8
+  synod compare search --only nodes=100,1000,10000
+  synod compare consensus --real --only nodes=4,8
   synod compare faults --real
   synod compare throughput --real --hosts hosts.txt
-  synod compare throughput --only crashed=0,3 --only silent=0,3 --only engine=jolteon
-  synod compare jolteon-aws --only peers=20 --only crashed=3 --only rate=10000
+  synod compare throughput --only crashed=0,3 --only silent=0,3 --only consensus=jolteon
+  synod compare jolteon-aws --only nodes=20 --only crashed=3 --only rate=10000
   synod compare search --real --only churn=2-min
 
 By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in

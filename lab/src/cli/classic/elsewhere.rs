@@ -50,7 +50,7 @@ pub(super) fn hint(name: &str) -> Option<String> {
         }
         _ => {
             engine::find(name)?;
-            let simulated = format!("compare consensus --only engine={name}");
+            let simulated = format!("compare consensus --only consensus={name}");
             ("a consensus engine", format!("--consensus {name}"), simulated)
         }
     };
