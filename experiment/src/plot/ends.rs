@@ -8,7 +8,7 @@ use super::style::{LEADER, Style};
 use super::text;
 
 /// Longer names are broken into lines.
-const NAME_WIDTH_MAX: i32 = 290;
+const NAME_WIDTH_MAX: i32 = 340;
 /// The room for the marker after a name.
 const MARKER_WIDTH: i32 = 28;
 /// A label that is further from its curve gets a line that leads to it.
@@ -53,9 +53,12 @@ pub(super) fn label(ink: &mut Drawing, mut ends: Vec<End>, area: Area) -> bool {
             ink.lines.insert(0, (vec![(x, y), (place.left - 4, middle)], LEADER));
         }
         ink.block(&end.lines, (place.left, place.top), Align::Left, end.style.colour());
-        // Between the axes, a marker would be taken for a value.
+        // Between the axes, a marker may be taken for a value. It is only worth that where curves
+        // end together, and could not be told apart in grey without it.
+        let is_near = |other: &&End| (other.at.0 - x).abs().max((other.at.1 - y).abs()) < NEAR_MAX;
+        let is_alone = ends.iter().filter(is_near).count() == 1;
         let marker = (place.right - MARKER_WIDTH / 2 + 1, middle);
-        if marker.0 > area.right {
+        if marker.0 > area.right || !is_alone {
             ink.tags.push(*place);
             ink.markers.push((marker, end.style.marker()));
         } else {
