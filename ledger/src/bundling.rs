@@ -1,5 +1,5 @@
-//! Bundles: in the simulator, one [`Tx`](crate::Tx) may stand for many transactions, of
-//! any size. Likewise, the signatures of a certificate may stand for one aggregate signature.
+//! Bundles: in the simulator, one [`Tx`] may stand for many transactions, of any size. Likewise,
+//! the signatures of a certificate may stand for one aggregate signature.
 //!
 //! The factor is a constant of a run, so no encoding changes. What costs time or is a matter of
 //! policy uses the *weighed length*, which the transactions would have. Limits that guard memory
