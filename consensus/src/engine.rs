@@ -41,6 +41,8 @@ pub use crate::other::{
     OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, SharedParams, SignatureList,
     Stakes, Stamp, SwarmSetting, Verified, added, register, seal_of,
 };
+#[doc(hidden)]
+pub use crate::other::{Variant, register_variant};
 pub use crate::pbft::ValidatorId;
 pub use crate::{HeaderError, Params, PaymentRoute};
 use crate::{Message, Solution, Timer};

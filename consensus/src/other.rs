@@ -19,6 +19,7 @@ mod stakes;
 #[cfg(test)]
 mod tests;
 mod validator;
+mod variant;
 mod verified;
 
 use alloc::boxed::Box;
@@ -43,11 +44,12 @@ pub(crate) use self::given::{STAKES, UNWEIGHED};
 use self::host::Host;
 pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};
-pub use self::registry::{EngineError, EngineType, added, register};
+pub use self::registry::{EngineError, EngineType, added, register, register_variant};
 pub(crate) use self::selections::Selections;
 pub use self::signatures::SignatureList;
 pub use self::stakes::Stakes;
 pub(crate) use self::validator::Validator;
+pub use self::variant::Variant;
 pub use self::verified::Verified;
 use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
 use crate::rule::{FUTURE_MIN, check_successor};

@@ -36,8 +36,8 @@ impl<T> Registry<T> {
         Self([const { OnceBox::new() }; ENTRIES_MAX])
     }
 
-    /// Adds the protocol `P` with the value that `make` returns, unless it has been added. Returns
-    /// its value.
+    /// Adds the protocol `P` with the value that `make` returns, unless it has been added under
+    /// this name. Returns its value.
     ///
     /// # Panics
     ///
@@ -61,7 +61,7 @@ impl<T> Registry<T> {
         let tag = tag_of(name);
         for slot in &self.0 {
             let entry = slot.get_or_init(|| Box::new(Entry { type_id, name, tag, value: make() }));
-            if entry.type_id == type_id {
+            if entry.type_id == type_id && entry.name == name {
                 return &entry.value;
             }
             assert!(
@@ -71,6 +71,11 @@ impl<T> Registry<T> {
             );
         }
         panic!("a program can add at most {ENTRIES_MAX} protocols of a kind");
+    }
+
+    /// Whether it has no room for another protocol.
+    pub fn is_full(&self) -> bool {
+        self.entries().count() == ENTRIES_MAX
     }
 
     /// The values, in the order in which they were added.

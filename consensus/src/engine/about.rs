@@ -107,7 +107,7 @@ impl About {
     /// How many of these validators may be faulty ([`Engine::faulty_max`]).
     pub fn faulty_max(&self, validators: usize) -> usize {
         match added().find(|engine| engine.about().name == self.name) {
-            Some(engine) => (engine.faulty_max)(validators),
+            Some(engine) => engine.faulty_max(validators),
             None => self.faults.faulty_max(validators),
         }
     }

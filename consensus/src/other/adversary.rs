@@ -42,24 +42,23 @@ pub(super) const TWINS: &str = "twins";
 /// The adversaries that are not Byzantine.
 pub(super) const BENIGN: [&str; 3] = ["replayer", "silent", "slow"];
 
-/// The adversaries of an engine, by name.
-pub(super) fn all<E: Addable>() -> Vec<(&'static str, Box<dyn Adversary<E>>)> {
-    let [replayer, silent, slow] = BENIGN;
-    let stock: [(_, Box<dyn Adversary<E>>); 4] = [
-        (replayer, Box::new(Replayer(BTreeMap::new()))),
-        (silent, Box::new(Silent)),
-        (slow, Box::new(Slow)),
-        (TWINS, Box::new(Harmless)),
-    ];
-    stock.into_iter().chain(E::adversaries()).collect()
+/// The names of the adversaries that every engine has, followed by an engine's `own`.
+pub(super) fn names(own: Vec<&'static str>) -> Vec<&'static str> {
+    BENIGN.into_iter().chain([TWINS]).chain(own).collect()
 }
 
-/// The adversary of a validator, if it has one.
+/// The adversary of a validator, if it has one. `names` are the engine's [`names`].
 ///
 /// An unknown name gives `Harmless`. Tests use that as their baseline, because merely wrapping a
 /// validator changes the order of its messages.
-pub(super) fn of<E: Addable>(behaviour: Behaviour) -> Option<Box<dyn Adversary<E>>> {
-    match all::<E>().into_iter().find(|(name, _)| *name == behaviour.name()) {
+pub(super) fn of<E: Addable>(
+    behaviour: Behaviour,
+    names: &[&str],
+) -> Option<Box<dyn Adversary<E>>> {
+    let stock: [Box<dyn Adversary<E>>; 4] =
+        [Box::new(Replayer(BTreeMap::new())), Box::new(Silent), Box::new(Slow), Box::new(Harmless)];
+    let all = stock.into_iter().chain(E::adversaries().into_iter().map(|(_, it)| it));
+    match names.iter().zip(all).find(|(name, _)| **name == behaviour.name()) {
         Some((_, adversary)) => Some(adversary),
         None if matches!(behaviour, Behaviour::Other(_)) => Some(Box::new(Harmless)),
         None => None,

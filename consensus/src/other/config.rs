@@ -73,8 +73,10 @@ pub struct Config<P> {
 }
 
 impl<P: Parameters> Config<P> {
-    pub(super) fn new<E: Addable<Params = P>>(genesis: &OtherParams) -> Result<Self, String> {
-        let given = Given::<E>::parse(&genesis.params)?;
+    pub(super) fn new<E: Addable<Params = P>>(
+        given: Given<E>,
+        genesis: &OtherParams,
+    ) -> Result<Self, String> {
         Ok(Self {
             stakes: given.check(genesis.validators.len())?,
             params: given.own,
@@ -85,17 +87,14 @@ impl<P: Parameters> Config<P> {
     }
 
     /// The parameters alone, for a chain whose validators are not known yet.
-    pub(super) fn without_validators<E: Addable<Params = P>>(
-        given: &EngineFields,
-    ) -> Result<Self, String> {
-        let given = Given::<E>::parse(given)?;
-        Ok(Self {
+    pub(super) fn without_validators<E: Addable<Params = P>>(given: Given<E>) -> Self {
+        Self {
             params: given.own,
             validators: Arc::default(),
             block_time: Duration::ZERO,
             stakes: Stakes::equal(0),
             shared: Arc::new(given.shared),
-        })
+        }
     }
 
     /// The engine's [shared parameters](crate::engine::Engine::SHARED_PARAMS). Each call parses

@@ -14,7 +14,7 @@ use synod_machine::Rng;
 use super::config::{
     EARLY_MAX, early_max_ms, fields_of, is_same_name, names_of, parse_own, unknown,
 };
-use super::{Addable, Parameters, Stakes, SwarmSetting};
+use super::{Addable, Parameters, Stakes, SwarmSetting, Variant};
 
 /// Parameters that a family of engines has besides each one's own.
 #[derive(Clone, Copy, Debug)]
@@ -60,9 +60,12 @@ pub(super) struct Given<E: Addable> {
 }
 
 impl<E: Addable> Given<E> {
-    pub(super) fn parse(given: &EngineFields) -> Result<Self, String> {
-        let own_names = names_of::<E::Params>();
-        let shared_names = (E::SHARED_PARAMS.names)();
+    pub(super) fn parse(
+        variant: &dyn Variant<E::Params>,
+        given: &EngineFields,
+    ) -> Result<Self, String> {
+        let own_names = variant.param_names();
+        let shared_names = Self::shared_names(variant);
         let mut own = EngineFields::new();
         let mut shared = EngineFields::new();
         for (name, value) in given {
@@ -71,27 +74,33 @@ impl<E: Addable> Given<E> {
             } else if has(&shared_names, name) {
                 shared.insert(name.clone(), value.clone());
             } else if !is_same_name(name, EARLY_MAX) && name != STAKES {
-                return Err(unknown(name, &Self::names()));
+                return Err(unknown(name, &Self::names(variant)));
             }
         }
         // An engine that does not weigh stakes may mean something else by a field of that name.
-        let is_list_ours = E::WEIGHS_STAKES || !has(&own_names, STAKES);
-        let is_unset = |value: &FieldValue| E::WEIGHS_STAKES && value.is_null();
+        let is_list_ours = variant.weighs_stakes() || !has(&own_names, STAKES);
+        let is_unset = |value: &FieldValue| variant.weighs_stakes() && value.is_null();
         let list = given.get(STAKES).filter(|value| is_list_ours && !is_unset(value));
-        let stakes = list.map(Self::list).transpose()?;
+        let stakes = list.map(|list| Self::list(variant, list)).transpose()?;
         Ok(Self {
-            own: parse_own(&own)?,
+            own: variant.parse_params(&own)?,
             shared: (E::SHARED_PARAMS.complete)(&shared)?,
             early_max_ms: early_max_ms(given)?,
             stakes: stakes.filter(|list| !list.is_empty()),
         })
     }
 
+    fn shared_names(variant: &dyn Variant<E::Params>) -> Vec<String> {
+        let mut names = (E::SHARED_PARAMS.names)();
+        names.retain(|name| variant.has_shared_param(name));
+        names
+    }
+
     /// The names that a user is told of.
-    fn names() -> Vec<String> {
-        let mut names = names_of::<E::Params>();
-        let stakes = E::WEIGHS_STAKES.then(|| STAKES.to_string());
-        for name in (E::SHARED_PARAMS.names)().into_iter().chain(stakes) {
+    fn names(variant: &dyn Variant<E::Params>) -> Vec<String> {
+        let mut names = variant.param_names();
+        let stakes = variant.weighs_stakes().then(|| STAKES.to_string());
+        for name in Self::shared_names(variant).into_iter().chain(stakes) {
             if !has(&names, &name) {
                 names.push(name);
             }
@@ -99,12 +108,12 @@ impl<E: Addable> Given<E> {
         names
     }
 
-    fn list(value: &FieldValue) -> Result<Vec<u64>, String> {
+    fn list(variant: &dyn Variant<E::Params>, value: &FieldValue) -> Result<Vec<u64>, String> {
         let list = Vec::<u64>::deserialize(value).map_err(|_| {
             format!("`stakes` is {value}, but must be a list of whole numbers, such as [4, 1, 1]")
         });
         let stakes = list.clone().and_then(|list| Stakes::new(&list));
-        if !E::WEIGHS_STAKES && !stakes.as_ref().is_ok_and(Stakes::are_equal) {
+        if !variant.weighs_stakes() && !stakes.as_ref().is_ok_and(Stakes::are_equal) {
             return Err(UNWEIGHED.into());
         }
         stakes.and(list)
@@ -134,12 +143,16 @@ impl<E: Addable> Given<E> {
 
     /// All own parameters, and those others that are set. The stakes may still be the path of a
     /// file, which a scenario replaces by its list.
-    pub(super) fn complete(given: &EngineFields) -> Result<EngineFields, String> {
+    pub(super) fn complete(
+        variant: &dyn Variant<E::Params>,
+        given: &EngineFields,
+    ) -> Result<EngineFields, String> {
         let mut given = given.clone();
-        let is_path = E::WEIGHS_STAKES && given.get(STAKES).is_some_and(FieldValue::is_string);
+        let is_path =
+            variant.weighs_stakes() && given.get(STAKES).is_some_and(FieldValue::is_string);
         let path = if is_path { given.remove_entry(STAKES) } else { None };
-        let Self { own, shared, early_max_ms, stakes } = Self::parse(&given)?;
-        let mut fields = fields_of(&own);
+        let Self { own, shared, early_max_ms, stakes } = Self::parse(variant, &given)?;
+        let mut fields = variant.fields_of(&own);
         fields.extend(shared);
         fields.extend(early_max_ms.map(|millis| (EARLY_MAX.into(), millis.into())));
         fields.extend(stakes.map(|list| (STAKES.into(), list.into())));
@@ -148,11 +161,16 @@ impl<E: Addable> Given<E> {
     }
 
     /// See [`Parameters::for_swarm`].
-    pub(super) fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
-        let mut fields = fields_of(&E::Params::for_swarm(setting, &mut rng.clone()));
-        let own_names = names_of::<E::Params>();
+    pub(super) fn for_swarm(
+        variant: &dyn Variant<E::Params>,
+        setting: &SwarmSetting,
+        rng: &mut Rng,
+    ) -> EngineFields {
+        let mut fields = variant.fields_of(&variant.params_for_swarm(setting, &mut rng.clone()));
+        let own_names = variant.param_names();
         let shared = (E::SHARED_PARAMS.for_swarm)(setting, rng);
-        fields.extend(shared.into_iter().filter(|(name, _)| !has(&own_names, name)));
+        let is_shared = |name: &str| variant.has_shared_param(name) && !has(&own_names, name);
+        fields.extend(shared.into_iter().filter(|(name, _)| is_shared(name)));
         fields
     }
 }

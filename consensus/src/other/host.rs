@@ -104,10 +104,10 @@ impl<E: Addable> Host<E> {
             Some(ValidatorIdentity { id, secret: secret.clone() })
         });
         Self {
-            tag: tag_of(E::ABOUT.name),
+            tag: tag_of(params.chain.about().name),
             config: config.clone(),
             engines,
-            adversary: adversary::of::<E>(params.behaviour),
+            adversary: adversary::of::<E>(params.behaviour, params.chain.about().adversaries()),
             is_retired: is_retired && identity.is_some(),
             validator: Some(Box::new(Validator {
                 identity: identity.filter(|_| !is_retired),

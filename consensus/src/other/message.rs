@@ -87,6 +87,10 @@ impl OtherMessage {
         }
     }
 
+    pub(super) fn tag(&self) -> Tag {
+        self.0.tag
+    }
+
     pub(super) fn len(&self) -> usize {
         self.0.bytes.len()
     }
@@ -102,7 +106,7 @@ impl OtherMessage {
         }
         let kind = ENGINES.tagged(self.0.tag).and_then(|engine| {
             let variant = || engine.kinds.get(usize::from(*self.0.bytes.first()?)).copied();
-            (engine.message_kind)(&self.0.bytes).or_else(variant)
+            engine.definition.message_kind(&self.0.bytes).or_else(variant)
         });
         kind.unwrap_or(UNNAMED_KIND)
     }
@@ -131,8 +135,9 @@ impl About {
         let Some(engine) = ENGINES.named(self.name) else {
             return self.makers() == Makers::Validators && pbft::PROTOCOL_KINDS.contains(&kind);
         };
-        let within =
-            |outer| (0..=u8::MAX).map_while(move |inner| (engine.message_kind)(&[outer, inner]));
+        let within = |outer| {
+            (0..=u8::MAX).map_while(move |inner| engine.definition.message_kind(&[outer, inner]))
+        };
         let mut nested = (0..=u8::MAX).take(engine.kinds.len()).flat_map(within);
         kind == UNNAMED_KIND || engine.kinds.contains(&kind) || nested.any(|it| it == kind)
     }

@@ -36,6 +36,8 @@ pub enum EngineEvent {
     },
     /// The number of aggregate certificates that this step has checked, in a simulation with them.
     AggregateChecks(u32),
+    /// A line that the engine has [noted](crate::engine::Context::note).
+    Note(String),
 }
 
 /// The judge of an engine's own safety properties. One oracle hears all honest validators of a

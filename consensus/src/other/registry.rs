@@ -5,6 +5,8 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
+use core::marker::PhantomData;
+use core::panic::{RefUnwindSafe, UnwindSafe};
 
 use synod_ledger::{EngineFields, OtherParams, Payload, Validator};
 use synod_machine::registry::{Registry, tag_of};
@@ -13,8 +15,10 @@ use synod_machine::{Rng, wire};
 use super::config::EARLY_MAX;
 use super::given::Given;
 use super::message::SIGNAL_TAG;
+use super::variant::Only;
 use super::{
-    Addable, Config, ErasedRule, Oracle, OtherMessage, RuleOf, Stakes, SwarmSetting, adversary,
+    Addable, Config, ErasedRule, Oracle, OtherMessage, RuleOf, Stakes, SwarmSetting, Variant,
+    adversary,
 };
 use crate::engine::{About, BlockRoute, Faults, Profile, all};
 
@@ -29,7 +33,23 @@ pub fn register<E: Addable>() -> &'static EngineType {
         "the engine `{}` needs another name",
         E::ABOUT.name
     );
-    ENGINES.add::<E>(E::ABOUT.name, &synod_ledger::Engine::BUILT_IN, EngineType::of::<E>)
+    add::<E>(&Only::<E>(PhantomData))
+}
+
+/// Adds a variant of an engine, whose name must be plain. `None` if an engine has that name or its
+/// tag, or if the program has 32 engines.
+#[doc(hidden)]
+pub fn register_variant<E: Addable>(
+    variant: &'static dyn Variant<E::Params>,
+) -> Option<&'static EngineType> {
+    let tag = tag_of(variant.about().name);
+    let is_free = tag != SIGNAL_TAG && all().all(|other| tag_of(other.name) != tag);
+    (is_free && !ENGINES.is_full()).then(|| add::<E>(variant))
+}
+
+fn add<E: Addable>(variant: &'static dyn Variant<E::Params>) -> &'static EngineType {
+    let make = || EngineType::of::<E>(variant);
+    ENGINES.add::<E>(variant.about().name, &synod_ledger::Engine::BUILT_IN, make)
 }
 
 /// The engines that the program has added, in that order.
@@ -67,44 +87,30 @@ pub struct EngineType {
     pub(crate) block_route: BlockRoute,
     /// The kinds of its messages, by the first byte of their encoding.
     pub(super) kinds: &'static [&'static str],
-    pub(super) message_kind: fn(&[u8]) -> Option<&'static str>,
     pub(super) describe_message: fn(&OtherMessage) -> Option<String>,
     pub(super) payload: fn(&OtherMessage) -> Option<Payload>,
-    pub(crate) faulty_max: fn(usize) -> usize,
     records_max: fn(usize) -> usize,
     adversaries: Vec<&'static str>,
-    rule: fn(&OtherParams) -> Result<Arc<dyn ErasedRule>, String>,
-    complete: fn(&EngineFields) -> Result<EngineFields, String>,
-    check: fn(&EngineFields, usize) -> Result<Stakes, String>,
-    for_swarm: fn(&SwarmSetting, &mut Rng) -> EngineFields,
-    shared_in_effect: fn(&EngineFields) -> Result<EngineFields, String>,
+    pub(super) definition: Box<dyn Definition>,
     messages_version: u32,
     weighs_stakes: bool,
     oracle: fn() -> Option<Box<dyn Oracle>>,
 }
 
 impl EngineType {
-    fn of<E: Addable>() -> Self {
+    fn of<E: Addable>(variant: &'static dyn Variant<E::Params>) -> Self {
         Self {
-            about: E::ABOUT,
-            profile: E::PROFILE,
+            about: variant.about(),
+            profile: variant.profile(),
             block_route: BlockRoute::of::<E>(),
             kinds: wire::variant_names::<E::Message>(),
-            message_kind: E::message_kind,
-            describe_message: |it| E::describe_message(&it.decode(tag_of(E::ABOUT.name)).ok()?),
-            payload: |it| Some(Payload::of(&it.decode::<E::Message>(tag_of(E::ABOUT.name)).ok()?)),
-            faulty_max: E::faulty_max,
+            describe_message: |it| E::describe_message(&it.decode(it.tag()).ok()?),
+            payload: |it| Some(Payload::of(&it.decode::<E::Message>(it.tag()).ok()?)),
             records_max: E::records_max,
-            adversaries: adversary::all::<E>().into_iter().map(|(name, _)| name).collect(),
-            rule: |genesis| Ok(Arc::new(RuleOf::<E>(Config::new::<E>(genesis)?))),
-            complete: Given::<E>::complete,
-            check: |given, validators| Given::<E>::parse(given)?.check(validators),
-            for_swarm: Given::<E>::for_swarm,
-            shared_in_effect: |given| {
-                Ok(E::shared_in_effect(&Config::without_validators::<E>(given)?))
-            },
+            adversaries: adversary::names(variant.adversaries()),
+            definition: Box::new(Defined::<E>(variant)),
             messages_version: E::MESSAGES_VERSION,
-            weighs_stakes: E::WEIGHS_STAKES,
+            weighs_stakes: variant.weighs_stakes(),
             oracle: E::oracle,
         }
     }
@@ -137,7 +143,8 @@ impl EngineType {
     /// All its parameters: the given ones, and the defaults of the others. A genesis has them all,
     /// so that its chain stays the same when a default changes.
     pub fn complete(&self, given: &EngineFields) -> Result<EngineFields, EngineError> {
-        (self.complete)(given)
+        self.definition
+            .complete(given)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
@@ -165,7 +172,8 @@ impl EngineType {
 
     /// [Checks](Self::check) parameters, and returns the stakes that they give the validators.
     pub fn stakes(&self, given: &EngineFields, validators: usize) -> Result<Stakes, EngineError> {
-        (self.check)(given, validators)
+        self.definition
+            .check(given, validators)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
@@ -176,7 +184,8 @@ impl EngineType {
 
     /// See [`Engine::shared_in_effect`](crate::engine::Engine::shared_in_effect).
     pub fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, EngineError> {
-        (self.shared_in_effect)(given)
+        self.definition
+            .shared_in_effect(given)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
@@ -187,7 +196,7 @@ impl EngineType {
 
     /// See [`Parameters::for_swarm`](super::Parameters::for_swarm).
     pub fn params_for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
-        (self.for_swarm)(setting, rng)
+        self.definition.for_swarm(setting, rng)
     }
 
     /// See [`Engine::records_max`](crate::engine::Engine::records_max).
@@ -200,8 +209,13 @@ impl EngineType {
         (self.oracle)()
     }
 
+    pub(crate) fn faulty_max(&self, validators: usize) -> usize {
+        self.definition.faulty_max(validators)
+    }
+
     pub(super) fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, EngineError> {
-        (self.rule)(genesis)
+        self.definition
+            .rule(genesis)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 }
@@ -219,3 +233,48 @@ impl PartialEq for EngineType {
 }
 
 impl Eq for EngineType {}
+
+/// The functions of an engine that depend on its [`Variant`], without the type of its parameters.
+pub(super) trait Definition: Send + Sync + UnwindSafe + RefUnwindSafe {
+    fn check(&self, given: &EngineFields, validators: usize) -> Result<Stakes, String>;
+    fn complete(&self, given: &EngineFields) -> Result<EngineFields, String>;
+    fn faulty_max(&self, validators: usize) -> usize;
+    fn for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields;
+    fn message_kind(&self, encoding: &[u8]) -> Option<&'static str>;
+    fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, String>;
+    fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, String>;
+}
+
+struct Defined<E: Addable>(&'static dyn Variant<E::Params>);
+
+impl<E: Addable> Definition for Defined<E> {
+    fn check(&self, given: &EngineFields, validators: usize) -> Result<Stakes, String> {
+        Given::<E>::parse(self.0, given)?.check(validators)
+    }
+
+    fn complete(&self, given: &EngineFields) -> Result<EngineFields, String> {
+        Given::<E>::complete(self.0, given)
+    }
+
+    fn faulty_max(&self, validators: usize) -> usize {
+        self.0.faulty_max(validators)
+    }
+
+    fn for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
+        Given::<E>::for_swarm(self.0, setting, rng)
+    }
+
+    fn message_kind(&self, encoding: &[u8]) -> Option<&'static str> {
+        self.0.message_kind(encoding)
+    }
+
+    fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, String> {
+        let given = Given::<E>::parse(self.0, &genesis.params)?;
+        Ok(Arc::new(RuleOf::<E>(Config::new::<E>(given, genesis)?)))
+    }
+
+    fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, String> {
+        let given = Given::<E>::parse(self.0, given)?;
+        Ok(E::shared_in_effect(&Config::without_validators::<E>(given)))
+    }
+}

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::any::Any;
@@ -116,6 +117,11 @@ impl Context<'_> {
     /// Counts an event, such as `elections`, for a node's metrics and the reports of simulations.
     pub fn count(&mut self, what: &'static str) {
         self.validator_mut().outputs.push(Output::Emit(EngineEvent::Count(what)));
+    }
+
+    /// Writes a line into the trace of a simulation, or into the log of a node.
+    pub fn note(&mut self, line: String) {
+        self.validator_mut().outputs.push(Output::Emit(EngineEvent::Note(line)));
     }
 
     /// Tells the engine's [`Oracle`](super::Oracle) a fact, if this replica is a validator.
