@@ -280,6 +280,14 @@ impl<P: Protocol, A> Net<P, A> {
         self.recorder.as_deref()
     }
 
+    /// Adds a line that a node has printed to the trace, if there is one. It appears as the command
+    /// `print`.
+    pub fn note(&mut self, peer: PeerId, line: &str) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.noted(self.now, peer, line);
+        }
+    }
+
     /// The host counters, summed over all nodes since the start of the run.
     pub const fn counters(&self) -> &Counters {
         &self.counters

@@ -39,6 +39,10 @@ impl<D> Dag<D> {
         &self.decided
     }
 
+    pub(crate) const fn certified(&self) -> &Frontier {
+        &self.certified
+    }
+
     pub(crate) fn get(&self, reference: &Ref) -> Option<&Vertex<D>> {
         self.vertices.get(reference).map(|stored| &stored.vertex)
     }

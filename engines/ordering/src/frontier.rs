@@ -47,7 +47,7 @@ impl Frontier {
     }
 
     #[inline]
-    fn round_of(&self, author: usize) -> u64 {
+    pub(crate) fn round_of(&self, author: usize) -> u64 {
         self.leader.round.saturating_sub(self.lags.get(author).copied().unwrap_or(0).into())
     }
 }

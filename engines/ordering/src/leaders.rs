@@ -11,7 +11,7 @@ use crate::settings::Policy;
 #[derive(Debug)]
 pub(crate) struct Leaders {
     /// One cycle, in which each validator has turns in proportion to its stake.
-    cycle: Vec<ValidatorId>,
+    pub(crate) cycle: Vec<ValidatorId>,
     /// How often each entry of the cycle is repeated.
     pub(crate) rounds: u64,
 }

@@ -21,6 +21,7 @@ mod authors;
 mod availability;
 mod batches;
 mod blocks;
+mod bridge;
 mod dag;
 mod dissemination;
 mod endorsements;

@@ -235,6 +235,12 @@ impl TraceRecorder {
         self.in_transit.insert(envelope, origin);
     }
 
+    /// Records a line that a node has printed.
+    pub(crate) fn noted(&mut self, at: Time, peer: PeerId, line: &str) {
+        let text = || line.chars().take(TEXT_MAX).collect();
+        self.record(at, peer.0, TraceEventKind::Command, Cause::None, &|| "print".into(), &text);
+    }
+
     /// Records that a message was lost at `peer`, which is its sender or its receiver.
     pub(crate) fn lost<M: Wire>(&mut self, at: Time, peer: u32, lost: TraceEventKind, message: &M) {
         self.record(at, peer, lost, Cause::None, &|| message.kind().to_owned(), &|| {
