@@ -1,0 +1,259 @@
+"""Runs a protocol's file as synod's child: `python3 -m synod_protocol FILE`.
+
+It answers the lines of docs/reference/protocol-lines.md.
+"""
+
+import dataclasses
+import io
+import json
+import os
+import sys
+import time
+import traceback
+from collections.abc import Callable
+from random import Random
+from types import ModuleType
+from typing import Any
+
+from synod_protocol import (
+    _CLASSES,
+    Chain,
+    Dag,
+    Invalid,
+    Validator,
+    Vertex,
+    _decode,
+    _Link,
+    _parse_ref,
+)
+
+VERSION = 1
+Json = dict[str, Any]
+# What a value of another program's validator may cause when it is decoded.
+MALFORMED = (KeyError, TypeError, ValueError)
+
+
+class Child(io.TextIOBase):
+    """Holds the validators, and answers synod's calls. It is also their `sys.stdout`."""
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self.protocol: type[Validator] = Validator
+        self.validators: dict[int, Validator] = {}
+        self.printed: list[str] = []
+        self.is_debugged = False
+        self.is_loaded = False
+
+    def write(self, text: str) -> int:
+        self.printed.append(text)
+        return len(text)
+
+    def answer(self, request: Json) -> Json:
+        self.printed.clear()
+        try:
+            if request["call"] == "step":
+                return self.step(request)
+            return self.check(request) if request["call"] == "check" else self.hello(request)
+        except BaseException as error:
+            explanation = self.explain(error)
+            if self.is_debugged and self.is_loaded and type(error).__name__ != "BdbQuit":
+                import pdb
+
+                print(explanation)
+                pdb.post_mortem(error.__traceback__)
+            return {"error": explanation}
+
+    def hello(self, request: Json) -> Json:
+        if request["version"] != VERSION:
+            return {"version": VERSION}
+        if request["debug"]:
+            try:
+                os.dup2(os.open("/dev/tty", os.O_RDWR), 0)
+            except OSError:
+                return {"error": "the debugger needs a terminal"}
+            os.dup2(0, 1)
+            self.is_debugged = True
+        else:
+            sys.stdout = self
+            sys.breakpointhook = refuse_breakpoint
+        for clock in ("monotonic", "perf_counter", "process_time", "time"):
+            for name in (clock, f"{clock}_ns"):
+                setattr(time, name, self.guarded(name, getattr(time, name)))
+        protocols = load(self.path)
+        if len(protocols) != 1 or not hasattr(protocols[0], "name"):
+            return {"error": "the file must define one subclass of `Chain` or `Dag`, with a `name`"}
+        self.protocol = protocols[0]
+        self.is_loaded = True
+        return describe(self.protocol)
+
+    def guarded(self, name: str, clock: Callable[[], float]) -> Callable[[], float]:
+        """A clock that only the standard library may read during a run, for example to log."""
+
+        def read() -> float:
+            caller = sys._getframe(1).f_globals.get("__name__", "").partition(".")[0]
+            if self.is_loaded and caller not in sys.stdlib_module_names:
+                raise RuntimeError(
+                    f"the protocol is not deterministic: it reads the clock with `time.{name}()`. "
+                    "Use rounds and `on_timer` instead"
+                )
+            return clock()
+
+        return read
+
+    def check(self, request: Json) -> Json:
+        try:
+            vertex = vertex_of(request["vertex"])
+        except MALFORMED:
+            return {"valid": False}
+        try:
+            is_valid = self.create(request["setup"]).is_valid(vertex)
+        except Invalid:
+            is_valid = False
+        if is_valid is None:
+            raise TypeError("`is_valid` must return True or False")
+        return {"valid": bool(is_valid)}
+
+    def step(self, request: Json) -> Json:
+        start = request.get("start")
+        if start:
+            for stopped in start["stopped"]:
+                self.validators.pop(stopped, None)
+            self.validators[request["id"]] = self.create(start["setup"])
+        validator = self.validators[request["id"]]
+        link = validator._link
+        link.actions = []
+        if "view" in request:
+            update(validator, request["view"])
+        for vertex in map(vertex_of, request.get("vertices", ())):
+            link.rounds.setdefault(vertex.round, {})[vertex.ref] = vertex
+        if start:
+            validator.me = start["me"]
+            validator.random = Random(start["seed"])
+            validator.start(_decode(start["saved"]))
+        if "event" in request:
+            deliver(validator, request["event"])
+        if validator.adversary:
+            getattr(validator, validator.adversary.replace("-", "_"))()
+        validator.advance()
+        lines = "".join(self.printed).splitlines()
+        return {"actions": [{"print": line} for line in lines] + link.actions}
+
+    def create(self, setup: Json) -> Validator:
+        validator = self.protocol()
+        validator._link = _Link(setup["leaders"], setup["leader_rounds"])
+        validator.stakes = setup["stakes"]
+        validator.n = len(validator.stakes)
+        validator.f = (validator.n - 1) // validator.resilience
+        validator.quorum = setup["quorum"]
+        validator.params = setup["params"]
+        return validator
+
+    def explain(self, error: BaseException) -> str:
+        """The traceback without the library's frames, and what this step has printed."""
+        report = traceback.TracebackException.from_exception(error)
+        library = {load.__code__.co_filename, Validator.send.__code__.co_filename}
+        report.stack[:] = [frame for frame in report.stack if frame.filename not in library]
+        text = "it has raised an exception\n" + "".join(report.format())
+        if self.printed:
+            text += "In this step it has printed:\n" + "".join(self.printed)[-2000:]
+        return text
+
+
+def load(path: str) -> list[type[Validator]]:
+    """Runs a file, notes its dataclasses, and returns the protocols that it defines."""
+    module = sys.modules["__protocol__"] = ModuleType("__protocol__")
+    module.__file__ = path
+    sys.path.append(os.path.dirname(os.path.abspath(path)))
+    with open(path, "rb") as file:
+        exec(compile(file.read(), path, "exec"), vars(module))
+    classes = [each for each in vars(module).values() if isinstance(each, type)]
+    # A protocol may extend one of another file, and sends that one's dataclasses.
+    own = [each for each in classes if issubclass(each, Chain | Dag)]
+    own = [each for each in own if each.__module__ == module.__name__]
+    for base in (base for protocol in own for base in reversed(protocol.__mro__)):
+        for each in vars(sys.modules[base.__module__]).values():
+            is_data = isinstance(each, type) and dataclasses.is_dataclass(each)
+            if is_data and each.__module__ != Validator.__module__:
+                _CLASSES[each.__name__] = each
+    return [each for each in own if not each.__subclasses__()]
+
+
+def describe(protocol: type[Validator]) -> Json:
+    members = dir(protocol)
+    adversaries = [name for name in members if hasattr(getattr(protocol, name), "is_adversary")]
+    return {
+        "version": VERSION,
+        "name": protocol.name,
+        "summary": (protocol.__doc__ or "").strip().partition("\n")[0].removesuffix("."),
+        "shape": "dag" if issubclass(protocol, Dag) else "chain",
+        "kinds": [name[3:] for name in members if name.startswith("on_") and name != "on_timer"],
+        "votes": protocol.votes,
+        "defaults": dict(protocol.defaults),
+        "swarm_values": {name: list(values) for name, values in protocol.swarm_values.items()},
+        "adversaries": [name.replace("_", "-") for name in adversaries],
+        "weighs_stakes": protocol.weighs_stakes,
+        "is_paced": issubclass(protocol, Dag) and protocol.is_paced,
+        "leaders_in_a_row": protocol.leaders_in_a_row,
+        "resilience": protocol.resilience,
+    }
+
+
+def update(validator: Validator, view: Json) -> None:
+    link = validator._link
+    if view["deleted"] != link.deleted:
+        deleted = link.deleted = view["deleted"]
+        for round, vertices in list(link.rounds.items()):
+            link.rounds[round] = {r: v for r, v in vertices.items() if round > deleted[r.author]}
+            if not link.rounds[round]:
+                del link.rounds[round]
+    link.early = [_parse_ref(text) for text in view["early"]]
+    link.ordered = view["ordered"]
+    link.unawaited = view["unawaited"]
+    validator.adversary = view["adversary"]
+    validator.has_work = view["has_work"]
+    validator.last_committed = _parse_ref(view["committed"])
+    validator.timeouts = view["timeouts"]
+    if isinstance(validator, Dag):
+        validator.may_propose = view["may_propose"]
+
+
+def deliver(validator: Validator, event: Json) -> None:
+    if event["type"] == "timer":
+        validator.on_timer()
+        return
+    try:
+        try:
+            vertices = [vertex_of(event["vertex"])] if event["vertex"] else []
+            values = [*vertices, *_decode(event["body"])]
+        except MALFORMED as error:
+            raise Invalid("it is malformed") from error
+        getattr(validator, "on_" + event["kind"])(event["sender"], *values)
+    except Invalid as error:
+        validator._link.act("reject", str(error))
+
+
+def vertex_of(line: Json) -> Vertex:
+    parents = tuple(map(_parse_ref, line["parents"]))
+    return Vertex(_parse_ref(line["ref"]), parents, _decode(line["data"]))
+
+
+def refuse_breakpoint(*_: Any, **__: Any) -> None:
+    raise RuntimeError("`breakpoint()` stops only in `synod sim replay --debug`")
+
+
+def main() -> None:
+    if len(sys.argv) != 2:
+        sys.exit("usage: python3 -m synod_protocol FILE; or let synod start it: --protocol FILE")
+    # The lines get descriptors of their own, which nothing in a protocol reads or writes by chance.
+    with open(os.dup(0), "rb") as requests, open(os.dup(1), "wb") as answers:
+        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+        os.dup2(2, 1)
+        child = Child(sys.argv[1])
+        encode = json.JSONEncoder(separators=(",", ":"), check_circular=False, default=repr).encode
+        for line in requests:
+            answers.write(encode(child.answer(json.loads(line.decode()))).encode() + b"\n")
+            answers.flush()
+
+
+if __name__ == "__main__":
+    main()
