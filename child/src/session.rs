@@ -1,0 +1,132 @@
+//! The children of one thread. They hold all its validators of a protocol, and serve many runs.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use crate::lines::{Request, VERSION, shorten};
+use crate::process::{Process, Role};
+use crate::{Mode, Protocol, mode};
+
+/// A handle to the children. A validator keeps it, in case it moves to another thread.
+#[derive(Clone, Debug)]
+pub(crate) struct Session(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    /// The children, or why they are gone.
+    children: Result<Children, String>,
+    last_id: u64,
+    /// The validators that have crashed or ended, which the children have yet to be told.
+    stopped: Vec<u64>,
+}
+
+#[derive(Debug)]
+struct Children {
+    main: Process,
+    /// It sees only one validator of each run. So it answers otherwise if validators share a global
+    /// variable, or if they read a clock, addresses, or the system's random numbers.
+    second: Option<Process>,
+}
+
+thread_local! {
+    static SESSIONS: RefCell<BTreeMap<&'static str, Session>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+impl Session {
+    /// This thread's session. It starts children if there are none, or if they have failed.
+    pub(crate) fn of(protocol: &'static Protocol) -> Self {
+        SESSIONS.with_borrow_mut(|sessions| {
+            let known = sessions.get(protocol.name());
+            if let Some(session) = known.filter(|session| session.state().children.is_ok()) {
+                return session.clone();
+            }
+            let children = Children::start(protocol);
+            let session =
+                Self(Arc::new(Mutex::new(State { children, last_id: 0, stopped: Vec::new() })));
+            sessions.insert(protocol.name(), session.clone());
+            session
+        })
+    }
+
+    /// Returns the id of a new validator, and those of the validators that have stopped.
+    pub(crate) fn admit(&self) -> (u64, Vec<u64>) {
+        let mut state = self.state();
+        state.last_id += 1;
+        (state.last_id, std::mem::take(&mut state.stopped))
+    }
+
+    pub(crate) fn stop(&self, id: u64) {
+        self.state().stopped.push(id);
+    }
+
+    /// Sends a request, also to the second child if `is_repeated`, and parses the answer. Any
+    /// failure ends the children, because their lines may be out of step.
+    pub(crate) fn call<T>(
+        &self,
+        request: &Request<'_>,
+        is_repeated: bool,
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let mut state = self.state();
+        let children = state.children.as_mut().map_err(|reason| reason.clone())?;
+        let result = children.call(request, is_repeated, parse);
+        if let Err(reason) = &result {
+            state.children = Err(reason.clone());
+        }
+        result
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Children {
+    fn start(protocol: &Protocol) -> Result<Self, String> {
+        if protocol.command.digest()? != protocol.digest {
+            return Err("its file has changed since synod started; start again".into());
+        }
+        let start = |role| Process::start(&protocol.command, role);
+        let second = (mode() == Mode::Simulation).then(|| start(Role::Second)).transpose()?;
+        let mut children = Self { main: start(Role::Main)?, second };
+        let hello = Request::Hello { version: VERSION, debug: mode() == Mode::Debug };
+        children.call(&hello, true, crate::lines::Description::parse)?;
+        Ok(children)
+    }
+
+    fn call<T>(
+        &mut self,
+        request: &Request<'_>,
+        is_repeated: bool,
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let line = request.line();
+        self.main.write(&line)?;
+        let mut second = self.second.as_mut().filter(|_| is_repeated);
+        if let Some(second) = &mut second {
+            second.write(&line)?;
+        }
+        let answer = self.main.read()?;
+        let parsed = parse(&answer)?;
+        match second.map(Process::read).transpose()? {
+            Some(other) if other != answer => Err(not_deterministic(&answer, &other)),
+            Some(_) | None => Ok(parsed),
+        }
+    }
+}
+
+fn not_deterministic(one: &str, other: &str) -> String {
+    /// How many characters before the first difference are shown.
+    const CONTEXT: usize = 60;
+    let common = one.chars().zip(other.chars()).take_while(|(a, b)| a == b).count();
+    let excerpt =
+        |line: &str| shorten(&String::from_iter(line.chars().skip(common.saturating_sub(CONTEXT))));
+    format!(
+        "it is not deterministic: two processes have answered the same steps differently. Look \
+         for a clock, a global variable, or random numbers that are not synod's.\n  one:   {}\n  \
+         other: {}",
+        excerpt(one),
+        excerpt(other)
+    )
+}
