@@ -80,6 +80,7 @@ impl Command {
 /// Does what `python3 -m synod_protocol` does, with the library that this program was built with.
 /// It imports nothing from the current folder, which may have come from somebody else.
 const PYTHON_START: &str = "import sys; sys.path[:] = filter(None, sys.path); import os; \
+    sys.version_info >= (3, 10) or sys.exit('a protocol needs Python 3.10 or later'); \
     library = sys.modules['synod_protocol'] = type(sys)('synod_protocol'); \
     exec(compile(os.environ.pop('SYNOD_LIBRARY'), '<synod_protocol>', 'exec'), vars(library)); \
     exec(compile(os.environ.pop('SYNOD_RUNNER'), '<synod_protocol>', 'exec'))";

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::lines::{Request, VERSION, shorten};
+use crate::lines::{Description, Request, VERSION, shorten};
 use crate::process::{Process, Role};
 use crate::{Mode, Protocol, mode};
 
@@ -49,11 +49,15 @@ impl Session {
         })
     }
 
-    /// Returns the id of a new validator, and those of the validators that have stopped.
-    pub(crate) fn admit(&self) -> (u64, Vec<u64>) {
+    /// The id of a new validator.
+    pub(crate) fn next_id(&self) -> u64 {
         let mut state = self.state();
         state.last_id += 1;
-        (state.last_id, std::mem::take(&mut state.stopped))
+        state.last_id
+    }
+
+    pub(crate) fn take_stopped(&self) -> Vec<u64> {
+        std::mem::take(&mut self.state().stopped)
     }
 
     pub(crate) fn stop(&self, id: u64) {
@@ -91,7 +95,7 @@ impl Children {
         let second = (mode() == Mode::Simulation).then(|| start(Role::Second)).transpose()?;
         let mut children = Self { main: start(Role::Main)?, second };
         let hello = Request::Hello { version: VERSION, debug: mode() == Mode::Debug };
-        children.call(&hello, true, crate::lines::Description::parse)?;
+        children.call(&hello, true, Description::parse)?;
         Ok(children)
     }
 

@@ -209,7 +209,9 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
         let mut start = None;
         if self.place.is_none() {
             let session = Session::of(self.protocol);
-            let (id, stopped) = session.admit();
+            let id = session.next_id();
+            // Both children must hear of them.
+            let stopped = if cx.me() == REPEATED { session.take_stopped() } else { Vec::new() };
             self.place = Some((session, id));
             // JavaScript's numbers hold 53 bits.
             let seed = cx.rng().below(1 << 53);

@@ -121,6 +121,13 @@ fn mistakes_in_a_run_are_explained() {
 }
 
 #[test]
+fn a_variable_may_not_hide_one_of_the_library() {
+    let protocol = edited("hiding", &[("self.complaints", "self.timeouts")]).expect("it loads");
+    let broken = synod_scenario::run(plan(protocol.name(), ""), None, |_| Watch::GoOn).err();
+    assert!(broken.is_some_and(|it| it.reason.contains("`self.timeouts` is the library's")));
+}
+
+#[test]
 fn a_child_that_hangs_is_ended_with_its_own_children() {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("sleeper.pid");
     let hang = format!(

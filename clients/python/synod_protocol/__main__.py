@@ -129,7 +129,7 @@ class Child(io.TextIOBase):
         if start:
             validator.me = start["me"]
             validator.random = Random(start["seed"])
-            validator.start(_decode(start["saved"]))
+            begin(validator, _decode(start["saved"]))
         if "event" in request:
             deliver(validator, request["event"])
         if validator.adversary:
@@ -196,6 +196,16 @@ def describe(protocol: type[Validator]) -> Json:
         "leaders_in_a_row": protocol.leaders_in_a_row,
         "resilience": protocol.resilience,
     }
+
+
+def begin(validator: Validator, saved: Any) -> None:
+    """Starts a validator. A variable such as `timeouts` would be overwritten without a word."""
+    ours = dict(vars(validator))
+    validator.start(saved)
+    for name, value in vars(validator).items():
+        is_method = callable(getattr(Validator, name, None))
+        if is_method or (name in ours and value != ours[name]):
+            raise AttributeError(f"`self.{name}` is the library's; give your variable another name")
 
 
 def update(validator: Validator, view: Json) -> None:
