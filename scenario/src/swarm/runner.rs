@@ -5,8 +5,10 @@ use std::ops::{ControlFlow, Range};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
+use synod_consensus::engine::{self, Makers};
 use synod_parallel::ParallelMap;
 
+use super::validators::with_twins;
 use super::{Swarm, plan_of};
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{CUT_SHORT, RunReport, Verdict, VerdictKind, run_with_budget};
@@ -19,6 +21,8 @@ pub struct SwarmTest {
     subject: Subject,
     /// The name of the gossip of all runs of an engine.
     gossip: Option<&'static str>,
+    /// The number of twins, if all runs of an engine are those of Twins.
+    twins: Option<u32>,
     budget: u64,
 }
 
@@ -32,18 +36,32 @@ enum Subject {
 impl SwarmTest {
     /// Tests a consensus engine, with a random kind of gossip for each seed.
     pub const fn of_engine(engine: Swarm) -> Self {
-        Self { subject: Subject::Engine(engine), gossip: None, budget: u64::MAX }
+        Self { subject: Subject::Engine(engine), gossip: None, twins: None, budget: u64::MAX }
     }
 
     /// Tests an overlay or a search protocol, in networks without a chain.
     pub const fn of_overlay(overlay: Overlay) -> Self {
-        Self { subject: Subject::Overlay(overlay), gossip: None, budget: u64::MAX }
+        Self { subject: Subject::Overlay(overlay), gossip: None, twins: None, budget: u64::MAX }
     }
 
     /// Gives all runs of an engine this kind of gossip, if it is one of [`GossipConfig::KINDS`].
     #[must_use]
     pub fn with_gossip(self, kind: Option<&str>) -> Self {
         Self { gossip: GossipConfig::KINDS.into_iter().find(|known| kind == Some(known)), ..self }
+    }
+
+    /// Makes each run one of four validators, of which the first `twins` run twice with one key.
+    /// `None` unless these are one or two, so that two are honest, and the engine has validators.
+    pub fn with_twins(self, twins: u32) -> Option<Self> {
+        let Subject::Engine(engine) = self.subject else { return None };
+        let has_validators = engine::find(engine.name())?.makers() == Makers::Validators;
+        (has_validators && (1..=2).contains(&twins)).then_some(Self { twins: Some(twins), ..self })
+    }
+
+    /// The options that choose its gossip and twins, each after a space.
+    pub fn options(self) -> String {
+        let gossip = self.gossip.map(|kind| format!(" --gossip {kind}"));
+        gossip.into_iter().chain(self.twins.map(|count| format!(" --twins {count}"))).collect()
     }
 
     /// [Cuts a run short](SeedRun::is_cut_short) once it has had this many events, such as
@@ -55,11 +73,12 @@ impl SwarmTest {
 
     /// Generates the scenario of a seed.
     pub fn scenario(self, seed: u64) -> Scenario {
-        match self.subject {
-            Subject::Engine(engine) => {
+        match (self.subject, self.twins) {
+            (Subject::Engine(engine), Some(twins)) => with_twins(engine.name(), 4, twins, seed),
+            (Subject::Engine(engine), None) => {
                 engine.varied_scenario(seed, self.gossip.and_then(GossipConfig::named).as_ref())
             }
-            Subject::Overlay(overlay) => overlay.scenario(seed),
+            (Subject::Overlay(overlay), _) => overlay.scenario(seed),
         }
     }
 
@@ -98,9 +117,7 @@ impl SwarmTest {
     pub fn replay_command(self, seed: u64) -> String {
         match self.subject {
             Subject::Engine(engine) => {
-                let gossip =
-                    self.gossip.map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
-                format!("synod sim replay --swarm {engine} --seed {seed}{gossip}")
+                format!("synod sim replay --swarm {engine} --seed {seed}{}", self.options())
             }
             Subject::Overlay(overlay) => {
                 format!("synod swarm --overlay {overlay} --first-seed {seed} --seeds 1")
