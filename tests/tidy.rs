@@ -8,7 +8,8 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
-const EDGES: [(&str, &[&str]); 26] = [
+const EDGES: [(&str, &[&str]); 27] = [
+    ("child", &["consensus", "ordering"]),
     (
         "classics",
         &[
@@ -53,11 +54,12 @@ const EDGES: [(&str, &[&str]); 26] = [
     ("engines/tendermint", &["consensus"]),
     (
         "experiment",
-        &["consensus", "dht", "ledger", "machine", "parallel", "peer", "scenario", "sim"],
+        &["child", "consensus", "dht", "ledger", "machine", "parallel", "peer", "scenario", "sim"],
     ),
     (
         "lab",
         &[
+            "child",
             "classics",
             "consensus",
             "dht",
@@ -323,7 +325,15 @@ fn every_long_test_exists_and_belongs_to_a_part() {
         lines.iter().partition(|line| line.starts_with('['));
     assert_eq!(
         sections,
-        ["[samples]", "[twins]", "[published]", "[networks]", "[calibration]", "[planted]"]
+        [
+            "[samples]",
+            "[twins]",
+            "[published]",
+            "[networks]",
+           
+            "[calibration]",
+            "[planted]"
+        ]
     );
     assert_eq!(lines[0], sections[0], "a name stands before the first section");
     let sources = our_files("rs");

@@ -122,6 +122,9 @@ fn run_differently(before: &Results, after: &Results) -> Vec<String> {
     if before.manifest.commit != after.manifest.commit {
         differences.push("commit".to_owned());
     }
+    if before.manifest.origin.protocols != after.manifest.origin.protocols {
+        differences.push("protocols".to_owned());
+    }
     if before.manifest.place != after.manifest.place {
         differences.push("place".to_owned());
     }

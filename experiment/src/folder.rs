@@ -23,6 +23,7 @@ use sysinfo::{CpuRefreshKind, System};
 
 use crate::definition::digest;
 use crate::grid::GridCell;
+use crate::protocols::Fingerprint;
 use crate::record::{RunCost, RunOutcome, RunRecord};
 use crate::summary::{Metric, Platform, RunFailure, Summary};
 use crate::{Experiment, ExperimentError, precision};
@@ -66,6 +67,9 @@ pub struct Origin {
     /// the experiment is edited, `command` and `left_out` no longer describe it.
     #[serde(default)]
     pub digest: Option<String>,
+    /// The protocols of `--protocol` that its cells run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub protocols: Vec<Fingerprint>,
 }
 
 /// Raised when a correction makes records incomparable with earlier ones.

@@ -30,6 +30,7 @@ pub mod plot;
 pub mod pool;
 pub mod precision;
 pub mod presets;
+pub mod protocols;
 pub mod record;
 pub mod recordings;
 mod references;

@@ -23,7 +23,7 @@ use crate::folder::ExperimentFolder;
 use crate::pool::{PlannedRun, Progress};
 use crate::record::RunOutcome;
 use crate::summary::{Platform, RunFailure};
-use crate::{ExperimentError, escape};
+use crate::{ExperimentError, escape, protocols};
 
 /// Access to a cluster with Slurm.
 #[derive(Clone, Debug, Default)]
@@ -128,9 +128,10 @@ impl SlurmCluster {
         // Not every `sh` reads the quotes around control characters.
         let script = format!(
             "#!/usr/bin/env bash\nexec {} run --resume {} --part \
-             \"$SLURM_ARRAY_TASK_ID/{tasks}\" --jobs 1\n",
+             \"$SLURM_ARRAY_TASK_ID/{tasks}\" --jobs 1{}\n",
             escape::shell(&self.program),
-            escape::shell(&path)
+            escape::shell(&path),
+            protocols::absolute_options()
         );
         folder.write(SCRIPT, script.as_bytes())?;
         let at_once = self.tasks_at_once_max.map_or_else(String::new, |count| format!("%{count}"));

@@ -5,6 +5,7 @@ mod bench;
 mod chain;
 mod choices;
 mod classic;
+mod conformance;
 mod context;
 mod discover;
 mod experiment;
@@ -24,6 +25,7 @@ mod node;
 mod obstacles;
 mod overlay;
 mod play;
+mod protocols;
 mod scenario;
 pub(crate) mod signals;
 mod sim;
@@ -49,6 +51,7 @@ use synod_experiment::escape;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::hints;
 use crate::shell::{Color, Shell, error_value, pretty, unwritten, write_line, write_remark};
 use context::Context;
 use signals::unless_interrupted;
@@ -95,6 +98,11 @@ struct Global {
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     #[arg(help_heading = "Global options")]
     color: Color,
+    /// Load a protocol of your own: a Python file, or a command such as "node mine.js"; can be
+    /// repeated
+    #[arg(id = "protocol", long = "protocol", global = true, value_name = "FILE|COMMAND")]
+    #[arg(env = protocols::VARIABLE, hide_env_values = true, help_heading = "Global options")]
+    _protocols: Vec<OsString>, // They are loaded before the line is parsed.
 }
 
 #[derive(Debug, Subcommand)]
@@ -212,6 +220,8 @@ enum Command {
     Diff(experiment::DiffArgs),
     /// Check safety and liveness under random faults, by deterministic simulation testing
     Swarm(swarm::SwarmArgs),
+    /// Check that an engine works on real nodes, through crashes, a partition and restarts
+    Conformance(conformance::ConformanceArgs),
     /// Run, break and draw the classic protocols: generals, Paxos, clocks, elections, replication
     /// and more
     Classic(Box<classic::ClassicArgs>),
@@ -220,7 +230,7 @@ enum Command {
     /// Run performance benchmarks on this machine
     #[command(subcommand, after_help = "Example:\n  synod bench all\n  synod bench connect --json")]
     Bench(bench::BenchCommand),
-    /// Create a crate for a protocol of your own, with all commands of this program
+    /// Create a crate or a Python file with a protocol of your own
     #[command(
         subcommand,
         after_help = "Example:\n  synod new engine raffle\n  synod new overlay whisper"
@@ -251,18 +261,32 @@ pub(crate) const COMMIT: &str = match option_env!("SYNOD_COMMIT") {
 /// code.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
-    let cli = match parse(&arguments) {
+    let loaded = protocols::load(&arguments);
+    let parsed = parse(&arguments);
+    let needs_protocols = match &parsed {
+        // A network must stop even while its protocol's file has a mistake.
+        Ok(cli) => !matches!(cli.command, Command::Down | Command::Machine(_) | Command::New(_)),
+        Err(error) => error.use_stderr(),
+    };
+    if needs_protocols && let Err(error) = loaded {
+        return fail(Shell::new(wants_json(&arguments), Color::Auto), &error);
+    }
+    let cli = match parsed {
         Ok(cli) => cli,
         Err(error) => return usage(error, &arguments),
     };
     let shell = Shell::new(cli.global.json, cli.global.color);
-    match dispatch(cli, shell) {
-        Ok(exit) => exit,
-        Err(error) => {
-            shell.error(&error);
-            error.exit()
-        }
-    }
+    protocols::catch_failure(|| dispatch(cli, shell)).unwrap_or_else(|error| fail(shell, &error))
+}
+
+fn fail(shell: Shell, error: &CommandError) -> Exit {
+    shell.error(error);
+    error.exit()
+}
+
+/// Whether a command line that was not parsed asks for JSON.
+fn wants_json(arguments: &[OsString]) -> bool {
+    arguments.iter().any(|argument| argument == "--json")
 }
 
 /// The program's commands and options, with a help that lists the commands by group.
@@ -322,12 +346,13 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Diff(args) => return experiment::diff(context, &args),
         Command::Report(args) => return experiment::report(context, &args),
         Command::Run(args) => return experiment::run(context, args),
-        Command::Swarm(args) => return Ok(swarm::run(context.shell, &args)),
+        Command::Swarm(args) => return swarm::run(context.shell, &args),
         Command::Wallet(command) => return wallet::run(context, command).await,
         Command::Bench(command) => return bench::run(context, command).await,
         Command::Chain(args) => return chain::chain(context, args).await,
         Command::Find(args) => return discover::find(context, args).await,
         Command::Status(args) => return status::run(context, args).await,
+        Command::Conformance(args) => conformance::run(context.shell, args),
         Command::Invite => invite::invite(context),
         Command::Machine(args) => machines::supervise(args).await,
         Command::Merchant(args) => merchant::run(context, args).await,
@@ -363,7 +388,7 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
 /// Prints clap's error, which can also be a requested help text or version, and returns the exit
 /// code.
 fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
-    if error.use_stderr() && arguments.iter().any(|argument| argument == "--json") {
+    if error.use_stderr() && wants_json(arguments) {
         let value = error_value(
             "usage",
             &usage_message(&error),
@@ -381,6 +406,10 @@ fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
         }
         write_remark("error", &usage_message(&error));
         return Exit::Usage;
+    }
+    if quoted_arguments(&error).iter().any(|(_, text)| text.ends_with(" <ENGINE>")) {
+        let tip = vec![hints::LOAD_PROTOCOL.into()];
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tip));
     }
     match error.print() {
         _ if error.use_stderr() => Exit::Usage,

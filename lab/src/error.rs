@@ -127,6 +127,10 @@ impl CommandError {
         if let Some(hint) = self.refused_toml().and_then(|path| pasted::hint(&path)) {
             return Some(hint);
         }
+        // Files name their engine to serde, which leaves only the text of the error.
+        if self.to_string().contains("unknown engine `") {
+            return Some(hints::LOAD_PROTOCOL.to_owned());
+        }
         let hint = match self {
             Self::Experiment { source: ExperimentError::Slurm(_), .. } => {
                 "check the cluster with `sinfo`; continue with `synod run --resume DIR --on slurm`"

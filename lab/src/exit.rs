@@ -1,5 +1,6 @@
 //! The exit codes of the program.
 
+use synod_experiment::protocols::ProtocolError;
 use synod_localnet::LocalnetError;
 use synod_node::StartError;
 use synod_node::api::client::ClientError;
@@ -45,7 +46,7 @@ impl From<&LocalnetError> for Exit {
         use LocalnetError as E;
         match error {
             E::Api { source, .. } => Self::from(source),
-            E::Check { .. } => Self::Check,
+            E::Check { .. } | E::Protocol(ProtocolError::Failed(_)) => Self::Check,
             E::Adversary { .. }
             | E::Config(_)
             | E::Contradiction { .. }
@@ -55,6 +56,7 @@ impl From<&LocalnetError> for Exit {
             | E::NoStakes { .. }
             | E::Schema { .. }
             | E::Parameter(_)
+            | E::Protocol(_)
             | E::Setting { .. }
             | E::Toml { .. }
             | E::TransactionFile { .. }

@@ -1,8 +1,13 @@
 //! Hints for errors of a local network, which name the commands that help.
 
+use synod_experiment::protocols::ProtocolError;
 use synod_localnet::LocalnetError;
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
+
+/// The hint for an engine that the program does not have.
+pub(crate) const LOAD_PROTOCOL: &str =
+    "`--protocol FILE` or SYNOD_PROTOCOL loads a protocol of your own";
 
 /// The hint for an error, if there is one.
 pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
@@ -53,6 +58,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::TooFewPeers { .. } => "`synod fault restart NODE` starts a node again",
         E::Paused { peer } => return Some(format!("`synod fault resume {peer}` continues it")),
         E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs NODE` shows the whole log",
+        E::Protocol(error) => of_protocol(error)?,
         E::StoresDamaged { running: 0, .. } => {
             "check the disk. If another node has an intact store, move the damaged files store.* \
              away, and `synod up` fetches the chain from it. Otherwise restore the whole network \
@@ -105,4 +111,15 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::WalletExists { .. } => return None,
     };
     Some(hint.to_owned())
+}
+
+const fn of_protocol(error: &ProtocolError) -> Option<&'static str> {
+    match error {
+        ProtocolError::Changed { .. } => Some(
+            "undo the change, or begin anew: a network in another --dir, an experiment without \
+             --resume",
+        ),
+        ProtocolError::Missing { .. } => Some(LOAD_PROTOCOL),
+        ProtocolError::Failed(_) | ProtocolError::Load(_) => None,
+    }
 }

@@ -18,6 +18,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use synod_consensus::{Chain, PaymentRoute};
+use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Amount, Balance, ChainId, PublicKey, SecretKey, Validator, VersionedGenesis};
 use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind,
@@ -311,7 +312,8 @@ impl<'a> Founded<'a> {
         let Self { dir, chain_id, peers } = self;
         let chain_id = chain_id.to_string();
         let settings = settings.clone();
-        let manifest = Manifest { schema: SCHEMA, chain_id, settings, layout, peers };
+        let protocol = Fingerprint::of(settings.consensus.about().name);
+        let manifest = Manifest { schema: SCHEMA, chain_id, protocol, settings, layout, peers };
         for (index, entry) in manifest.peers.iter().enumerate() {
             save_config(&dir.join(&entry.name).join(CONFIG), &node_config(&manifest, index))?;
         }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use synod_experiment::duration::format_duration;
+use synod_experiment::protocols::ProtocolError;
 use synod_ledger::{Amount, KeyFileError, PaymentError, TxId};
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
@@ -278,6 +279,9 @@ pub enum LocalnetError {
     /// The transaction cannot be built.
     #[error("cannot build the transaction: {0}")]
     Payment(#[from] PaymentError),
+    /// A protocol of `--protocol` cannot be used.
+    #[error(transparent)]
+    Protocol(#[from] ProtocolError),
     /// A node's process ended unexpectedly.
     #[error("{peer} stopped{}", tail(log))]
     PeerStopped {
@@ -504,6 +508,8 @@ impl LocalnetError {
             Self::Paused { .. } => "paused",
             Self::Payment(_) => "payment",
             Self::PeerStopped { .. } => "peer_stopped",
+            Self::Protocol(ProtocolError::Failed(_)) => "protocol_failed",
+            Self::Protocol(_) => "protocol",
             Self::Running { .. } => "running",
             Self::Schema { .. } => "schema",
             Self::Parameter(_) | Self::Setting { .. } => "setting",

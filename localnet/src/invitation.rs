@@ -7,6 +7,7 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
+use synod_experiment::protocols::Fingerprint;
 use synod_node::config::{ConfigError, OverlaysConfig, parse_genesis};
 use synod_node::net::Multiaddr;
 use synod_scenario::input;
@@ -15,6 +16,7 @@ use crate::create::ip_of;
 use crate::error::LocalnetError;
 use crate::files;
 use crate::join::{JoinTarget, endpoint, mistake_in};
+use crate::manifest::Manifest;
 use crate::settings::Gossip;
 
 /// The content of the file.
@@ -29,6 +31,8 @@ pub struct Invitation {
     gossip: Gossip,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     payments: Option<PaymentRoute>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    protocol: Option<Fingerprint>,
     /// The text of the genesis file.
     genesis: String,
     overlays: OverlaysConfig,
@@ -53,7 +57,8 @@ impl Invitation {
         let JoinTarget { genesis, bootstrap, gossip, payments, overlays, .. } = target;
         let chain_id = genesis.chain_id().to_string();
         let genesis = toml::to_string(&genesis).expect("a genesis can be written as TOML");
-        Ok(Self { chain_id, bootstrap, gossip, payments, genesis, overlays })
+        let protocol = Manifest::load(dir)?.and_then(|manifest| manifest.protocol);
+        Ok(Self { chain_id, bootstrap, gossip, payments, protocol, genesis, overlays })
     }
 
     /// Whether only nodes on this machine can follow it.
@@ -76,8 +81,11 @@ impl Invitation {
         input::check_nesting(&text).map_err(|error| invalid(error.to_string()))?;
         let unreadable =
             |error: &str| invalid(format!("{}\n{}", diagnose(&text), error.trim_end()));
-        let Self { chain_id, bootstrap, gossip, payments, genesis, overlays } =
+        let Self { chain_id, bootstrap, gossip, payments, protocol, genesis, overlays } =
             parse(&text).map_err(|error| unreadable(&error))?;
+        if let Some(protocol) = protocol {
+            protocol.check_unchanged("the invitation")?;
+        }
         let genesis = parse_genesis(&genesis, Path::new("genesis"))
             .map_err(|error| unreadable(&error.to_string()))?;
         if genesis.chain_id().to_string() != chain_id {

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use synod_experiment::protocols::Fingerprint;
 use synod_ledger::Address;
 use synod_node::net::Multiaddr;
 use synod_sim::model::Links;
@@ -28,6 +29,9 @@ pub struct Manifest {
     pub schema: u32,
     /// The chain's id, which follows from the genesis.
     pub chain_id: String,
+    /// The engine's code, if `--protocol` has loaded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<Fingerprint>,
     /// The current settings, some of which may have changed since the network was created.
     pub settings: Settings,
     /// What a scenario says about the nodes, if the network was made from one.
@@ -106,6 +110,7 @@ impl Manifest {
         #[derive(Deserialize)]
         struct Version {
             schema: u32,
+            protocol: Option<Fingerprint>,
         }
         // Check the version first: the fields of another version may differ.
         let version: Version =
@@ -117,6 +122,10 @@ impl Manifest {
                 got: version.schema,
             });
         }
+        // The settings name the engine, and cannot be read without it.
+        if let Some(protocol) = &version.protocol {
+            protocol.check_loaded(SUBJECT)?;
+        }
         let manifest: Self =
             toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
         if manifest.layout.as_ref().is_some_and(|layout| !layout.fits(manifest.peers.len())) {
@@ -124,6 +133,11 @@ impl Manifest {
             return Err(LocalnetError::Toml { path: path.to_owned(), reason });
         }
         Ok(Some(manifest))
+    }
+
+    /// Checks that a node that starts now has the code with which the network was made.
+    pub(crate) fn check_protocol(&self) -> Result<(), LocalnetError> {
+        Ok(self.protocol.iter().try_for_each(|protocol| protocol.check_unchanged(SUBJECT))?)
     }
 
     /// The links between the regions of the nodes' machines, or between those of the settings.
@@ -145,6 +159,9 @@ impl Manifest {
         crate::files::write(path, format!("{header}{text}").as_bytes())
     }
 }
+
+/// What errors about its protocol call a network.
+const SUBJECT: &str = "the network";
 
 #[cfg(test)]
 mod tests {

@@ -300,6 +300,7 @@ impl Network {
     /// Checks the genesis and the nodes' configurations, so that errors are reported before any
     /// process starts.
     pub fn check_files(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        self.manifest.check_protocol()?;
         let chain_id = load_genesis(&self.genesis_path())?.chain_id().to_string();
         if chain_id != self.manifest.chain_id {
             let expected = self.manifest.chain_id.clone();
@@ -333,6 +334,7 @@ impl Network {
         if let Some(machine) = self.machine_of(index) {
             return self.machines.ask(machine, &Request::Start(vec![index]));
         }
+        self.manifest.check_protocol()?;
         let folder = self.peer_dir(index);
         // Two commands that start the same node at once would not see each other's process.
         let locked_folder = File::open(&folder).and_then(|file| file.lock().map(|()| file));

@@ -17,6 +17,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
 use serde::{Deserialize, Serialize};
+use synod_experiment::protocols;
 use sysinfo::{ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
 use crate::error::LocalnetError;
@@ -42,7 +43,7 @@ pub fn spawn(
 ) -> io::Result<Child> {
     let output = File::options().create(true).append(true).open(log)?;
     let mut command = Command::new(program);
-    command.args(words).arg("--config").arg(config);
+    protocols::pass_to(&mut command).args(words).arg("--config").arg(config);
     if let Some(pid) = supervisor {
         command.arg("--attached").arg(pid.to_string());
     }

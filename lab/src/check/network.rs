@@ -6,10 +6,13 @@ use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use synod_experiment::protocols;
+use synod_localnet::create::LOG;
 use synod_node::api::types::{Status, TransactionInfo, TransactionStatus};
 use tempfile::TempDir;
 
 use crate::Exit;
+use crate::cli::signals::is_interrupted;
 
 /// How long a state may take. On an idle machine none takes a tenth of that.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -106,13 +109,26 @@ impl<'a> Network<'a> {
 
     fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(self.program);
-        command.args(args).env("SYNOD_DIR", self.dir());
+        protocols::pass_to(&mut command).args(args).env("SYNOD_DIR", self.dir());
         command
     }
 
     fn output(&self, args: &[&str]) -> Output {
+        assert!(!is_interrupted(), "interrupted");
         let output = self.command(args).arg("--json").output();
+        if let Some(failure) = self.protocol_failure() {
+            panic!("{failure}");
+        }
         output.unwrap_or_else(|error| panic!("cannot run {}: {error}", self.program.display()))
+    }
+
+    /// The last words of a node that has stopped because a protocol of `--protocol` has failed.
+    fn protocol_failure(&self) -> Option<String> {
+        fs::read_dir(self.dir()).ok()?.flatten().find_map(|node| {
+            let log = fs::read_to_string(node.path().join(LOG)).ok()?;
+            let error = log.rsplit_once("error: the protocol")?.1;
+            Some(format!("{}: the protocol{}", node.file_name().display(), error.trim_end()))
+        })
     }
 }
 

@@ -20,10 +20,12 @@ use synod_experiment::grid::{GridCell, cells};
 use synod_experiment::pool::{RunShare, planned_runs};
 use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
+use synod_experiment::protocols::{self, Fingerprint};
 use synod_experiment::summary::Platform;
 use synod_experiment::{
     Experiment, ExperimentError, escape, inputs, memory, page, run_label, write_results,
 };
+use synod_localnet::LocalnetError;
 use synod_machine::text::decode;
 use synod_scenario::input;
 
@@ -345,6 +347,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
     }
     command.extend(args.grid.repetitions.map(|count| format!(" --repetitions {count}")));
     command.extend(args.grid.precision.map(|precision| format!(" --precision {}", precision.0)));
+    command += &protocols::options();
     let preset = PresetRun { command, small: if args.full { &[] } else { small } };
     start(context.shell, PathBuf::from(name), text.to_owned(), Some(preset), args.grid)
 }
@@ -390,7 +393,7 @@ fn choose_grid(
     // Validate the changed experiment like one from a file. Errors omit the line, because this text
     // is in no file.
     *experiment = Experiment::parse(&experiment.to_toml()).map_err(ExperimentError::unplaced)?;
-    Ok(Origin { command, left_out, models: MODELS, digest: None })
+    Ok(Origin { command, left_out, models: MODELS, ..Origin::default() })
 }
 
 /// Runs a new experiment.
@@ -425,7 +428,7 @@ fn start(
         machine: ComputerInfo::this(),
         begun: now(),
         ended: None,
-        origin,
+        origin: Origin { protocols: Fingerprint::of_cells(&cells), ..origin },
     };
     experiment.check_metrics(&manifest.metrics).map_err(to_error)?;
     let folder =
@@ -446,6 +449,7 @@ fn resume(
     let stored = open(path)?;
     let to_error = |source| CommandError::Experiment { file: path.to_path_buf(), source };
     let manifest = stored.folder.manifest().map_err(to_error)?;
+    check_protocols(&manifest)?;
     warn_of_other_program(&manifest);
     if part.is_none() {
         warn_once(inputs::check(&stored.cells, stored.experiment.first_seed).map_err(to_error)?);
@@ -461,6 +465,14 @@ fn resume(
         None => run_all(shell, &stored, &execution),
     }
 }
+
+/// Checks that runs which are added now have the protocols of the earlier ones.
+fn check_protocols(manifest: &Manifest) -> Result<(), LocalnetError> {
+    Ok(manifest.origin.protocols.iter().try_for_each(|it| it.check_unchanged(RESULT))?)
+}
+
+/// What errors about its protocols call a folder of results.
+const RESULT: &str = "the result";
 
 /// Warns if this program may not do the runs in the way of the one that began the experiment.
 fn warn_of_other_program(manifest: &Manifest) {
@@ -484,13 +496,14 @@ struct StoredExperiment {
 }
 
 fn open(path: &Path) -> Result<StoredExperiment, CommandError> {
-    let opened = || -> Result<_, ExperimentError> {
-        let folder = ExperimentFolder::open(path)?;
-        let experiment = folder.experiment().clone();
-        let cells = folder.cells()?;
-        Ok(StoredExperiment { folder, experiment, cells })
-    };
-    opened().map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })
+    let to_error = |source| CommandError::Experiment { file: path.to_path_buf(), source };
+    let folder = ExperimentFolder::open(path).map_err(to_error)?;
+    for protocol in folder.manifest().map_err(to_error)?.origin.protocols {
+        protocol.check_loaded(RESULT).map_err(LocalnetError::from)?;
+    }
+    let experiment = folder.experiment().clone();
+    let cells = folder.cells().map_err(to_error)?;
+    Ok(StoredExperiment { folder, experiment, cells })
 }
 
 pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, CommandError> {
@@ -499,8 +512,14 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
     for path in &args.folders {
         let StoredExperiment { folder, experiment, cells } = open(path)?;
         let to_error = |source| CommandError::Experiment { file: path.clone(), source };
+        let manifest = folder.manifest().map_err(to_error)?;
+        match check_protocols(&manifest) {
+            Err(changed) if args.record_pages => return Err(changed.into()),
+            Err(changed) => write_remark("warning", &changed.to_string()),
+            Ok(()) => {}
+        }
         if args.record_pages {
-            warn_of_other_program(&folder.manifest().map_err(to_error)?);
+            warn_of_other_program(&manifest);
             // Ctrl-C ends the process, which loses nothing: each page is written whole or not at
             // all.
             recordings::record_runs(context.shell, &folder, &cells, &AtomicBool::new(false))
@@ -511,7 +530,8 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
         summaries.push((run_label(&folder), summary.clone()));
         let planned = planned_runs(&experiment, &cells, &folder).map_err(to_error)?;
         let interrupted = !planned.iter().all(|(cell, seed)| folder.has_ended(cell, *seed));
-        let resume_command = format!("synod run --resume {}", quote_path(path));
+        let resume_command =
+            format!("synod run --resume {}", quote_path(path)) + &protocols::options();
         let results = ExperimentResults {
             folder: path.clone(),
             interrupted,

@@ -20,7 +20,10 @@ pub(super) const GROUPS: [Group; 8] = [
     Group { heading: "Attacks", commands: &["attack", "merchant"] },
     Group { heading: "Simulation", commands: &["sim", "swarm", "classic", "tour"] },
     Group { heading: "Experiments", commands: &["compare", "run", "report", "diff", "bench"] },
-    Group { heading: "Other", commands: &["new", "completions", "man-pages", "help"] },
+    Group {
+        heading: "Other",
+        commands: &["new", "conformance", "completions", "man-pages", "help"],
+    },
 ];
 
 /// Returns clap's template for the help of `program`, with the groups in place of its list.

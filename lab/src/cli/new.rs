@@ -1,12 +1,14 @@
-//! `synod new`: creates a crate that adds a protocol to this program. The files come from
-//! `lab/templates`.
+//! `synod new`: creates a crate that adds a protocol to this program, or a Python file for
+//! `--protocol`. The files of crates come from `lab/templates`.
 
 mod source;
 
 use std::fs;
+use std::io::Write as _;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
+use synod_consensus::engine;
 
 use self::source::Source;
 use super::context::Context;
@@ -20,15 +22,19 @@ pub(super) enum NewCommand {
     #[command(after_help = "Example:\n  synod new classic ringleader\n  cd ringleader && cargo \
                             run -- classic ringleader")]
     Classic(NewArgs),
-    /// Create a crate with a working consensus engine, a test and a README
+    /// Create a crate with a working consensus engine, a test and a README, or one Python file
     #[command(after_help = "Example:\n  synod new engine raffle\n  cd raffle && cargo run -- up \
-                            --consensus raffle")]
+                            --consensus raffle\n  synod new engine --python mine")]
     Engine {
         #[command(flatten)]
         args: NewArgs,
         /// Begin with an ordering protocol, which leaves the ledger and storage to synod
         #[arg(long)]
         ordering: bool,
+        /// Write an ordering protocol in Python, as the file NAME.py for --protocol. It needs no
+        /// Rust
+        #[arg(long, conflicts_with = "synod")]
+        python: bool,
     },
     /// Create a crate with a working search protocol, a test and a README
     #[command(after_help = "Example:\n  synod new overlay whisper\n  cd whisper && cargo run -- \
@@ -38,7 +44,7 @@ pub(super) enum NewCommand {
 
 #[derive(Debug, Args)]
 pub(super) struct NewArgs {
-    /// The name of the protocol and of the new folder: lower-case letters, digits and -
+    /// The name of the protocol and of its folder or file: lower-case letters, digits and -
     #[arg(value_parser = name)]
     name: String,
     /// The checkout of synod that the crate depends on, or the URL of its git repository [default:
@@ -104,8 +110,11 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
             )));
         }
         NewCommand::Classic(args) => (args.unlike_types_of(&CLASSIC)?, CLASSIC),
-        NewCommand::Engine { args, ordering: false } => (args, ENGINE),
-        NewCommand::Engine { args, ordering: true } => (args.unlike_types_of(&ORDERING)?, ORDERING),
+        NewCommand::Engine { args, python: true, .. } => return python(context, &args.name),
+        NewCommand::Engine { args, ordering: false, .. } => (args, ENGINE),
+        NewCommand::Engine { args, ordering: true, .. } => {
+            (args.unlike_types_of(&ORDERING)?, ORDERING)
+        }
         NewCommand::Overlay(args) => (args, OVERLAY),
     };
     let folder = Path::new(name);
@@ -151,6 +160,35 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
              {source}; `--synod FOLDER|URL` chooses another source.\n\nTry (the first build takes \
              some minutes):\n  cd {}\n  cargo run -- {command}",
             quote_path(folder)
+        )
+    });
+    Ok(())
+}
+
+fn python(context: &Context, name: &str) -> Result<(), CommandError> {
+    // A program that has loaded the protocol has its name, too.
+    if engine::find(name).is_some() && synod_child::find(name).is_none() {
+        return Err(CommandError::usage(format!(
+            "an engine is called `{name}`; take another name, such as my-{name}"
+        )));
+    }
+    // The suffix keeps the class from hiding a name of the library, such as `Chain`.
+    let class = camel_case(name) + "Protocol";
+    let text = synod_child::TEMPLATE
+        .replace("baton", name)
+        .replace("class Baton", &format!("class {class}"));
+    let file = format!("{name}.py");
+    let written = fs::File::create_new(&file).and_then(|mut it| it.write_all(text.as_bytes()));
+    written.map_err(|error| match error.kind() {
+        std::io::ErrorKind::AlreadyExists => {
+            CommandError::usage(format!("`{file}` exists; remove it, or take another name"))
+        }
+        _ => CommandError::io(file.as_ref(), error),
+    })?;
+    context.shell.result(&serde_json::json!({ "folder": ".", "files": [file] }), || {
+        format!(
+            "created {file}\n\nTry:\n  synod --protocol {file} swarm --consensus {name} --seeds \
+             20\n  synod --protocol {file} up --consensus {name} --nodes 4"
         )
     });
     Ok(())

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use synod_experiment::escape;
+use synod_experiment::{escape, protocols};
 use synod_localnet::LocalnetError;
 use synod_localnet::create::LOOPBACK;
 use synod_localnet::join::{CONTACT_TIME, JoinTarget, NewPeer, create_peer, wait_for_contact};
@@ -228,6 +228,7 @@ pub(super) fn serve(
         process::end_with(supervisor).map_err(StartError::System)?;
     }
     process::raise_open_files();
+    synod_child::set_mode(synod_child::Mode::Node);
     // Fields can have the text of other nodes, which must not add lines to the log.
     let fields = debug_fn(|line, field, value| {
         if field.name() != "message" {
@@ -323,6 +324,7 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
     });
     context.shell.result(&result, || {
         format!("Start the node with\n  synod node --config {}", quote_path(&peer.path))
+            + &protocols::options()
     });
     Ok(())
 }

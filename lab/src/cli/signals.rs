@@ -65,7 +65,7 @@ pub(super) async fn unless_interrupted<T>(
 }
 
 /// Whether a signal has arrived.
-pub(super) fn is_interrupted() -> bool {
+pub(crate) fn is_interrupted() -> bool {
     STOP.load(Ordering::Relaxed)
 }
 

@@ -27,7 +27,7 @@ use super::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::render;
-pub(super) use batch::{silence_panics, simulation_threads};
+pub(super) use batch::{silence_panics, simulation_threads, single};
 use file::ScenarioFile;
 use replay::ReplayArgs;
 use run::RunArgs;

@@ -6,12 +6,14 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::{Serialize, Serializer};
+use synod_experiment::protocols;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{EVENT_BUDGET, SeedRun, Swarm, SwarmTest};
 
 use super::COMMIT;
 use super::signals::workers;
 use super::sim::simulation_threads;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, render};
 use crate::units::{format_count, format_duration};
@@ -25,6 +27,7 @@ Example:
   synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
   synod swarm --consensus pbft --gossip plumtree
   synod swarm --consensus mysticeti --seeds 50 --whole
+  synod swarm --consensus jolteon --twins 1 --seeds 200
   synod swarm --overlay chord --seeds 500
 
 This is deterministic simulation testing. Each seed determines a random network of a few nodes, with
@@ -47,6 +50,10 @@ pub(super) struct SwarmArgs {
     /// The gossip protocol of all runs [default: a random one for each]
     #[arg(long, conflicts_with = "overlay", value_parser = super::choices::simulated_gossip())]
     gossip: Option<String>,
+    /// Run only Twins: N of four validators run twice with one key, under changing partitions. A
+    /// BFT engine survives 1, and should fork with 2
+    #[arg(long, value_name = "N", conflicts_with_all = ["overlay", "gossip"])]
+    twins: Option<u32>,
     /// Run every seed to its end. Otherwise the few longest runs are cut short
     #[arg(long, conflicts_with = "overlay")]
     whole: bool,
@@ -154,12 +161,12 @@ struct Moment {
 }
 
 impl SwarmArgs {
-    fn test(&self) -> SwarmTest {
+    fn test(&self) -> Result<SwarmTest, CommandError> {
         if let Some(overlay) = self.overlay {
-            return SwarmTest::of_overlay(overlay);
+            return Ok(SwarmTest::of_overlay(overlay));
         }
-        let test = SwarmTest::of_engine(self.consensus).with_gossip(self.gossip.as_deref());
-        if self.whole { test } else { test.with_budget(EVENT_BUDGET) }
+        let test = test_of(self.consensus, self.gossip.as_deref(), self.twins)?;
+        Ok(if self.whole { test } else { test.with_budget(EVENT_BUDGET) })
     }
 
     fn jobs(&self) -> usize {
@@ -168,16 +175,31 @@ impl SwarmArgs {
     }
 }
 
-pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Exit {
+/// The test that the options of `swarm` and of `sim replay --swarm` choose for an engine.
+pub(super) fn test_of(
+    engine: Swarm,
+    gossip: Option<&str>,
+    twins: Option<u32>,
+) -> Result<SwarmTest, CommandError> {
+    let test = SwarmTest::of_engine(engine).with_gossip(gossip);
+    let Some(twins) = twins else { return Ok(test) };
+    test.with_twins(twins).ok_or_else(|| {
+        CommandError::usage(format!(
+            "`--twins {twins}`: expected 1 or 2, and an engine with validators"
+        ))
+    })
+}
+
+pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Result<Exit, CommandError> {
+    let test = args.test()?;
     let start = Instant::now();
     let bar = shell.bar(args.seeds);
     let mut report = SwarmReport::new(args.overlay, args.first_seed);
-    let test = args.test();
     let seeds = args.first_seed..args.first_seed + args.seeds;
     let on_run = |run: SeedRun| {
         report.add(&run);
         if !run.report.verdict.is_pass() && !shell.json {
-            bar.suspend(|| shell.print(&run.failure(COMMIT)));
+            bar.suspend(|| shell.print(&(run.failure(COMMIT) + &protocols::options())));
         }
         bar.inc(1);
     };
@@ -187,11 +209,11 @@ pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Exit {
     report.wall_seconds = start.elapsed().as_secs_f64();
     report.seeds_per_second = report.runs as f64 / report.wall_seconds.max(1e-9);
     shell.result(&report, || report.text(shell));
-    match (report.failures.is_empty(), report.interrupted) {
+    Ok(match (report.failures.is_empty(), report.interrupted) {
         (false, _) => Exit::Check,
         (true, true) => Exit::Interrupted,
         (true, false) => Exit::Ok,
-    }
+    })
 }
 
 impl SwarmReport {
@@ -218,7 +240,7 @@ impl SwarmReport {
                 seed: run.seed,
                 moment: self.chains.is_some().then(moment),
                 reason: run.verdict_with_reason(),
-                replay: run.test.replay_command(run.seed),
+                replay: run.test.replay_command(run.seed) + &protocols::options(),
             });
         }
     }

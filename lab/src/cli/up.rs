@@ -11,7 +11,7 @@ use serde::Serialize;
 use synod_consensus::PaymentRoute;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{EngineType, Makers};
-use synod_experiment::escape;
+use synod_experiment::{escape, protocols};
 use synod_ledger::{Amount, BlockId, EngineFields, Height, Lottery};
 use synod_localnet::LocalnetError;
 use synod_localnet::create::miner_wallet;
@@ -384,7 +384,7 @@ pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
 }
 
 /// The parameters of `--param`.
-fn fields(params: &[(String, String)]) -> EngineFields {
+pub(super) fn fields(params: &[(String, String)]) -> EngineFields {
     let json = |text: &str| {
         serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
     };
@@ -548,13 +548,13 @@ async fn start(
     Ok(damage)
 }
 
-/// The option that suggested commands need to find the network, after a space; nothing for the
-/// default.
+/// The options that suggested commands need to use the network, each after a space; nothing for the
+/// default directory and the program's own engines.
 pub(super) fn dir_option(context: &Context) -> String {
     if context.dir.as_os_str() == DEFAULT_DIR && std::env::var_os("SYNOD_DIR").is_none() {
-        String::new()
+        protocols::options()
     } else {
-        format!(" --dir {}", quote_path(&context.dir))
+        format!(" --dir {}{}", quote_path(&context.dir), protocols::options())
     }
 }
 

@@ -61,6 +61,7 @@ impl AttackedNetwork {
     /// Opens a network for an attack. Fails unless it has at least two full nodes, all of them run
     /// and none is partitioned, and all nodes listen only where `synod up` has put them.
     pub async fn open(network: Network, roles: Roles) -> Result<Self, LocalnetError> {
+        network.manifest().check_protocol()?;
         let genesis = load_genesis(&network.genesis_path())?;
         let full_peers: Vec<usize> = (0..network.manifest().settings.full_count()).collect();
         let mut target = Self {

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
+use synod_experiment::protocols::Fingerprint;
 
 use super::{Host, Roster};
 use crate::error::LocalnetError;
@@ -80,6 +81,12 @@ impl Placement {
         }
         if self.is_here() {
             return check_memory(settings.nodes);
+        }
+        if Fingerprint::of(settings.consensus.about().name).is_some() {
+            return refuse(
+                "a protocol of `--protocol` is not copied to other machines; run the network on \
+                 this one",
+            );
         }
         if settings.play.is_some() {
             return refuse(

@@ -11,6 +11,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_experiment::protocols;
 use synod_ledger::TxId;
 use synod_node::api::HISTORY_FILE;
 use synod_node::fault_files::RESTORED_FILE;
@@ -143,7 +144,7 @@ impl Network {
     fn start_by_command(&self, index: usize) -> Result<(), LocalnetError> {
         let peer = self.peers()[index].name.clone();
         let mut command = Command::new(self.program());
-        command.args(["fault", "restart", &peer, "--dir"]).arg(self.dir());
+        protocols::pass_to(&mut command).args(["fault", "restart", &peer, "--dir"]).arg(self.dir());
         let output = command.output().map_err(|error| LocalnetError::io(self.program(), error))?;
         if output.status.success() {
             return Ok(());

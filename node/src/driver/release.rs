@@ -250,6 +250,7 @@ impl Driver {
             EngineEvent::Count(name) => {
                 self.parts.chain_metrics.engine_events.get_or_create(&[("event", *name)]).inc();
             }
+            EngineEvent::Note(line) => tracing::info!("{line}"),
             EngineEvent::Retired => tracing::warn!(
                 "this validator has lost its records or cannot read them; it follows the chain, \
                  but signs nothing"

@@ -10,6 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use synod_dht::search::Question;
+use synod_experiment::protocols;
 use synod_localnet::behaviours;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
@@ -88,6 +89,7 @@ impl RealNetwork {
     /// Runs the program, and returns its JSON.
     async fn run(&self, arguments: &[OsString]) -> Result<Value, String> {
         let mut process = tokio::process::Command::new(&self.program);
+        protocols::pass_to(process.as_std_mut());
         process
             .arg("--json")
             .arg("--dir")

@@ -11,7 +11,7 @@ use synod_experiment::pool::{self, PlannedRun, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
 use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
-use synod_experiment::{Experiment, ExperimentError, escape, write_results};
+use synod_experiment::{Experiment, ExperimentError, escape, protocols, write_results};
 
 use super::progress::ExperimentProgress;
 use super::recordings::record_runs;
@@ -73,7 +73,7 @@ impl Execution {
             command.extend(slurm.tasks_at_once_max.iter().map(|count| format!(" --jobs {count}")));
             command.extend(slurm.tasks_max.iter().map(|count| format!(" --tasks {count}")));
         }
-        command
+        command + &protocols::options()
     }
 
     pub(super) fn new(is_real: bool, args: &GridArgs) -> Result<Self, CommandError> {

@@ -7,6 +7,7 @@ use serde::Serialize;
 use synod_experiment::answer::{PublishedTable, Table, published_tables};
 use synod_experiment::diff::Comparison;
 use synod_experiment::plot::figures_warning;
+use synod_experiment::protocols;
 use synod_experiment::table::format_number;
 use synod_experiment::{REPORT_FILE, Summary, escape};
 
@@ -34,7 +35,11 @@ pub(super) fn results_text(shell: Shell, results: &ExperimentResults) -> String 
         for failure in &summary.failures {
             let cell = failure.cell.join(" ");
             let line = format!("FAILED {cell}, seed {}: {}", failure.seed, failure.reason);
-            lines.push(escape::line(&line).into_owned());
+            // A traceback keeps its lines. They are indented, so that none poses as another run's.
+            lines.push(match protocols::is_failure(&line) {
+                true => line.replace('\n', "\n    "),
+                false => escape::line(&line).into_owned(),
+            });
         }
     }
     if results.interrupted {

@@ -34,6 +34,10 @@ const KEYWORDS: [&str; 10] =
 /// Checks that the program accepts the arguments, and that they have no old spelling.
 pub(super) fn check(program: &clap::Command, arguments: &[String]) -> Result<(), String> {
     check_names(program, arguments)?;
+    // The parser knows the engine of `--protocol` only once that has run.
+    if arguments.iter().any(|word| word == "--protocol") {
+        return Ok(());
+    }
     // The protocols of `synod new` exist only in their crates. Other added ones stand in for them.
     let arguments = arguments.iter().map(|word| {
         word.replace("raffle", "slots").replace("baton", "simplex").replace("whisper", "can")

@@ -32,7 +32,7 @@ pub(super) fn batch<T: Send + 'static>(
 }
 
 /// A batch of one seed. Returns `None` if a signal left it without a result.
-pub(super) fn single<T: Send + 'static>(
+pub(in crate::cli) fn single<T: Send + 'static>(
     seed: u64,
     work: impl Fn(u64) -> T + Send + Sync + 'static,
 ) -> Option<Result<T, Broken>> {

@@ -7,15 +7,16 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
+use synod_experiment::protocols;
 use synod_localnet::scenario::RealScenario;
 use synod_machine::text;
 use synod_scenario::overlay::Overlay;
-use synod_scenario::swarm::{Swarm, SwarmTest};
+use synod_scenario::swarm::Swarm;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;
 
 use super::{Overrides, fields};
-use crate::cli::choices;
+use crate::cli::{choices, swarm};
 use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::shell::{warn_once, write_remark};
@@ -34,6 +35,9 @@ pub(super) struct SeededScenario {
     /// With --swarm: the gossip that `synod swarm` was given
     #[arg(long, value_name = "KIND", requires = "swarm", value_parser = choices::simulated_gossip())]
     gossip: Option<String>,
+    /// With --swarm: the number of twins that `synod swarm` was given
+    #[arg(long, value_name = "N", requires = "swarm", conflicts_with = "gossip")]
+    twins: Option<u32>,
     /// Use the scenario that `synod swarm` generates from the seed for this overlay
     #[arg(long, conflicts_with_all = ["file", "swarm"], value_parser = choices::overlay())]
     overlay: Option<Overlay>,
@@ -54,10 +58,8 @@ impl SeededScenario {
             (overlay.name(), format!("--overlay {overlay}"), overlay.scenario(self.seed))
         } else {
             let swarm = self.swarm.unwrap_or(Swarm::Pow);
-            let gossip = self.gossip.as_deref();
-            let option = gossip.map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
-            let scenario = SwarmTest::of_engine(swarm).with_gossip(gossip).scenario(self.seed);
-            (swarm.name(), format!("--swarm {swarm}{option}"), scenario)
+            let test = swarm::test_of(swarm, self.gossip.as_deref(), self.twins)?;
+            (swarm.name(), format!("--swarm {swarm}{}", test.options()), test.scenario(self.seed))
         };
         let path = Path::new("swarm").join(name);
         ScenarioFile { path, swarm: Some(options), scenario, overrides: self.overrides.clone() }
@@ -196,7 +198,7 @@ impl ScenarioFile {
 
     /// The command that replays a seed.
     pub(super) fn replay_command(&self, seed: u64) -> String {
-        let options = self.overrides.options();
+        let options = self.overrides.options() + &protocols::options();
         if let Some(swarm) = &self.swarm {
             return format!("synod sim replay {swarm} --seed {seed}{options}");
         }

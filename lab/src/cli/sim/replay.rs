@@ -34,6 +34,10 @@ pub(in crate::cli) struct ReplayArgs {
     #[arg(long, value_name = "N", default_value_t = 40)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=10_000))]
     last: u16,
+    /// Run once, and let a protocol of --protocol stop in its debugger at an exception or a
+    /// breakpoint
+    #[arg(long, conflicts_with_all = ["last", "trace"])]
+    debug: bool,
     #[command(flatten)]
     scenario: SeededScenario,
     #[command(flatten)]
@@ -68,7 +72,6 @@ pub(super) fn run(shell: Shell, args: ReplayArgs) -> Result<Exit, CommandError> 
         record,
         steps_max: args.until_step,
     };
-    let spinner = shell.spinner(&format!("running seed {seed}"));
     let run_once = |record: Option<TraceOptions>| {
         let args = Arc::clone(&args);
         let file = file.clone();
@@ -78,6 +81,10 @@ pub(super) fn run(shell: Shell, args: ReplayArgs) -> Result<Exit, CommandError> 
             RunResult::of(&file, &args, examine(plan.clone(), &options, |_| workers::watch()))
         })
     };
+    if args.debug {
+        return debug(shell, || Ok(result_or_error(&file, seed, run_once(None))?.report));
+    }
+    let spinner = shell.spinner(&format!("running seed {seed}"));
     let first = run_once(None);
     let last_step = match &first {
         Some(Ok(result)) => result.steps,
@@ -103,11 +110,29 @@ pub(super) fn run(shell: Shell, args: ReplayArgs) -> Result<Exit, CommandError> 
     let last = if interrupted { Vec::new() } else { second.last_events };
     let replay = ReplayReport { report: RunReport { interrupted, ..first }, reproduced, last };
     shell.result(&replay, || text(shell, &replay));
-    Ok(match (&replay.report.failed, interrupted) {
+    Ok(exit(&replay.report))
+}
+
+/// Runs once and without a spinner, which would draw over the debugger's prompt.
+fn debug(
+    shell: Shell,
+    run: impl FnOnce() -> Result<RunReport, CommandError>,
+) -> Result<Exit, CommandError> {
+    if synod_child::loaded().is_empty() {
+        return Err(CommandError::usage("`--debug` needs `--protocol`"));
+    }
+    synod_child::set_mode(synod_child::Mode::Debug);
+    let report = run()?;
+    shell.result(&report, || report.failure().unwrap_or("the run did not fail".to_owned()));
+    Ok(exit(&report))
+}
+
+const fn exit(report: &RunReport) -> Exit {
+    match (&report.failed, report.interrupted) {
         (Some(_), _) => Exit::Check,
         (None, true) => Exit::Interrupted,
         (None, false) => Exit::Ok,
-    })
+    }
 }
 
 /// The result of one run.

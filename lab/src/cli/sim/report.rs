@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::escape;
+use synod_experiment::protocols;
 use synod_scenario::measure::waits::Explanation;
 use synod_scenario::measure::{Measurement, Saturation};
 use synod_scenario::metrics::Figures;
@@ -63,7 +64,7 @@ pub(super) struct RunFailure {
     pub(super) step: u64,
     /// The virtual time of the failure, in seconds with nine decimals.
     pub(super) time: String,
-    /// The reason, on one line.
+    /// The reason, on one line unless it is the failure of a protocol of `--protocol`.
     pub(super) reason: String,
     /// The command that replays the run.
     pub(super) replay: String,
@@ -137,7 +138,9 @@ impl RunFailure {
             broken.reason.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
         let step = broken.step;
         let time = broken.at.to_string();
-        Self { step, time, reason: lines.join("; "), replay: file.replay_command(seed) }
+        let has_traceback = protocols::is_failure(&broken.reason);
+        let reason = if has_traceback { broken.reason.clone() } else { lines.join("; ") };
+        Self { step, time, reason, replay: file.replay_command(seed) }
     }
 }
 
