@@ -30,7 +30,7 @@ struct Children {
 }
 
 thread_local! {
-    static SESSIONS: RefCell<BTreeMap<&'static str, Session>> = const { RefCell::new(BTreeMap::new()) };
+    static SESSIONS: RefCell<BTreeMap<&'static str, Session>> = RefCell::default();
 }
 
 impl Session {

@@ -269,8 +269,9 @@ mod tests {
 
     #[test]
     fn a_value_comes_back_as_it_was_but_with_its_signatures() {
-        let genesis = RefText(Ref::GENESIS).text();
-        let with = |signature: Json| json!([{"signed": {"a": [genesis, -1]}, "by": [[2, signature]]}, "@", null]);
+        let statement = json!({"a": [RefText(Ref::GENESIS).text(), -1]});
+        let with =
+            |signature: Json| json!([{"signed": statement, "by": [[2, signature]]}, "@", null]);
         let tokens = tokens_of(&with(Json::Null)).expect("the value is valid");
         assert!(is_canonical(&tokens));
         assert_eq!(first_value(&tokens[2..]).len(), 5);
