@@ -435,6 +435,9 @@ impl Trial {
                 {
                     self.engine_log.decided.entry((block, peer)).or_insert(net.now());
                 }
+                if let EngineEvent::Note(line) = &event {
+                    net.note(peer, line);
+                }
                 self.limits.on_engine_event(&event);
                 self.engine_log.on_event(net.now(), peer, event, is_honest);
             }

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use std::time::Instant;
 
 use synod_machine::Time;
-use synod_sim::{RunStatus, TraceEvent, TraceFilter, World};
+use synod_sim::{RunStatus, TraceEvent, TraceEventKind, TraceFilter, World};
 
 use crate::config::Check;
 use crate::oracle;
@@ -241,7 +241,11 @@ fn seconds(at: Time) -> String {
 
 /// Formats a trace event on one line.
 pub fn show(event: &TraceEvent) -> String {
-    let title = event.title(|peer| format!("peer {}", peer.0));
+    // A trace has no kind for a printed line, because that enum is closed.
+    let title = match event.what == TraceEventKind::Command && event.name == "print" {
+        true => format!("print: {}", event.text),
+        false => event.title(|peer| format!("peer {}", peer.0)),
+    };
     format!("{}  peer {}  {title}", event.at, event.peer.0)
 }
 
