@@ -36,7 +36,8 @@ pub(in crate::cli) struct ReplayArgs {
     last: u16,
     /// Run once, and let a protocol of --protocol stop in its debugger at an exception or a
     /// breakpoint
-    #[arg(long, conflicts_with_all = ["last", "trace"])]
+    #[arg(long, conflicts_with_all = ["last", "trace", "trace_from", "trace_until"])]
+    #[arg(conflicts_with_all = ["trace_kinds", "trace_peers"])]
     debug: bool,
     #[command(flatten)]
     scenario: SeededScenario,
