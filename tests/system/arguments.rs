@@ -84,8 +84,9 @@ fn examples(command: &[&str]) -> Vec<Example> {
         .expect("the program can be started");
     let help = String::from_utf8(output.stdout).expect("help is UTF-8");
     let option = |line: &str| Some(line.split_once("--")?.1.split_once(" <")?.0.to_owned());
-    let options: Vec<String> =
-        help.lines().filter_map(option).filter(|name| name != "dir").collect();
+    // These would choose another network, or start any program with the value's name.
+    let is_safe = |name: &String| name != "dir" && name != "protocol";
+    let options: Vec<String> = help.lines().filter_map(option).filter(is_safe).collect();
     let words = |line: &str| {
         let line = line.split(['#', '>']).next().unwrap_or_default();
         line.split_whitespace().map(|word| word.trim_matches('\'').to_owned()).collect()

@@ -1,0 +1,241 @@
+"""`--protocol` in the whole program. `scripts/test-long protocols` sets SYNOD_LONG."""
+
+import json
+import os
+import shlex
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from synod_client.program import find_program
+
+CLIENTS = Path(__file__).resolve().parents[2]
+EXAMPLES = CLIENTS / "python/examples/protocols"
+IS_LONG = bool(os.environ.get("SYNOD_LONG"))
+MINE = "--protocol mine.py"
+UP = "up --consensus mine --nodes 4 --detach"
+COMPARE = "compare consensus --only nodes=4 --only load=5 --repetitions 1"
+RESULT = "runs/consensus/latest"
+PLANTED = "sh -c 'touch ran'"
+SCENARIO = """
+name = "small"
+peers = 4
+topology.kind = "complete"
+links.delay = "20 ms"
+chain.engine.kind = "mine"
+load.rate = 2.0
+stop.time = "5 s"
+"""
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Each test works in a folder with the template. Its name needs quotes in a command."""
+    path = tmp_path / "it's; mine"
+    path.mkdir()
+    monkeypatch.chdir(path)
+    monkeypatch.delenv("SYNOD_DIR", raising=False)
+    monkeypatch.delenv("SYNOD_PROTOCOL", raising=False)
+    synod("new engine --python mine")
+    Path("small.toml").write_text(SCENARIO)
+    yield
+    subprocess.run([find_program(), "down"], capture_output=True, check=False)
+
+
+def synod(line: str, exit_code: int = 0) -> str:
+    """Runs a command, checks its exit code, and returns all that it has printed."""
+    command = [find_program(), *shlex.split(line)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == exit_code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def synod_json(line: str, exit_code: int = 0) -> Any:
+    return json.JSONDecoder().raw_decode(synod(f"{line} --json", exit_code))[0]
+
+
+def edit(file: str, old: str, new: str) -> None:
+    text = Path(file).read_text()
+    assert old in text
+    Path(file).write_text(text.replace(old, new))
+
+
+def before_each_vote(statement: str) -> None:
+    vote = "state.voted_round = block.round"
+    edit("mine.py", vote, f"{statement}; {vote}")
+
+
+def wait(is_reached: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 90
+    while not is_reached():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+
+
+def test_a_new_file_replaces_no_file_and_no_engine() -> None:
+    assert "`mine.py` exists" in synod("new engine --python mine", 2)
+    assert "an engine is called `jolteon`" in synod("new engine --python jolteon", 2)
+
+
+def test_the_option_counts_anywhere_and_replaces_the_variable(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    assert "--protocol FILE" in synod("sim run small.toml", 3)
+    assert "--protocol FILE" in synod("swarm --consensus mine", 2)
+    synod("new engine --python other")
+    monkeypatch.setenv("SYNOD_PROTOCOL", "other.py; mine.py")
+    outcome = synod_json("sim run small.toml")["outcome"]
+    monkeypatch.setenv("SYNOD_PROTOCOL", "missing.py")
+    assert synod_json("sim run small.toml", 3)["error"]["code"] == "protocol"
+    again = synod_json("sim run small.toml --protocol=mine.py")["outcome"]
+    assert again["trace_hash"] == outcome["trace_hash"]
+
+
+def test_an_exception_comes_with_its_traceback_and_a_command_that_replays_it() -> None:
+    before_each_vote("print('voting in', block.round); 1 / (block.round - 2)")
+    failure = synod_json(f"{MINE} sim run small.toml", 5)["failed"]
+    assert "in vote_rule\n" in failure["reason"]
+    replay = synod(failure["replay"].removeprefix("synod ") + " --last 2000", 5)
+    assert "reproduced: both runs failed" in replay
+    assert "ZeroDivisionError" in replay
+    assert "print: voting in 1" in replay
+    [failure] = synod_json(f"{MINE} swarm --consensus mine --twins 1 --seeds 1", 5)["failures"]
+    assert failure["replay"] == f"synod sim replay --swarm mine --seed 0 --twins 1 {MINE}"
+
+
+def test_the_swarm_finds_that_votes_are_not_saved_and_that_the_clock_is_read() -> None:
+    template = Path("mine.py").read_text()
+    before_each_vote("__import__('time').time()")
+    assert "not deterministic" in synod(f"{MINE} sim run small.toml", 5)
+    if IS_LONG:
+        Path("mine.py").write_text(template.replace("self.save(state)", "pass"))
+        assert "unsafe" in synod(f"{MINE} swarm --consensus mine --seeds 50", 5)
+
+
+def test_an_attack_in_the_simulator_ends_with_the_failure_of_its_protocol() -> None:
+    before_each_vote("1 / 0")
+    output = synod(f"{MINE} attack double-spend --sim --consensus mine", 5)
+    assert "ZeroDivisionError" in output
+    assert "panicked" not in output
+
+
+def test_one_twin_cannot_fork_it_and_two_can() -> None:
+    synod(f"{MINE} swarm --consensus mine --twins 1 --seeds 2")
+    assert "validators" in synod("swarm --consensus pow --twins 1", 2)
+    if IS_LONG:
+        assert "unsafe" in synod(f"{MINE} swarm --consensus mine --twins 2 --seeds 200", 5)
+
+
+def test_real_nodes_run_it_and_are_not_started_with_other_code() -> None:
+    before_each_vote("print('voting in', block.round)")
+    synod(f"{MINE} {UP}")
+    synod(f"{MINE} tx send --from alice --to bob --amount 1 --wait 1")
+    wait(lambda: "voting in" in synod(f"{MINE} logs peer1"))
+    synod(f"{MINE} fault restart peer2")
+    attack = synod(f"{MINE} attack double-spend")
+    assert "The merchant has lost" in attack
+    assert "lost nothing" not in attack
+    assert "needs the protocol `mine`" in synod("status", 3)
+    Path("invitation.toml").write_text(synod(f"{MINE} invite").partition("note:")[0])
+
+    edit("mine.py", "voting in", "a vote in")
+    for line in ("fault restart peer2", "attack double-spend", "join invitation.toml"):
+        assert "`mine` has changed" in synod(f"{MINE} {line}", 3)
+    assert synod_json(f"{MINE} status")["peers"][1]["status"]
+    edit("mine.py", "def ", "de ")
+    assert "stopped 4 nodes" in synod(f"{MINE} down")
+
+
+def test_a_node_ends_with_the_failure_of_its_protocol() -> None:
+    edit("mine.py", "self.set_round(self.round)", "1 / 0")
+    assert "ZeroDivisionError" in synod(f"{MINE} {UP}", 4)
+    output = synod(f"{MINE} node --config .synod/net/peer1/node.toml", 5)
+    assert "error: the protocol `mine` failed" in output
+    assert "panicked" not in output
+    assert "ZeroDivisionError" in synod(f"{MINE} conformance --consensus mine", 5)
+
+
+def test_a_result_is_read_but_not_continued_with_other_code() -> None:
+    synod("new engine --python other")
+    synod(f"{MINE} --protocol other.py {COMPARE} --only consensus=mine,jolteon")
+    [protocol] = json.loads(Path(RESULT, "manifest.json").read_text())["origin"]["protocols"]
+    assert protocol["name"] == "mine"
+    synod(f"{MINE} run --resume {RESULT}")
+    assert "needs the protocol `mine`" in synod(f"report {RESULT}", 3)
+    before_each_vote("pass")
+    assert "`mine` has changed" in synod(f"{MINE} run --resume {RESULT}", 3)
+    assert "warning: the protocol `mine` has changed" in synod(f"{MINE} report {RESULT}")
+
+
+def test_the_tasks_of_a_slurm_job_get_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A stand-in for `sbatch` runs the only task, in another folder and without the variable."""
+    task = "cd / && SLURM_ARRAY_TASK_ID=1 env -u SYNOD_PROTOCOL bash"
+    sbatch = f'for script; do :; done\n({task} "$script") >/dev/null 2>&1 &\necho 7'
+    for name, text in [("sbatch", sbatch), ("squeue", "")]:
+        Path(name).write_text(f"#!/bin/sh\n{text}\n")
+        Path(name).chmod(0o755)
+    monkeypatch.setenv("PATH", f"{Path.cwd()}:{os.environ['PATH']}")
+    monkeypatch.setenv("SYNOD_PROTOCOL", "mine.py")
+    synod(f"{COMPARE} --only consensus=mine --on slurm")
+
+
+def test_it_is_not_started_on_other_machines() -> None:
+    Path("hosts.txt").write_text("localhost address=127.0.0.1\n")
+    assert "not copied to other machines" in synod(f"{MINE} {UP} --hosts hosts.txt", 2)
+
+
+def test_a_command_in_a_file_never_runs() -> None:
+    planted = json.dumps(PLANTED)
+    synod(f"{MINE} {UP}")
+    invitation = synod(f"{MINE} invite").partition("note:")[0]
+    synod("down")
+    synod(f"{MINE} {COMPARE} --only consensus=mine")
+    files = {
+        ".synod/net/net.toml": "up --detach",
+        ".synod/net/genesis.toml": "node --config .synod/net/peer1/node.toml",
+        "small.toml": "sim run small.toml",
+        "invitation.toml": "join invitation.toml",
+        f"{RESULT}/manifest.json": f"run --resume {RESULT}",
+        f"{RESULT}/experiment.toml": f"run {RESULT}/experiment.toml",
+    }
+    Path("invitation.toml").write_text(invitation)
+    for file, line in files.items():
+        text = Path(file).read_text()
+        assert '"mine"' in text
+        # As the protocol's name, as a field, and as the file that a name might suggest.
+        for changed in (text.replace('"mine"', planted), f"protocol = {planted}\n{text}", text):
+            Path(file).write_text(changed)
+            Path("mine.py").write_text("open('ran', 'w')")
+            synod(line, 3)
+            assert not Path("ran").exists(), f"{file}: {changed}"
+    synod(f"--protocol {planted} status", 3)
+    assert Path("ran").exists()
+
+
+def test_a_process_of_synod_takes_no_protocol_from_its_arguments(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Its arguments can be the names of nodes in a network's files."""
+    monkeypatch.setenv("SYNOD_INHERITED_PROTOCOLS", "[]")
+    synod(f"sim list --protocol {json.dumps(PLANTED)}")
+    assert not Path("ran").exists()
+
+
+if IS_LONG:
+    PROTOCOLS = [
+        ("mine.py", "mine", 50),
+        (str(EXAMPLES / "jolteon.py"), "jolteon-py", 50),
+        (str(EXAMPLES / "dag.py"), "dag-py", 10),
+        (shlex.join(["node", str(CLIENTS / "javascript/examples/baton.js")]), "baton-js", 10),
+    ]
+
+    @pytest.mark.parametrize(("command", "name", "seeds"), PROTOCOLS)
+    def test_an_example_passes_the_swarm_and_conforms(command: str, name: str, seeds: int) -> None:
+        options = f"--protocol {shlex.quote(command)} --consensus {name}"
+        synod(f"swarm {options} --seeds {seeds}")
+        features = synod_json(f"conformance {options} --param timeout_ms=300")["features"]
+        assert {"name": "light clients", "works": True, "reason": None} in features
