@@ -325,7 +325,15 @@ fn every_long_test_exists_and_belongs_to_a_part() {
         lines.iter().partition(|line| line.starts_with('['));
     assert_eq!(
         sections,
-        ["[samples]", "[twins]", "[published]", "[networks]", "[calibration]", "[planted]"]
+        [
+            "[samples]",
+            "[twins]",
+            "[published]",
+            "[networks]",
+            "[protocols]",
+            "[calibration]",
+            "[planted]"
+        ]
     );
     assert_eq!(lines[0], sections[0], "a name stands before the first section");
     let sources = our_files("rs");

@@ -50,6 +50,11 @@ fn comparing_consensus_works_as_written() {
     follow(include_str!("../../docs/tutorials/compare-consensus.md"));
 }
 
+#[test]
+fn writing_a_protocol_works_as_written() {
+    follow(include_str!("../../docs/tutorials/write-a-protocol.md"));
+}
+
 fn follow(page: &str) {
     let steps = transcript::steps(page);
     assert!(steps.len() >= 3, "found only {} commands in `console` blocks", steps.len());
@@ -71,6 +76,11 @@ impl Reader {
     }
 
     fn take(&mut self, step: &Step) {
+        for edit in &step.edits {
+            let file = self.folder.path().join(edit.file);
+            let text = fs::read_to_string(&file).expect("an earlier command has made the file");
+            fs::write(file, edit.apply(&text)).expect("the file can be written");
+        }
         let command = self.ids.replace_in(step.command);
         let is_query = QUERIES.iter().any(|query| command.starts_with(query));
         let begin = Instant::now();
@@ -115,6 +125,7 @@ fn shell(folder: &Path, command: &str) -> (bool, String) {
         .env("NO_COLOR", "1")
         .env_remove("COLUMNS")
         .env_remove("SYNOD_DIR")
+        .env_remove("SYNOD_PROTOCOL")
         .output()
         .expect("bash runs");
     (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())

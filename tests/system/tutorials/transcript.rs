@@ -13,8 +13,16 @@ pub(super) struct Step<'a> {
     /// The line of the command, counted from 1.
     pub(super) line: usize,
     pub(super) command: &'a str,
+    /// What the reader changes before the command.
+    pub(super) edits: Vec<Edit<'a>>,
     shown: Vec<&'a str>,
     exact: Exact<'a>,
+}
+
+/// A `diff` block, and the file that the comment before it names.
+pub(super) struct Edit<'a> {
+    pub(super) file: &'a str,
+    diff: Vec<&'a str>,
 }
 
 /// Which words with digits must be the same in a run. Ids and addresses never need to.
@@ -32,19 +40,26 @@ pub(super) fn steps(page: &str) -> Vec<Step<'_>> {
     let mut steps: Vec<Step> = Vec::new();
     let mut exact = Exact::Only(Vec::new());
     let mut is_console = false;
-    for (line, text) in (1..).zip(page.lines()) {
+    let mut edits = Vec::new();
+    let mut lines = (1..).zip(page.lines());
+    while let Some((line, text)) = lines.next() {
         if !is_console {
             is_console = text == "```console";
             if text == "<!-- exact -->" {
                 exact = Exact::All;
             } else if let Some(list) = text.strip_prefix("<!-- exact:") {
                 exact = Exact::Only(words(list));
+            } else if let Some(file) = text.strip_prefix("<!-- edit: ") {
+                let block = lines.by_ref().map(|(_, text)| text).skip(1);
+                let diff = block.take_while(|text| *text != "```").collect();
+                edits.push(Edit { file: file.trim_end_matches(" -->"), diff });
             }
         } else if text == "```" {
             is_console = false;
             exact = Exact::Only(Vec::new());
         } else if let Some(command) = text.strip_prefix("$ ") {
-            steps.push(Step { line, command, shown: Vec::new(), exact: exact.clone() });
+            let edits = std::mem::take(&mut edits);
+            steps.push(Step { line, command, edits, shown: Vec::new(), exact: exact.clone() });
         } else {
             steps.last_mut().expect("a command comes before its output").shown.push(text);
         }
@@ -52,10 +67,23 @@ pub(super) fn steps(page: &str) -> Vec<Step<'_>> {
     steps
 }
 
+impl Edit<'_> {
+    pub(super) fn apply(&self, text: &str) -> String {
+        let without = |sign| -> String {
+            let lines = self.diff.iter().filter(|line| !line.starts_with(sign));
+            lines.map(|line| line.get(1..).unwrap_or_default().to_owned() + "\n").collect()
+        };
+        let old = without('+');
+        assert_eq!(text.matches(&old).count(), 1, "{} must have this once:\n{old}", self.file);
+        text.replace(&old, &without('-'))
+    }
+}
+
 impl Step<'_> {
     /// Checks that a run ended as shown, and that it printed the shown lines in their order.
     pub(super) fn compare(&self, has_succeeded: bool, output: &str) -> Result<Ids, String> {
-        let shows_error = self.shown.iter().any(|line| line.starts_with("error"));
+        let is_error = |line: &&str| line.starts_with("error") || line.starts_with("FAILED");
+        let shows_error = self.shown.iter().any(is_error);
         match (has_succeeded, shows_error) {
             (false, false) => return Err("the command failed".to_owned()),
             (true, true) => return Err("the command should have failed".to_owned()),
