@@ -25,8 +25,8 @@ pub struct Fingerprint {
 pub enum ProtocolError {
     /// The loaded protocol has other code than a file says.
     #[error(
-        "the protocol `{name}` has changed since {subject} was made: its digest was {expected:.12}, \
-         and is {got:.12}"
+        "the protocol `{name}` has changed since {subject} was made: its digest was \
+         {expected:.12}, and is {got:.12}"
     )]
     Changed {
         /// The protocol's name.
