@@ -113,6 +113,8 @@ pub(crate) struct Description {
     pub(crate) is_paced: bool,
     pub(crate) leaders_in_a_row: Option<u64>,
     pub(crate) resilience: Option<u64>,
+    /// The numerator and the denominator of a fraction.
+    pub(crate) quorum_above: Option<[u64; 2]>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -194,6 +196,13 @@ impl Description {
             if let Some(value) = value.filter(|value| !(least..=FACTOR_MAX).contains(value)) {
                 return Err(format!("`{name}` is {value}, but must be {least} to {FACTOR_MAX}"));
             }
+        }
+        if let Some([part, whole]) = self.quorum_above
+            && (part >= whole || part < whole - part)
+        {
+            return Err(format!(
+                "`quorum_above` is {part}/{whole}, but must be at least 1/2 and less than 1"
+            ));
         }
         self.check_params()
     }

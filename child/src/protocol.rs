@@ -61,6 +61,11 @@ impl Variant<Params> for Loaded {
         self.0.description.weighs_stakes
     }
 
+    fn quorum(&self, validators: usize) -> Option<usize> {
+        let [part, whole] = self.0.description.quorum_above?.map(u128::from);
+        Some((validators as u128 * part / whole) as usize + 1)
+    }
+
     fn faulty_max(&self, validators: usize) -> usize {
         validators.saturating_sub(1) / self.0.description.resilience.unwrap_or(3) as usize
     }

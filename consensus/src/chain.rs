@@ -358,7 +358,14 @@ impl Chain {
 
     /// The [stake](Self::stakes) that has to agree on a block.
     pub fn quorum_stake(&self) -> u64 {
-        self.about().faults.quorum(self.stakes().total() as usize) as u64
+        let implied = self.about().faults.quorum(self.stakes().total() as usize);
+        self.stated_quorum_stake().unwrap_or(implied as u64)
+    }
+
+    /// The [quorum](Self::quorum_stake), if the engine [states](crate::engine::Engine::quorum) it.
+    pub fn stated_quorum_stake(&self) -> Option<u64> {
+        let rule = self.other()?;
+        rule.engine().quorum(rule.stakes().total() as usize).map(|quorum| quorum as u64)
     }
 
     /// The [stake](Self::stakes) that may be faulty.

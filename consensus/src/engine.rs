@@ -145,8 +145,18 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// How many of these validators may be faulty, if that is fewer than [`About::faults`] says.
-    /// With unequal stakes, each unit of stake counts as a validator.
+    /// How many of these validators must vote to make a block final, if that is not what
+    /// [`About::faults`] implies. With unequal stakes, each unit of stake counts as a validator.
+    ///
+    /// [`Config::stakes`], attacks and hints follow it, and the engine is taken to tolerate no more
+    /// faults than such quorums can. For n − f votes of n = 5f + 1, return
+    /// `Some(validators - (validators - 1) / 5)`. There is at least one validator.
+    fn quorum(_validators: usize) -> Option<usize> {
+        None
+    }
+
+    /// How many of these validators may be faulty, if that is fewer than [`About::faults`] and the
+    /// [quorum](Self::quorum) allow. With unequal stakes, each unit of stake counts as a validator.
     fn faulty_max(validators: usize) -> usize {
         Self::ABOUT.faults.faulty_max(validators)
     }

@@ -105,8 +105,10 @@ class Validator:
     """The values of its own parameters that the swarm tries."""
     leaders_in_a_row: ClassVar[int] = 1
     """How many rounds in a row must have live leaders for a commit."""
+    quorum_above: ClassVar[tuple[int, int] | None] = None
+    """The fraction of the validators that a quorum must exceed: (4, 5) for 4f + 1 of 5f + 1."""
     resilience: ClassVar[int] = 3
-    """It tolerates f Byzantine validators if n > resilience * f."""
+    """It tolerates f Byzantine validators if n > resilience * f, and its quorums allow it."""
     weighs_stakes: ClassVar[bool] = False
     """Whether it never counts validators, but asks `is_quorum` and `is_blocking`."""
 
@@ -160,7 +162,7 @@ class Validator:
         return link.leaders[turn // link.leader_rounds % len(link.leaders)]
 
     def is_quorum(self, validators: Iterable[int]) -> bool:
-        """Whether these are more than two thirds: 2f + 1 of 3f + 1."""
+        """Whether these are enough to decide: by default 2f + 1 of 3f + 1."""
         return sum(self.stakes[each] for each in set(validators)) >= self.quorum
 
     def is_blocking(self, validators: Iterable[int]) -> bool:

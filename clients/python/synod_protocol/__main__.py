@@ -143,8 +143,10 @@ class Child(io.TextIOBase):
         validator._link = _Link(setup["leaders"], setup["leader_rounds"])
         validator.stakes = setup["stakes"]
         validator.n = len(validator.stakes)
-        validator.f = (validator.n - 1) // validator.resilience
         validator.quorum = setup["quorum"]
+        spare = sum(validator.stakes) - validator.quorum
+        claimed = (validator.n - 1) // validator.resilience
+        validator.f = min(claimed, spare, validator.quorum - spare - 1)
         validator.params = setup["params"]
         return validator
 
@@ -194,6 +196,7 @@ def describe(protocol: type[Validator]) -> Json:
         "weighs_stakes": protocol.weighs_stakes,
         "is_paced": issubclass(protocol, Dag) and protocol.is_paced,
         "leaders_in_a_row": protocol.leaders_in_a_row,
+        "quorum_above": protocol.quorum_above,
         "resilience": protocol.resilience,
     }
 

@@ -112,6 +112,15 @@ impl About {
         }
     }
 
+    /// The number of validators of a small network that survives a crash: four, or more if its
+    /// [quorum](Engine::quorum) takes all of those.
+    pub fn small_committee(&self) -> usize {
+        const USUAL: usize = 4;
+        let Ok(engine) = EngineType::named(self.name) else { return USUAL };
+        let spares_one = |count: &usize| engine.quorum(*count).is_none_or(|it| it < *count);
+        (USUAL..=synod_ledger::VALIDATORS_MAX).find(spares_one).unwrap_or(USUAL)
+    }
+
     /// Who makes its blocks. Every plugin engine has validators.
     pub fn makers(&self) -> Makers {
         if self.name == PowEngine::ABOUT.name {
@@ -125,7 +134,8 @@ impl About {
 }
 
 impl Faults {
-    /// How many of these validators have to agree on a block.
+    /// How many of these validators have to agree on a block, unless the engine states another
+    /// [quorum](Engine::quorum).
     pub const fn quorum(self, validators: usize) -> usize {
         match self {
             Self::Byzantine => synod_ledger::quorum(validators),

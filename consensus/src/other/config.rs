@@ -75,15 +75,16 @@ pub struct Config<P> {
 impl<P: Parameters> Config<P> {
     pub(super) fn new<E: Addable<Params = P>>(
         given: Given<E>,
+        stakes: Stakes,
         genesis: &OtherParams,
-    ) -> Result<Self, String> {
-        Ok(Self {
-            stakes: given.check(genesis.validators.len())?,
+    ) -> Self {
+        Self {
+            stakes,
             params: given.own,
             validators: genesis.validators.iter().map(|validator| validator.key).collect(),
             block_time: Duration::from_millis(genesis.block_time_ms),
             shared: Arc::new(given.shared),
-        })
+        }
     }
 
     /// The parameters alone, for a chain whose validators are not known yet.

@@ -120,25 +120,48 @@ impl<E: Addable> Given<E> {
     }
 
     /// Checks the parameters for a chain with this many validators, and returns their stakes.
-    pub(super) fn check(&self, validators: usize) -> Result<Stakes, String> {
+    pub(super) fn check(
+        &self,
+        variant: &dyn Variant<E::Params>,
+        validators: usize,
+    ) -> Result<Stakes, String> {
         self.own.check(validators)?;
         (E::SHARED_PARAMS.check)(&self.shared, validators)?;
-        let Some(list) = &self.stakes else { return Ok(Stakes::equal(validators)) };
-        if list.len() != validators {
-            return Err(format!(
-                "`stakes` has {} entries, but needs one for each of {validators} validators",
-                list.len()
-            ));
+        let mut stakes = match &self.stakes {
+            None => Stakes::equal(validators),
+            Some(list) if list.len() == validators => Stakes::new(list)?,
+            Some(list) => {
+                return Err(format!(
+                    "`stakes` has {} entries, but needs one for each of {validators} validators",
+                    list.len()
+                ));
+            }
+        };
+        let total = stakes.total() as usize;
+        let stated = if total == 0 { None } else { variant.quorum(total) };
+        if let Some(quorum) = stated {
+            if !(1..=total).contains(&quorum) {
+                return Err(format!("its `quorum({total})` is {quorum}, but must be 1 to {total}"));
+            }
+            stakes.set_quorum(quorum as u64);
         }
-        let stakes = Stakes::new(list)?;
         let votes = stakes.quorum_votes_max();
-        if E::ABOUT.is_final() && votes > SEAL_VOTES_MAX {
-            return Err(format!(
+        if !E::ABOUT.is_final() || votes <= SEAL_VOTES_MAX {
+            Ok(stakes)
+        } else if !stakes.are_equal() {
+            Err(format!(
                 "with these `stakes`, a quorum can take {votes} signatures, but a block holds \
                  {SEAL_VOTES_MAX}; leave out the lightest validators"
-            ));
+            ))
+        } else if stated.is_some() {
+            Err(format!(
+                "its quorum among {validators} validators takes {votes} signatures, but a block \
+                 holds {SEAL_VOTES_MAX}; use fewer validators"
+            ))
+        } else {
+            // The genesis limits the number of validators.
+            Ok(stakes)
         }
-        Ok(stakes)
     }
 
     /// All own parameters, and those others that are set. The stakes may still be the path of a

@@ -209,8 +209,21 @@ impl EngineType {
         (self.oracle)()
     }
 
+    /// The quorum that it [states](crate::engine::Engine::quorum) for this many validators, if any.
+    pub fn quorum(&self, validators: usize) -> Option<usize> {
+        if validators == 0 { None } else { self.definition.quorum(validators) }
+    }
+
     pub(crate) fn faulty_max(&self, validators: usize) -> usize {
-        self.definition.faulty_max(validators)
+        let claimed = self.definition.faulty_max(validators);
+        let Some(quorum) = self.quorum(validators) else { return claimed };
+        // Liveness: the others must still be a quorum.
+        let absent_max = validators.saturating_sub(quorum);
+        match self.about.faults {
+            // Safety: two quorums must share an honest validator.
+            Faults::Byzantine => claimed.min(absent_max).min(quorum.saturating_sub(absent_max + 1)),
+            Faults::Crashes | Faults::Minority => claimed.min(absent_max),
+        }
     }
 
     pub(super) fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, EngineError> {
@@ -241,6 +254,7 @@ pub(super) trait Definition: Send + Sync + UnwindSafe + RefUnwindSafe {
     fn faulty_max(&self, validators: usize) -> usize;
     fn for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields;
     fn message_kind(&self, encoding: &[u8]) -> Option<&'static str>;
+    fn quorum(&self, validators: usize) -> Option<usize>;
     fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, String>;
     fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, String>;
 }
@@ -249,7 +263,7 @@ struct Defined<E: Addable>(&'static dyn Variant<E::Params>);
 
 impl<E: Addable> Definition for Defined<E> {
     fn check(&self, given: &EngineFields, validators: usize) -> Result<Stakes, String> {
-        Given::<E>::parse(self.0, given)?.check(validators)
+        Given::<E>::parse(self.0, given)?.check(self.0, validators)
     }
 
     fn complete(&self, given: &EngineFields) -> Result<EngineFields, String> {
@@ -268,9 +282,14 @@ impl<E: Addable> Definition for Defined<E> {
         self.0.message_kind(encoding)
     }
 
+    fn quorum(&self, validators: usize) -> Option<usize> {
+        self.0.quorum(validators)
+    }
+
     fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, String> {
         let given = Given::<E>::parse(self.0, &genesis.params)?;
-        Ok(Arc::new(RuleOf::<E>(Config::new::<E>(given, genesis)?)))
+        let stakes = given.check(self.0, genesis.validators.len())?;
+        Ok(Arc::new(RuleOf::<E>(Config::new::<E>(given, stakes, genesis))))
     }
 
     fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, String> {

@@ -53,6 +53,10 @@ impl Stakes {
         Self { each, total, quorum }
     }
 
+    pub(super) const fn set_quorum(&mut self, quorum: u64) {
+        self.quorum = quorum;
+    }
+
     /// Whether all validators have the same stake.
     #[inline]
     pub fn are_equal(&self) -> bool {
@@ -77,14 +81,17 @@ impl Stakes {
         self.total
     }
 
-    /// The stake that may be Byzantine: less than a third. Any more includes an honest validator.
+    /// The stake that may be Byzantine: less than a third, and no more than a quorum can spare. Any
+    /// more includes an honest validator.
     #[inline]
     pub const fn faulty_max(&self) -> u64 {
-        self.total.saturating_sub(1) / 3
+        let third = self.total.saturating_sub(1) / 3;
+        let spare = self.total.saturating_sub(self.quorum);
+        if spare < third { spare } else { third }
     }
 
-    /// The stake that decides. Two quorums share more than [`faulty_max`](Self::faulty_max). With
-    /// equal stakes, this is [`quorum`](crate::engine::quorum) of the number of validators.
+    /// The stake that decides: what the engine [states](crate::engine::Engine::quorum), or else
+    /// [`quorum`](crate::engine::quorum) of the total, which is about two thirds.
     #[inline]
     pub const fn quorum(&self) -> u64 {
         self.quorum

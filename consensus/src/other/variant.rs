@@ -25,6 +25,8 @@ pub trait Variant<P>: Sync + RefUnwindSafe {
     fn profile(&self) -> Profile;
     /// See [`Engine::WEIGHS_STAKES`](crate::engine::Engine::WEIGHS_STAKES).
     fn weighs_stakes(&self) -> bool;
+    /// See [`Engine::quorum`](crate::engine::Engine::quorum).
+    fn quorum(&self, validators: usize) -> Option<usize>;
     /// See [`Engine::faulty_max`](crate::engine::Engine::faulty_max).
     fn faulty_max(&self, validators: usize) -> usize;
     /// Its names for the first of the type's [adversaries](crate::engine::Engine::adversaries).
@@ -57,6 +59,10 @@ impl<E: Addable> Variant<E::Params> for Only<E> {
 
     fn weighs_stakes(&self) -> bool {
         E::WEIGHS_STAKES
+    }
+
+    fn quorum(&self, validators: usize) -> Option<usize> {
+        E::quorum(validators)
     }
 
     fn faulty_max(&self, validators: usize) -> usize {

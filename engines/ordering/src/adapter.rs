@@ -10,8 +10,8 @@ use core::time::Duration;
 
 use synod_consensus::engine::{
     About, Adversary, Block, BlockTree, Certificate, ChainEvent, Config, Context, Description,
-    Engine, EngineFields, EngineState, EventOf, HeaderError, Height, Key, Oracle, Params, Profile,
-    Reject, Rng, SharedHeader, SharedParams, Time, ValidatorId, seal_of,
+    Engine, EngineFields, EngineState, EventOf, Faults, HeaderError, Height, Key, Oracle, Params,
+    Profile, Reject, Rng, SharedHeader, SharedParams, Time, ValidatorId, seal_of,
 };
 
 use crate::availability::{Incomplete, Item, Urgency, WANTED_MAX};
@@ -171,6 +171,10 @@ impl<P: Ordering> Engine for Ordered<P> {
         Some(P::timeout(&config.params) * 2)
     }
 
+    fn quorum(validators: usize) -> Option<usize> {
+        P::quorum(validators)
+    }
+
     fn faulty_max(validators: usize) -> usize {
         P::faulty_max(validators)
     }
@@ -249,6 +253,16 @@ impl<P: Ordering> Ordered<P> {
 }
 
 impl<P: Ordering> Core<P> {
+    /// The quorum among as many validators with equal stakes.
+    pub(crate) fn quorum(&self) -> usize {
+        let count = self.config.validators.len();
+        if self.config.stakes.are_equal() {
+            self.smallest_quorum
+        } else {
+            P::quorum(count).unwrap_or(Faults::Byzantine.quorum(count))
+        }
+    }
+
     fn new(config: &Config<P::Params>, seed: u64) -> Self {
         let policy = Policy::new::<P>(config);
         let leaders = Leaders::of::<P>(config);

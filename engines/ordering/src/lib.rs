@@ -139,7 +139,17 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// How many of these validators may be Byzantine. By default, fewer than a third.
+    /// How many of these validators are a [quorum](Validator::quorum), if not 2f + 1 of 3f + 1. As
+    /// many certify each block of the ledger, and attacks count on it.
+    ///
+    /// For n − f votes of n = 5f + 1, return `Some(validators - (validators - 1) / 5)`. With
+    /// unequal stakes, each unit of stake counts as a validator.
+    fn quorum(_validators: usize) -> Option<usize> {
+        None
+    }
+
+    /// How many of these validators may be Byzantine. By default, fewer than a third, and no more
+    /// than its [quorums](Self::quorum) can tolerate.
     fn faulty_max(validators: usize) -> usize {
         Faults::Byzantine.faulty_max(validators)
     }

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::fmt::Display;
 
-use synod_consensus::engine::{Description, Mark, Stakes, ValidatorId, quorum};
+use synod_consensus::engine::{Description, Mark, Stakes, ValidatorId};
 
 use crate::adapter::Core;
 use crate::{Ordering, Ref, Shape, Statement, Tally, Vertex};
@@ -30,7 +30,7 @@ impl<'a, P: Ordering> Portrait<'a, P> {
 
     /// See [`Validator::quorum`](crate::Validator::quorum).
     pub fn quorum(&self) -> usize {
-        quorum(self.count())
+        self.core.quorum()
     }
 
     /// See [`Validator::blocking`](crate::Validator::blocking).

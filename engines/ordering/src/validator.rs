@@ -4,7 +4,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 
-use synod_consensus::engine::{Context, IdSet, Rng, Stakes, Stamp, Time, ValidatorId, quorum};
+use synod_consensus::engine::{Context, IdSet, Rng, Stakes, Stamp, Time, ValidatorId};
 
 use crate::adapter::Core;
 use crate::authors::Authors;
@@ -43,9 +43,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.config.validators.len()
     }
 
-    /// The least number of validators of which any two sets share an honest one: 2f + 1 of 3f + 1.
+    /// The number of validators that decide: 2f + 1 of 3f + 1, unless the protocol
+    /// [states](Ordering::quorum) another.
     pub fn quorum(&self) -> usize {
-        quorum(self.count())
+        self.core.quorum()
     }
 
     /// The least number of validators of which every quorum has one: f + 1 of 3f + 1.

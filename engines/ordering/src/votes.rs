@@ -95,7 +95,7 @@ impl<S: Statement> Quorum<S> {
         self.check_if(self.signatures.votes.len() >= needed, cx)
     }
 
-    /// Checks that validators with more than two thirds of the stake have signed it.
+    /// Checks that validators with the stake of a quorum have signed it.
     pub fn check_quorum<P: Ordering>(&self, cx: &mut Validator<'_, '_, P>) -> Result<(), Reject> {
         let signers = self.signatures.votes.iter().map(|(by, _)| *by);
         self.check_if(signers.len() <= cx.count() && cx.stakes().is_quorum(signers), cx)
@@ -124,7 +124,7 @@ impl Quorum {
         self.statement.round
     }
 
-    /// Checks that more than two thirds have voted for the vertex, unless it is the genesis.
+    /// Checks that a quorum has voted for the vertex, unless it is the genesis.
     pub fn check_qc<P: Ordering>(&self, cx: &mut Validator<'_, '_, P>) -> Result<(), Reject> {
         if self.statement == Ref::GENESIS && self.signatures.votes.is_empty() {
             return Ok(());
@@ -146,7 +146,7 @@ impl<S: Statement> Tally<S> {
         self.add_weighed(from, vote, 1, needed as u64, cx)
     }
 
-    /// Like [`add`](Self::add), until the votes have more than two thirds of the stake.
+    /// Like [`add`](Self::add), until the votes have the stake of a quorum.
     pub fn add_to_quorum<P: Ordering>(
         &mut self,
         from: ValidatorId,
