@@ -75,9 +75,11 @@ impl Default for PollTimes {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlurmJob {
     /// Slurm's id of the job.
+    #[serde(deserialize_with = "answer::stored_id")]
     pub id: String,
     /// The cluster of the job, if `sbatch` named one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "answer::stored_cluster")]
     pub cluster: Option<String>,
     /// The number of tasks into which all runs are divided. Task i mod `tasks` + 1 does the run
     /// with index i. Only tasks with pending runs are submitted.

@@ -3,6 +3,9 @@
 
 use std::process::Output;
 
+use serde::de::Error as _;
+use serde::{Deserialize as _, Deserializer};
+
 use super::SlurmJob;
 
 /// The job in the output of `sbatch`: the last line that is `ID` or `ID;CLUSTER`, or what `sbatch`
@@ -13,11 +16,34 @@ pub(super) fn job(output: &str, tasks: usize) -> Option<SlurmJob> {
         let parts = sentence.map_or(line.split_once(';'), |it| it.split_once(" on cluster "));
         let id = parts.map_or(sentence.unwrap_or(line), |(id, _)| id);
         let cluster = parts.map(|(_, cluster)| cluster.to_owned());
-        let is_job = !id.is_empty()
-            && id.bytes().all(|byte| byte.is_ascii_digit())
-            && cluster.as_ref().is_none_or(|it| !it.is_empty() && !it.contains(' '));
+        let is_job = is_id(id) && cluster.as_deref().is_none_or(is_cluster);
         is_job.then(|| SlurmJob { id: id.to_owned(), cluster, tasks })
     })
+}
+
+/// Reads a job's id from a file. It becomes an argument of `scancel`, so it must be no option.
+pub(super) fn stored_id<'de, D: Deserializer<'de>>(file: D) -> Result<String, D::Error> {
+    let id = String::deserialize(file)?;
+    if is_id(&id) { Ok(id) } else { Err(D::Error::custom("the id of a job must be a number")) }
+}
+
+/// Reads a job's cluster from a file. It becomes a part of commands that the user may copy.
+pub(super) fn stored_cluster<'de, D: Deserializer<'de>>(
+    file: D,
+) -> Result<Option<String>, D::Error> {
+    let cluster = Option::<String>::deserialize(file)?;
+    if cluster.as_deref().is_none_or(is_cluster) {
+        return Ok(cluster);
+    }
+    Err(D::Error::custom("the name of a cluster has only letters, digits and `._+-`"))
+}
+
+fn is_id(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn is_cluster(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|it| it.is_alphanumeric() || "._+-".contains(it))
 }
 
 /// The lines `STATE: REASON` in the output of `squeue`.
@@ -85,6 +111,17 @@ mod tests {
             assert_eq!((job.id.as_str(), job.cluster.as_deref()), ("4711", cluster));
         }
         assert_eq!(job(BANNER, 1), None);
+    }
+
+    #[test]
+    fn a_stored_job_holds_no_option_and_no_command() {
+        let is_read = |id: &str, cluster: Option<&str>| {
+            let job = serde_json::json!({ "id": id, "cluster": cluster, "tasks": 1 });
+            serde_json::from_value::<SlurmJob>(job).is_ok()
+        };
+        assert!(is_read("4711", None) && is_read("4711", Some("big-2")));
+        assert!(!is_read("--me", None));
+        assert!(!is_read("4711", Some("big;id")));
     }
 
     #[test]
