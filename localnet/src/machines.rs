@@ -7,6 +7,7 @@
 //!
 //! `docs/decisions/0033-machines.md` has the reasons.
 
+mod approval;
 mod archive;
 mod channel;
 mod clock;

@@ -62,6 +62,7 @@ impl Racks {
         command.args(line.split(' ')).arg("--json").current_dir(self.0.path());
         command.env("PATH", path).env("SYNOD_DIR", "net");
         command.env("SYNOD_MACHINE_DIR", self.0.path().join("localhost"));
+        command.env("XDG_STATE_HOME", self.0.path().join("state"));
         command.envs(OWN_ADDRESSES.then_some(("OWN_ADDRESSES", "1")));
         command
     }
@@ -274,6 +275,70 @@ async fn a_machine_of_another_kind_runs_the_named_program_also_after_restarts() 
     racks.run("up --detach");
     assert_eq!(racks.peers("/machine"), ["rack1"]);
 }
+
+#[tokio::test]
+async fn the_hosts_in_a_network_of_somebody_else_are_not_started() {
+    let racks = Racks::new("rack1 1\n");
+    racks.run("up --hosts hosts.txt --consensus raft --detach");
+    racks.kill("rack1");
+    racks.wait_empty("rack1").await;
+    racks.rename("state", "state-of-the-author");
+    racks.write_script("ssh", TELLTALE);
+    racks.assert_fails("fault restart rack1", 4, "only hosts that you have named yourself");
+    assert_eq!(racks.run("down")["uncollected"][0]["peers"], json!(["peer1"]));
+    racks.assert_fails("up --detach", 2, NOT_GIVEN);
+    assert!(racks.find("started").is_empty());
+
+    racks.write_script("ssh", SSH);
+    racks.run("up --hosts hosts.txt --detach");
+    racks.run("down");
+    racks.run("up --detach");
+    racks.run("down");
+
+    // The user's own network comes back from somebody who has changed it.
+    let telltale = racks.write_script("sbatch", TELLTALE);
+    let path = racks.0.path().join("net/machines/roster.json");
+    let own: Value = serde_json::from_slice(&fs::read(&path).expect("it exists")).expect("JSON");
+    let mut hosts = own["placement"].clone();
+    hosts["hosts"][0]["program"] = json!(telltale);
+    for placement in [hosts, json!({ "slurm": ["--wrap=true"] })] {
+        let mut changed = own.clone();
+        changed["placement"] = placement;
+        fs::write(&path, changed.to_string()).expect("our file");
+        racks.assert_fails("up --detach", 2, NOT_GIVEN);
+    }
+    racks.run("up --on here --detach");
+    racks.run("down");
+    racks.run("up --detach");
+    assert!(racks.find("started").is_empty());
+}
+
+#[test]
+fn the_hosts_in_results_of_somebody_else_are_not_started() {
+    // The host cannot be reached, so the only run fails, and each `--resume` tries it again.
+    let racks = Racks::new("rack1\n");
+    racks.write_script("ssh", TELLTALE);
+    let is_started = |line: &str, exit, message| {
+        racks.assert_fails(line, exit, message);
+        fs::remove_file(racks.0.path().join("started")).is_ok()
+    };
+    let grid = "--only consensus=raft --only nodes=4 --repetitions 1";
+    assert!(is_started(&format!("compare consensus --real {grid} --hosts hosts.txt"), 5, ""));
+    let saved = racks.0.path().join(&racks.find("hosts.approval")[0]).with_file_name("hosts.txt");
+    let resume = format!("run --resume {}", saved.parent().expect("a folder").display());
+    assert!(is_started(&resume, 5, ""));
+
+    fs::write(&saved, "rack2\n").expect("our file");
+    assert!(!is_started(&resume, 2, NOT_GIVEN));
+    assert!(is_started(&format!("{resume} --hosts hosts.txt"), 5, ""));
+    assert!(is_started(&resume, 5, ""));
+    racks.rename("state", "state-of-the-author");
+    assert!(!is_started(&resume, 2, NOT_GIVEN));
+}
+
+/// A program that leaves a file, and fails.
+const TELLTALE: &str = "#!/bin/sh\ntouch \"${XDG_STATE_HOME%/*}/started\"\nexit 1\n";
+const NOT_GIVEN: &str = "names machines that you have not given yourself";
 
 #[cfg(target_os = "linux")] // It needs a second address of loopback.
 #[tokio::test]

@@ -26,10 +26,11 @@ use synod_experiment::{
     Experiment, ExperimentError, escape, inputs, memory, page, run_label, write_results,
 };
 use synod_localnet::LocalnetError;
+use synod_localnet::machines::Placement;
 use synod_machine::text::decode;
 use synod_scenario::input;
 
-use self::execution::{Execution, HOSTS, run_all, run_part};
+use self::execution::{Execution, run_all, run_part};
 use self::text::{ExperimentResults, changes_text, results_text, warn_of_letters};
 use super::COMMIT;
 use super::context::Context;
@@ -454,12 +455,18 @@ fn resume(
     if part.is_none() {
         warn_once(inputs::check(&stored.cells, stored.experiment.first_seed).map_err(to_error)?);
     }
-    let saved = Some(stored.folder.path().join(HOSTS)).filter(|file| file.exists());
-    let args = GridArgs { hosts: args.hosts.clone().or(saved), ..args.clone() };
+    let names_hosts = args.hosts.is_some();
+    let mut args = args.clone();
+    if !names_hosts {
+        args.hosts = Placement::saved_hosts(stored.folder.path())?;
+    }
     let args =
         args.within_memory(&stored.experiment, &stored.cells, manifest.place).map_err(to_error)?;
     let mut execution = Execution::new(manifest.place == Platform::Real, &args)?;
     execution.log_to(&stored.folder);
+    if names_hosts && part.is_none() {
+        execution.save_hosts(&stored.folder)?;
+    }
     match part {
         Some(part) => run_part(shell, &stored, part, &execution),
         None => run_all(shell, &stored, &execution),

@@ -128,7 +128,10 @@ fn reach(
 ) -> Result<Session, LocalnetError> {
     let hold = || Session::hold(&machine.name, machine.supervisor, &roster.key);
     hold().or_else(|error| {
-        let host = machine.host.as_ref().filter(|_| holds_peers).ok_or(error)?;
+        if !holds_peers {
+            return Err(error);
+        }
+        let host = machine.approved_host()?.ok_or(error)?;
         let never = AtomicBool::new(false);
         let deadline = Deadline::new(LAUNCH_TIME_MAX, &never);
         let launcher = Launcher::new(dir, roster, program, std::slice::from_ref(host))?;

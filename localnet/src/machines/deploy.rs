@@ -43,7 +43,7 @@ impl Network {
         deadline: &Deadline<'_>,
         on_progress: &dyn Fn(String),
     ) -> Result<Vec<Uncollected>, LocalnetError> {
-        let last = Placement::last(self.dir())?;
+        let last = Roster::load(self.dir())?.map(|roster| roster.placement).unwrap_or_default();
         let mut known: Vec<&str> = self.by_machine(&self.indices()).into_keys().collect();
         known.extend(last.hosts().iter().map(|host| host.name.as_str()));
         if let Some(name) = abandoned.iter().find(|name| !known.contains(&name.as_str())) {
@@ -51,14 +51,14 @@ impl Network {
             return Err(LocalnetError::InvalidRequest { message });
         }
         if placement.is_here() {
-            return self.place_here(abandoned, last).map(|()| Vec::new());
+            return self.place_here(abandoned).map(|()| Vec::new());
         }
         let dir = self.dir().to_owned();
         let _lock = Roster::lock(&dir)?;
         let mut roster = match Roster::load(&dir)? {
             Some(roster) if !archive::away(&dir)?.is_empty() => roster,
             // With a new id, the copy of a directory does not meet its original on a machine.
-            Some(_) | None => Roster::new(&dir, last)?,
+            Some(_) | None => Roster::new(&dir)?,
         };
         roster.save(&dir)?;
         let mut machines = self.launch(placement, &mut roster, deadline, on_progress)?;
@@ -74,14 +74,15 @@ impl Network {
     }
 
     /// Notes that the nodes have started there, so that it is the [last](Placement::last) place.
+    /// The placement must be one that the user has given.
     pub fn note_placement(&self, placement: &Placement) -> Result<(), LocalnetError> {
         let placement = if placement.is_here() { &Placement::Here } else { placement };
-        if Placement::last(self.dir())? == *placement {
+        if Placement::last(self.dir()).is_ok_and(|last| last == *placement) {
             return Ok(());
         }
         let _lock = Roster::lock(self.dir())?;
         let Some(mut roster) = Roster::load(self.dir())? else { return Ok(()) };
-        roster.placement = placement.clone();
+        roster.set_placement(placement.clone());
         roster.save(self.dir())
     }
 
@@ -114,7 +115,8 @@ impl Network {
             if let Err(failure) = self.check_machine(peers[0]) {
                 let _lock = Roster::lock(self.dir())?;
                 let Some(mut roster) = Roster::load(self.dir())? else { return Err(failure) };
-                let host = roster.find(name).and_then(|it| it.host.clone()).ok_or(failure)?;
+                let Some(machine) = roster.find(name) else { return Err(failure) };
+                let host = machine.approved_host()?.ok_or(failure)?.clone();
                 let launcher = Launcher::new(
                     self.dir(),
                     &roster,
@@ -132,7 +134,7 @@ impl Network {
         Ok(())
     }
 
-    fn place_here(&mut self, abandoned: &[String], last: Placement) -> Result<(), LocalnetError> {
+    fn place_here(&mut self, abandoned: &[String]) -> Result<(), LocalnetError> {
         if !self.spans_machines() {
             return Ok(());
         }
@@ -145,7 +147,7 @@ impl Network {
         manifest.peers.iter_mut().for_each(|entry| entry.place = None);
         self.change(manifest)?;
         self.replace_used_ports()?;
-        Roster::new(self.dir(), last)?.save(self.dir())
+        Roster::new(self.dir())?.save(self.dir())
     }
 
     fn launch(
@@ -307,7 +309,7 @@ fn enter(dir: &Path, roster: &mut Roster, machines: &mut [Started]) -> Result<()
     let clocks = in_parallel(&mut *machines, |machine| machine.session.clock());
     for (Started { session, host }, clock) in machines.iter().zip(clocks) {
         let name = session.machine.clone();
-        roster.enter(Machine { name, supervisor: session.address, host: host.clone() }, clock?);
+        roster.enter(Machine::new(name, session.address, host.clone()), clock?);
     }
     roster.save(dir)
 }

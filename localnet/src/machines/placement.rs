@@ -1,13 +1,15 @@
 //! Where a network runs, and which machine gets which node.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols::Fingerprint;
 
-use super::{Host, Roster};
+use super::approval::Approval;
+use super::{Host, Roster, roster};
 use crate::error::LocalnetError;
+use crate::files;
 use crate::manifest::Manifest;
 use crate::settings::{Settings, Transport};
 
@@ -26,9 +28,46 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// Where the network in `dir` last ran.
+    /// Where the network in `dir` last ran. Fails if those are hosts or options of Slurm that this
+    /// user has not given, because they can start any program.
     pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
-        Ok(Roster::load(dir)?.map(|roster| roster.placement).unwrap_or_default())
+        let Some(roster) = Roster::load(dir)? else { return Ok(Self::Here) };
+        if roster.is_placement_approved() {
+            return Ok(roster.placement);
+        }
+        let message = format!(
+            "{} names machines that you have not given yourself, and they could start any \
+             program; say where the nodes run: `--on here`, `--hosts FILE` or `--on slurm`",
+            roster::path(dir).display()
+        );
+        Err(LocalnetError::InvalidRequest { message })
+    }
+
+    /// Copies the file from which the user has had these hosts read into a folder of results.
+    pub fn save_hosts(&self, file: &Path, results: &Path) -> Result<(), LocalnetError> {
+        files::write(&results.join(HOSTS), files::read(file)?.as_bytes())?;
+        let approval = serde_json::to_vec(&Approval::of(self)).expect("it can be written as JSON");
+        files::write(&results.join(APPROVAL), &approval)
+    }
+
+    /// The file of hosts in a folder of results, if it has one. Fails unless this user has
+    /// [saved](Self::save_hosts) these hosts.
+    pub fn saved_hosts(results: &Path) -> Result<Option<PathBuf>, LocalnetError> {
+        let file = results.join(HOSTS);
+        if !file.exists() {
+            return Ok(None);
+        }
+        let hosts = Self::Hosts(Host::load_all(&file)?);
+        let text = files::read(&results.join(APPROVAL)).unwrap_or_default();
+        if serde_json::from_str(&text).is_ok_and(|approval: Approval| approval.covers(&hosts)) {
+            return Ok(Some(file));
+        }
+        let message = format!(
+            "{} names machines that you have not given yourself, and they could start any \
+             program; name yours with `--hosts FILE`, or remove the file to run on this machine",
+            file.display()
+        );
+        Err(LocalnetError::InvalidRequest { message })
     }
 
     /// The same without some machines, whose nodes the others share.
@@ -161,6 +200,11 @@ pub(super) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
     machines.truncate(peers);
     machines
 }
+
+/// In a folder of results, the copy of the file that `--hosts` has named.
+const HOSTS: &str = "hosts.txt";
+/// Beside it, the approval of its hosts.
+const APPROVAL: &str = "hosts.approval";
 
 #[cfg(test)]
 mod tests {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use synod_experiment::slurm::SlurmJob;
 use synod_machine::Bytes;
 
+use super::approval::Approval;
 use super::channel::Key;
 use super::{ClockOffset, Host, Placement};
 use crate::error::LocalnetError;
@@ -25,6 +26,8 @@ pub(super) struct Roster {
     dir: String,
     /// Where the network last ran. A start that fails does not change it.
     pub(super) placement: Placement,
+    /// That of the placement.
+    approval: Option<Approval>,
     /// The job that runs the supervisors, until it is cancelled.
     pub(super) job: Option<SlurmJob>,
     /// The machines that run, and those that have failed and still hold nodes.
@@ -40,16 +43,40 @@ pub(super) struct Machine {
     pub(super) supervisor: SocketAddr,
     /// How another supervisor is started there. `None` in a job of Slurm.
     pub(super) host: Option<Host>,
+    /// That of the host.
+    approval: Option<Approval>,
+}
+
+impl Machine {
+    /// A machine that this user has started.
+    pub(super) fn new(name: String, supervisor: SocketAddr, host: Option<Host>) -> Self {
+        let approval = host.as_ref().and_then(Approval::of);
+        Self { name, supervisor, host, approval }
+    }
+
+    /// The host on which to start another supervisor. Fails unless this user has named it.
+    pub(super) fn approved_host(&self) -> Result<Option<&Host>, LocalnetError> {
+        let Some(host) = &self.host else { return Ok(None) };
+        if self.approval.is_some_and(|approval| approval.covers(host)) {
+            return Ok(Some(host));
+        }
+        let reason = "it does not answer, and synod starts only hosts that you have named \
+                      yourself; run `synod down`, and `synod up --hosts FILE`";
+        Err(LocalnetError::machine(&self.name, reason))
+    }
 }
 
 impl Roster {
-    /// A roster without machines, with a new id and key.
-    pub(super) fn new(dir: &Path, placement: Placement) -> Result<Self, LocalnetError> {
+    /// A roster without machines, with a new id and key. It keeps the placement of the stored one.
+    pub(super) fn new(dir: &Path) -> Result<Self, LocalnetError> {
+        let stored = Self::load(dir)?.map(|stored| (stored.placement, stored.approval));
+        let (placement, approval) = stored.unwrap_or_default();
         Ok(Self {
             id: random()?,
             key: random()?,
             dir: dir.display().to_string(),
             placement,
+            approval,
             job: None,
             machines: Vec::new(),
             clocks: BTreeMap::new(),
@@ -58,7 +85,7 @@ impl Roster {
 
     /// The roster of the network in `dir`, if it was started on other machines.
     pub(super) fn load(dir: &Path) -> Result<Option<Self>, LocalnetError> {
-        let path = folder(dir).join(ROSTER);
+        let path = path(dir);
         if !path.exists() {
             return Ok(None);
         }
@@ -68,7 +95,7 @@ impl Roster {
 
     pub(super) fn save(&self, dir: &Path) -> Result<(), LocalnetError> {
         let text = serde_json::to_string_pretty(self).expect("a roster can be written as JSON");
-        files::write_secret(&folder(dir).join(ROSTER), text.as_bytes())
+        files::write_secret(&path(dir), text.as_bytes())
     }
 
     /// Waits for other commands that start or collect the machines, and keeps them away until the
@@ -96,6 +123,17 @@ impl Roster {
         Err(LocalnetError::InvalidRequest { message })
     }
 
+    /// Notes a placement that this user has given.
+    pub(super) fn set_placement(&mut self, placement: Placement) {
+        self.approval = if placement.is_here() { None } else { Approval::of(&placement) };
+        self.placement = placement;
+    }
+
+    /// Whether the placement starts nothing, or this user has given it.
+    pub(super) fn is_placement_approved(&self) -> bool {
+        self.placement.is_here() || self.approval.is_some_and(|it| it.covers(&self.placement))
+    }
+
     pub(super) fn find(&self, name: &str) -> Option<&Machine> {
         self.machines.iter().find(|machine| machine.name == name)
     }
@@ -111,6 +149,10 @@ impl Roster {
 /// The folder with the roster and with what `ssh` and Slurm have reported.
 pub(super) fn folder(dir: &Path) -> PathBuf {
     dir.join("machines")
+}
+
+pub(super) fn path(dir: &Path) -> PathBuf {
+    folder(dir).join(ROSTER)
 }
 
 pub(super) fn random<const N: usize>() -> Result<Bytes<N>, LocalnetError> {

@@ -271,7 +271,6 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::machines::Placement;
 
     #[test]
     fn the_script_has_nothing_that_a_login_shell_reads_within_single_quotes() {
@@ -290,7 +289,7 @@ mod tests {
             Roster::lock(base.path()).expect("a writable directory");
             let program = base.path().join("program");
             fs::write(program, format!("#!/bin/sh\n{script}")).expect("a new file");
-            let roster = Roster::new(base.path(), Placement::Here).expect("random numbers");
+            let roster = Roster::new(base.path()).expect("random numbers");
             Self { base, roster }
         }
 

@@ -25,7 +25,6 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
 use crate::shell::{Shell, path_text, write_remark};
-use synod_localnet::files;
 use synod_localnet::machines::{Host, Placement};
 use synod_localnet::measure::RealPeers;
 use synod_scenario::real;
@@ -59,8 +58,8 @@ impl Execution {
 
     /// Copies the file of hosts to the results, so that further runs use the same machines.
     pub(super) fn save_hosts(&self, folder: &ExperimentFolder) -> Result<(), CommandError> {
-        let Some(file) = &self.hosts else { return Ok(()) };
-        Ok(files::write(&folder.path().join(HOSTS), files::read(file)?.as_bytes())?)
+        let (Some(file), Some(real)) = (&self.hosts, &self.real) else { return Ok(()) };
+        Ok(real.placement.save_hosts(file, folder.path())?)
     }
 
     /// The command that continues an experiment with the same options.
@@ -365,5 +364,3 @@ struct PartResults {
 const SUBMISSION_LIMIT: Duration = Duration::from_secs(60);
 /// The subfolder for the logs of real nodes, with a folder for each run.
 const LOGS: &str = "logs";
-/// The copy of the file that `--hosts` has named.
-pub(super) const HOSTS: &str = "hosts.txt";

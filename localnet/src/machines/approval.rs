@@ -1,0 +1,89 @@
+//! Tells the hosts and the options of Slurm that this user has given from those of somebody else.
+//!
+//! Networks and results remember them, and people pass these folders around. But they start
+//! programs: `ssh`, a host's `program=`, or the command of `sbatch --wrap`. So a file holds them
+//! with an [`Approval`], which only the user's own secret can make.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use synod_machine::Bytes;
+
+use super::roster::random;
+
+/// The proof that this user has given a value on a command line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Approval(Bytes<32>);
+
+impl Approval {
+    /// Approves a value. `None` if the user has no folder for a secret: that must not stop the
+    /// command which names the value, but later ones have to name it again.
+    pub(super) fn of(value: &impl Serialize) -> Option<Self> {
+        let path = secret_path()?;
+        if !path.exists() {
+            // Another command may have been faster, and then its secret holds.
+            let _ = create_secret(&path);
+        }
+        Self::with_secret(&path, value)
+    }
+
+    /// Whether this user has made it for this value.
+    pub(super) fn covers(self, value: &impl Serialize) -> bool {
+        secret_path().and_then(|path| Self::with_secret(&path, value)) == Some(self)
+    }
+
+    fn with_secret(path: &Path, value: &impl Serialize) -> Option<Self> {
+        let secret = fs::read(path).ok().filter(|secret| secret.len() == SECRET_BYTES)?;
+        let value = serde_json::to_vec(value).ok()?;
+        // With the secret last, nobody can extend the digest of one value to that of another.
+        Some(Self(Bytes(Sha256::new_with_prefix(value).chain_update(secret).finalize().into())))
+    }
+}
+
+/// A relative path is not used, because it could lead into the folder of somebody else.
+fn secret_path() -> Option<PathBuf> {
+    let is_absolute = |path: &PathBuf| path.is_absolute();
+    let named = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(is_absolute);
+    let usual = || Some(std::env::home_dir().filter(is_absolute)?.join(".local/state"));
+    Some(named.or_else(usual)?.join("synod/secret"))
+}
+
+/// Writes the secret whole or not at all, and never replaces one.
+fn create_secret(path: &Path) -> io::Result<()> {
+    fs::create_dir_all(path.parent().expect("the secret lies in a folder"))?;
+    let secret = random::<SECRET_BYTES>().map_err(io::Error::other)?;
+    let draft = path.with_extension(random::<8>().map_err(io::Error::other)?.to_string());
+    let mut file = fs::File::options().create_new(true).write(true).mode(0o600).open(&draft)?;
+    let written = file.write_all(&secret.0).and_then(|()| file.sync_all());
+    let linked = written.and_then(|()| fs::hard_link(&draft, path));
+    fs::remove_file(&draft).and(linked)
+}
+
+const SECRET_BYTES: usize = 32;
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn an_approval_depends_on_the_value_and_on_a_secret_that_stays() {
+        let home = tempfile::tempdir().expect("a directory");
+        let [own, other] = ["own/secret", "other/secret"].map(|name| home.path().join(name));
+        assert_eq!(Approval::with_secret(&own, &"rack1"), None);
+        create_secret(&own).and(create_secret(&other)).expect("a writable directory");
+        let approval = Approval::with_secret(&own, &"rack1");
+        assert_ne!(Approval::with_secret(&own, &"rack2"), approval);
+        assert_ne!(Approval::with_secret(&other, &"rack1"), approval);
+
+        create_secret(&own).expect_err("it exists");
+        assert_eq!(Approval::with_secret(&own, &"rack1"), approval);
+        assert_eq!(own.metadata().expect("it exists").permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::read_dir(home.path().join("own")).expect("it exists").count(), 1);
+    }
+}
