@@ -51,6 +51,7 @@ pub use self::stakes::Stakes;
 pub(crate) use self::validator::Validator;
 pub use self::variant::Variant;
 pub use self::verified::Verified;
+use crate::adversary::Behaviour;
 use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
 use crate::rule::{FUTURE_MIN, check_successor};
 use crate::{HeaderError, Params, Record};
@@ -202,6 +203,8 @@ pub(crate) trait ErasedEngine: Debug + Send + Sync {
     fn decided(&self) -> Vec<&Block>;
     fn describe(&self, description: &mut Description);
     fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool;
+    /// Replaces the adversary. `names` are those of all that the engine has.
+    fn misbehave(&mut self, behaviour: Behaviour, names: &[&str]);
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>);
     /// See [`Context::set_leader`].
     fn payee(&self) -> Option<ValidatorId>;

@@ -381,6 +381,12 @@ impl Replica {
             }
             Command::Loaded { key, record } => self.on_loaded(now, key, record, out),
             Command::Mined { job, seen } => self.tell(now, ChainEvent::Mined(job, seen), out),
+            // With pBFT, the wrapper around the replica misbehaves.
+            Command::Misbehave(behaviour) => {
+                if let AnyEngine::Other(engine) = &mut self.engine {
+                    engine.misbehave(behaviour, self.store.headers.chain.about().adversaries());
+                }
+            }
             Command::Play(command) => self.on_play_command(now, command, out),
             Command::Submit { ticket, tx } => {
                 let result = self.submit(now, tx, out);

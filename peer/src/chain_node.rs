@@ -109,6 +109,7 @@ pub(crate) fn to_light_input(input: Input<Replica>) -> Option<Input<Light>> {
         Input::Command(
             Command::Loaded { .. }
             | Command::Mined { .. }
+            | Command::Misbehave(_)
             | Command::Play(_)
             | Command::SuspendMinting(_),
         )

@@ -26,8 +26,6 @@ impl Equivocable for Block {
 #[derive(Debug)]
 pub struct FaultyValidator {
     rewriter: MessageRewriter<Block>,
-    /// Whether the validator corrupts the blocks and headers that it serves.
-    is_lying_donor: bool,
 }
 
 impl FaultyValidator {
@@ -36,7 +34,7 @@ impl FaultyValidator {
         let behaviour = params.behaviour;
         let rules = params.chain.voting_rules().filter(|_| behaviour != Behaviour::Honest)?;
         let rewriter = MessageRewriter::new(behaviour, rules, params.signer.as_ref(), params.extra);
-        Some(Self { rewriter, is_lying_donor: behaviour == Behaviour::LyingDonor })
+        Some(Self { rewriter })
     }
 
     /// Starts the replica.
@@ -54,6 +52,9 @@ impl FaultyValidator {
         input: Input<Replica>,
         out: &mut Out<Replica>,
     ) {
+        if let Input::Command(Command::Misbehave(behaviour)) = input {
+            self.rewriter.behaviour = behaviour;
+        }
         self.on_input(replica, now, &input, out);
         let mut honest_effects = Out::new();
         replica.handle(now, input, &mut honest_effects);
@@ -125,16 +126,17 @@ impl FaultyValidator {
         message: Message,
         out: &mut Out<Replica>,
     ) {
+        let is_lying_donor = self.rewriter.behaviour == Behaviour::LyingDonor;
         match (message, replica.agreement()) {
             (Message::Agreement(message), Some(agreement)) => {
                 for (to, message) in self.rewriter.rewrite(now, agreement, to, message) {
                     out.broadcast(to, Message::Agreement(message));
                 }
             }
-            (Message::Block(block), _) if self.is_lying_donor => {
+            (Message::Block(block), _) if is_lying_donor => {
                 out.broadcast(to, corrupt_block(&block))
             }
-            (Message::Headers(headers), _) if self.is_lying_donor => {
+            (Message::Headers(headers), _) if is_lying_donor => {
                 out.broadcast(to, corrupt_headers(headers))
             }
             (message, _) => out.broadcast(to, message),

@@ -26,7 +26,7 @@ pub(super) type Outgoing<P> = Vec<(Vec<PeerId>, Message<P>)>;
 /// The state of a faulty validator.
 #[derive(Debug)]
 pub(super) struct MessageRewriter<P> {
-    behaviour: Behaviour,
+    pub(super) behaviour: Behaviour,
     rules: VotingRules,
     identity: Option<ValidatorIdentity>,
     rng: Rng,

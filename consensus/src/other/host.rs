@@ -19,6 +19,7 @@ use super::validator::Output;
 use super::{
     Addable, Adversary, Config, EngineEvent, ErasedEngine, OtherMessage, Validator, adversary,
 };
+use crate::adversary::Behaviour;
 use crate::engine::{
     ChainEvent, Context, Description, EngineState, EventOf, HeaderProof, Request, Role,
 };
@@ -358,6 +359,10 @@ impl<E: Addable> ErasedEngine for Host<E> {
         // branch.
         (wins || cx.tree().contains(&header.id()) || E::ABOUT.proof != HeaderProof::Nothing)
             && self.lend(cx, |host, cx| host.engines[0].is_worth_taking(header, cx))
+    }
+
+    fn misbehave(&mut self, behaviour: Behaviour, names: &[&str]) {
+        self.adversary = adversary::of::<E>(behaviour, names);
     }
 
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {

@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 use synod_ledger::{Block, BlockId, Conflict, Evidence, Height, PublicKey, Tx, TxError, TxId};
 use synod_machine::{Bytes, Key, Out, PeerId, Protocol, Reject};
 
-use crate::{MiningJob, Record, SafetyViolation, Solution, pbft, play};
+use crate::{MiningJob, Record, SafetyViolation, Solution, adversary, pbft, play};
 
 /// The content hash of a gossiped item.
 pub type GossipId = Bytes<32>;
@@ -86,6 +86,9 @@ pub enum Command {
     /// Suspends minting, or resumes it. A host suspends proof of work by not solving
     /// [`Event::Mine`].
     SuspendMinting(bool),
+    /// Replaces the [behaviour](crate::Params::behaviour) of a validator, until it restarts. The
+    /// validator must have started with another one than `Honest`, and neither may be `twins`.
+    Misbehave(adversary::Behaviour),
 }
 
 /// An event for the host.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use synod_machine::{PeerId, Protocol, Time};
+use synod_machine::{PeerId, Protocol, Time, Wire};
 
 use super::{Action, Net};
 use crate::NetEvent;
@@ -31,6 +31,8 @@ pub(crate) struct Cut {
     /// For each node, whether it belongs to the group. `None` if the cut does not concern it.
     group: Vec<Option<bool>>,
     direction: Direction,
+    /// The kinds of messages that it blocks. If there are none, it blocks all.
+    kinds: Vec<String>,
     /// Whether the cut closes connections. Otherwise messages are lost without notice.
     closes_connections: bool,
     /// The nodes that have lifted their end of the cut. It holds unless both ends have.
@@ -67,7 +69,7 @@ impl<P: Protocol, A> Net<P, A> {
         let mut is_member = vec![Some(false); self.peer_states.len()];
         group.iter().for_each(|peer| is_member[peer.0 as usize] = Some(true));
         self.notify(NetEvent::Cut(CutId(self.next_cut), group));
-        self.add_cut(is_member, direction, notice)
+        self.add_cut(is_member, direction, &[], notice)
     }
 
     /// Like [`cut`](Self::cut), but only between two nodes, and in both directions.
@@ -75,7 +77,22 @@ impl<P: Protocol, A> Net<P, A> {
         let mut is_member = vec![None; self.peer_states.len()];
         is_member[one.0 as usize] = Some(true);
         is_member[other.0 as usize] = Some(false);
-        self.add_cut(is_member, Direction::Both, notice)
+        self.add_cut(is_member, Direction::Both, &[], notice)
+    }
+
+    /// Like a silent [`cut`](Self::cut), but only between one node and some others, and only for
+    /// these [kinds](Wire::kind) of messages. Without any kind, it blocks all.
+    pub fn cut_messages(
+        &mut self,
+        peer: PeerId,
+        others: &[PeerId],
+        direction: Direction,
+        kinds: &[String],
+    ) -> CutId {
+        let mut is_member = vec![None; self.peer_states.len()];
+        others.iter().for_each(|other| is_member[other.0 as usize] = Some(false));
+        is_member[peer.0 as usize] = Some(true);
+        self.add_cut(is_member, direction, kinds, None)
     }
 
     /// Ends all present cuts between two nodes.
@@ -95,6 +112,7 @@ impl<P: Protocol, A> Net<P, A> {
         &mut self,
         group: Vec<Option<bool>>,
         direction: Direction,
+        kinds: &[String],
         notice: Option<Duration>,
     ) -> CutId {
         self.expect_faults();
@@ -105,6 +123,7 @@ impl<P: Protocol, A> Net<P, A> {
             id,
             group,
             direction,
+            kinds: kinds.to_vec(),
             closes_connections: notice.is_some(),
             lifted_ends: BTreeSet::new(),
             lifted_links: BTreeSet::new(),
@@ -192,9 +211,11 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Whether a cut blocks messages from one node to another.
-    pub(super) fn is_cut(&self, from: u32, to: u32) -> bool {
-        self.cuts.iter().any(|cut| cut.blocks(from, to))
+    /// Whether a cut blocks a message from one node to another.
+    pub(super) fn is_cut(&self, from: u32, to: u32, envelope: u32) -> bool {
+        let is_its_kind = |kind: &String| kind == self.envelopes.message(envelope).kind();
+        let mut across = self.cuts.iter().filter(|cut| cut.blocks(from, to));
+        across.any(|cut| cut.kinds.is_empty() || cut.kinds.iter().any(is_its_kind))
     }
 
     /// Whether a cut keeps the connection between two nodes closed.

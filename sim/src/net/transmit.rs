@@ -90,7 +90,7 @@ impl<P: Protocol, A> Net<P, A> {
     #[inline]
     fn transmit_one(&mut self, from: u32, to: u32, envelope: u32, len: u32, item: Option<Flooded>) {
         let sequence = self.queue.next_sequence();
-        if let Some(cause) = self.loss_at_sender(from, to, sequence) {
+        if let Some(cause) = self.loss_at_sender(from, to, envelope, sequence) {
             // A lost message uses up its sequence number. Otherwise the next message to this
             // receiver would have the same random numbers and would be lost, too.
             self.queue.skip();
@@ -178,7 +178,7 @@ impl<P: Protocol, A> Net<P, A> {
         let cause = if state.host.is_none() || entry.sequence < state.first_sequence {
             Some(LossCause::Down)
         } else if self.has_faults {
-            self.loss_at_receiver(from, entry)
+            self.loss_at_receiver(from, entry, envelope)
         } else {
             None
         };
@@ -251,20 +251,35 @@ impl<P: Protocol, A> Net<P, A> {
     }
 
     #[inline]
-    fn loss_at_sender(&mut self, from: u32, to: u32, sequence: u64) -> Option<LossCause> {
+    fn loss_at_sender(
+        &mut self,
+        from: u32,
+        to: u32,
+        envelope: u32,
+        sequence: u64,
+    ) -> Option<LossCause> {
         if to as usize >= self.peer_states.len() {
             return Some(LossCause::Unknown);
         }
-        let cause =
-            if self.has_faults { self.loss_by_sender_fault(from, to, sequence) } else { None };
+        let cause = if self.has_faults {
+            self.loss_by_sender_fault(from, to, envelope, sequence)
+        } else {
+            None
+        };
         cause.or_else(|| {
             self.happens(self.link_model.loss(), Purpose::Loss, to, sequence)
                 .then_some(LossCause::Link)
         })
     }
 
-    fn loss_by_sender_fault(&mut self, from: u32, to: u32, sequence: u64) -> Option<LossCause> {
-        if !self.cuts.is_empty() && self.is_cut(from, to) {
+    fn loss_by_sender_fault(
+        &mut self,
+        from: u32,
+        to: u32,
+        envelope: u32,
+        sequence: u64,
+    ) -> Option<LossCause> {
+        if !self.cuts.is_empty() && self.is_cut(from, to, envelope) {
             return Some(LossCause::Cut);
         }
         let state = &mut self.peer_states[from as usize];
@@ -277,8 +292,8 @@ impl<P: Protocol, A> Net<P, A> {
         is_omitted.then_some(LossCause::OmitSent)
     }
 
-    fn loss_at_receiver(&mut self, from: u32, entry: Entry) -> Option<LossCause> {
-        if !self.cuts.is_empty() && self.is_cut(from, entry.peer) {
+    fn loss_at_receiver(&mut self, from: u32, entry: Entry, envelope: u32) -> Option<LossCause> {
+        if !self.cuts.is_empty() && self.is_cut(from, entry.peer, envelope) {
             return Some(LossCause::Cut);
         }
         let state = &mut self.peer_states[entry.peer as usize];

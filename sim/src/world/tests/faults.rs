@@ -39,6 +39,23 @@ fn a_silent_cut_loses_messages_in_its_direction_without_notice() {
 }
 
 #[test]
+fn a_cut_of_messages_loses_only_its_kinds_towards_its_nodes() {
+    for (others, kinds, received_by_1) in [
+        (&[PeerId(1)][..], &["data"][..], 0),
+        (&[PeerId(1)], &[], 0),
+        (&[PeerId(1)], &["ping"], 5),
+        (&[], &["data"], 5),
+    ] {
+        let mut world = pair();
+        let kinds = Vec::from_iter(kinds.iter().map(ToString::to_string));
+        world.net_mut().cut_messages(PeerId(0), others, Direction::Out, &kinds);
+        exchange_messages(&mut world);
+        assert_eq!(received(&world, 0).len(), 5, "{others:?} {kinds:?}");
+        assert_eq!(received(&world, 1).len(), received_by_1, "{others:?} {kinds:?}");
+    }
+}
+
+#[test]
 fn a_cut_loses_messages_in_transit() {
     let mut world = pair();
     command(&mut world, 0, &[Request::Send(1, message(1))]);
