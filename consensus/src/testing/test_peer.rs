@@ -58,6 +58,7 @@ impl Tested for Light {
             Command::Submit { ticket, tx } => light::Command::Submit { ticket, tx },
             Command::Loaded { .. }
             | Command::Mined { .. }
+            | Command::Misbehave(_)
             | Command::Play(_)
             | Command::SuspendMinting(_) => {
                 panic!("a light peer neither reads records nor makes blocks")
