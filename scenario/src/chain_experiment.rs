@@ -7,6 +7,7 @@ mod fault_actions;
 mod limits;
 mod parts;
 mod payments;
+mod schedule;
 mod starts;
 mod work;
 
@@ -30,9 +31,11 @@ use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
 use self::engine_log::EngineLog;
 pub(crate) use self::limits::LimitLog;
+use self::schedule::Schedule;
 use self::starts::Starts;
 use crate::by_role::Roles;
 use crate::compat::ReleasedPlan;
+use crate::history::History;
 use crate::mining_process::Race;
 use crate::observe::Observed;
 use crate::oracle::check_view_start;
@@ -62,7 +65,7 @@ pub enum Alarm {
     /// The next transaction of the open loop is due.
     Pay,
     /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so
-    /// that old ticks can be ignored. With validators, it ends a partition of twins instead.
+    /// that old ticks can be ignored. With validators, it ends moves that stall them instead.
     Seal(u64),
     /// This transaction, the second of a double spend, is due.
     Rival(Tx),
@@ -134,6 +137,7 @@ pub struct Trial {
     resting: BTreeSet<PeerId>,
     roles: Roles,
     pub(crate) twins: Twins,
+    schedule: Schedule,
 }
 
 impl Trial {
@@ -194,6 +198,7 @@ impl Trial {
             resting: BTreeSet::new(),
             roles: Roles::default(),
             twins: Twins::new(&plan),
+            schedule: Schedule::new(&plan),
             overlays: (plan.overlays.clone())
                 .map(|overlays| OverlayHost::new(overlays, plan.graph.peer_count(), plan.seed)),
             reach: None,
@@ -239,6 +244,19 @@ impl Trial {
     /// ([`Found::arrival`](crate::Found::arrival)).
     pub const fn keep_arrivals(&mut self) {
         self.observed.keeps_arrivals = true;
+        self.observed.finality.finds_forks = true;
+    }
+
+    /// The rounds, moves and forks so far.
+    #[doc(hidden)]
+    pub fn history(&self) -> History<'_> {
+        History {
+            rounds: &self.schedule.rounds,
+            moves: &self.schedule.changes,
+            fork: self.observed.finality.fork.as_ref(),
+            lemma: self.engine_log.violation.as_deref(),
+            counts: &self.engine_log.counts,
+        }
     }
 
     /// The number of submitted transactions that no node has acknowledged or refused.
@@ -326,7 +344,7 @@ impl Trial {
             net.alarm(first, Alarm::Pay);
         }
         self.begin_clients(net);
-        self.twins.partition(net);
+        self.begin_schedule(net);
         self.restart_seal_timer(net);
     }
 
@@ -413,12 +431,10 @@ impl Trial {
             ReplicaEvent::Tip { tip, height, depth } => {
                 let Some(replica) = net.full_peer(peer).map(Peer::replica) else { return };
                 self.observed.tip(net.now(), peer, replica, tip, height, depth);
-                if !self.plan.adversaries.contains_key(&peer) {
-                    self.twins.on_progress(net, peer);
-                }
                 self.note_leader(net, peer, height);
                 self.on_committed_blocks(net, peer);
                 self.stop_if_done(net);
+                self.on_progress(net, peer);
             }
             ReplicaEvent::Conflict(_) => self.observed.conflicts += 1,
             ReplicaEvent::Offence(_) => self.observed.offences += 1,
@@ -427,8 +443,13 @@ impl Trial {
             }
             ReplicaEvent::Other(event) => {
                 let is_honest = !self.plan.adversaries.contains_key(&peer);
-                if is_honest && matches!(event, EngineEvent::Round(_)) {
-                    self.twins.on_progress(net, peer);
+                if matches!(event, EngineEvent::Round(_)) {
+                    self.on_progress(net, peer);
+                }
+                if let EngineEvent::Decided(block) = event
+                    && let Some(replica) = net.full_peer(peer).map(Peer::replica)
+                {
+                    self.observed.finality.on_decided(net.now(), peer, replica, block);
                 }
                 if let EngineEvent::Decided(block) = event
                     && self.observed.keeps_arrivals
@@ -505,7 +526,7 @@ impl Experiment for Trial {
             Alarm::Rival(tx) => {
                 self.submit(net, tx);
             }
-            Alarm::Seal(number) if !self.twins.is_empty() => self.twins.on_timer(net, number),
+            Alarm::Seal(number) if self.schedule.has_moves() => self.on_schedule_timer(net, number),
             Alarm::Seal(seal_timer) => {
                 if seal_timer == self.seal_timer {
                     self.on_seal(net);

@@ -21,6 +21,7 @@ mod params;
 mod peer_selection;
 mod places;
 mod reference;
+mod schedule;
 mod sections;
 mod size;
 mod stakes;
@@ -61,6 +62,8 @@ pub use overlays::{FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig};
 pub use peer_selection::{PeerRange, PeerSelection};
 pub use places::PlaceConfig;
 pub use reference::{reference, schema};
+pub(crate) use schedule::SCHEDULED;
+pub use schedule::{Move, MoveKind};
 pub use sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, StopConfig};
 pub(crate) use size::PEERS_MAX;
 pub(crate) use stakes::STAKES;
@@ -141,6 +144,10 @@ pub struct Scenario {
     /// Byzantine validators. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adversaries: Vec<AdversaryConfig>,
+    /// The moves of an attacker, which follow the validators' rounds instead of the time. `synod
+    /// attack search` finds such schedules. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub schedule: Vec<Move>,
     /// Faults and other actions at set times.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<Action>,
@@ -278,6 +285,7 @@ impl Scenario {
             absent: drawn.absent,
             confirmations: self.confirmations,
             adversaries: drawn.adversaries,
+            schedule: self.schedule.clone(),
             roster: Roster { has_chain: self.chain.enabled, light: drawn.light },
             overlays: drawn.overlays,
             workload,
@@ -348,6 +356,9 @@ impl Scenario {
         if !self.chain.enabled {
             power.fill(0);
         }
+        let engine = &self.chain.with_params_in_place().map_err(|it| it.within("chain"))?.engine;
+        let adversaries = adversaries::draw(&self.adversaries, engine, self.peers, seed)?;
+        self.check_schedule(&chain, &adversaries)?;
         Ok(Drawn {
             power,
             light,
@@ -356,12 +367,7 @@ impl Scenario {
             actions,
             churn: churn.map_err(|error| error.within("churn"))?.unwrap_or_default(),
             absent: self.absent.draw(self.peers, seed, "absent")?,
-            adversaries: adversaries::draw(
-                &self.adversaries,
-                &self.chain.with_params_in_place().map_err(|it| it.within("chain"))?.engine,
-                self.peers,
-                seed,
-            )?,
+            adversaries,
         })
     }
 

@@ -18,6 +18,8 @@ pub mod config;
 mod direct_replica;
 pub mod energy;
 pub mod forge;
+#[doc(hidden)]
+pub mod history;
 pub mod input;
 pub mod measure;
 mod memory_peak;

@@ -13,7 +13,7 @@ use synod_sim::model::{Graph, LinkModel};
 
 use crate::ChurnSchedule;
 use crate::arrival_schedule::{Pace, exponential, wait};
-use crate::config::{Action, Arrivals, Impact};
+use crate::config::{Action, Arrivals, Impact, Move};
 use crate::overlay::OverlayPlan;
 
 /// The plan of one run.
@@ -60,6 +60,7 @@ pub struct ScenarioPlan {
     pub confirmations: u64,
     /// The Byzantine validators and their behaviour during the whole run.
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
+    pub(crate) schedule: Vec<Move>,
     pub(crate) roster: Roster,
     pub(crate) overlays: Option<OverlayPlan>,
     pub(crate) workload: Workload,

@@ -7,8 +7,8 @@ pub use crate::by_role::{Roles, Standing};
 pub use crate::chain_experiment::START_SPREAD;
 pub use crate::compat::real::*;
 use crate::config::{
-    Action, Certificates, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail,
-    ValidatorBehaviour,
+    Action, Certificates, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, SCHEDULED,
+    Tail, ValidatorBehaviour,
 };
 use crate::twins::TWINS;
 use crate::{Scenario, ScenarioPlan, padding};
@@ -65,6 +65,7 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "overlays",
             "nodes take only `kinds` and `round`",
         ),
+        (!scenario.schedule.is_empty(), "schedule", "only the simulator sees all rounds at once"),
         (scenario.searches.is_some(), "searches", "`synod compare search --real` measures them"),
     ];
     let fields = fields.into_iter().filter(|(is_set, ..)| *is_set);
@@ -74,6 +75,9 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
     for (index, adversary) in scenario.adversaries.iter().enumerate() {
         if adversary.behaviour == ValidatorBehaviour::Other(TWINS) {
             refusals.push((format!("adversaries[{index}]"), "two nodes cannot share a key"));
+        }
+        if adversary.behaviour == ValidatorBehaviour::Other(SCHEDULED) {
+            refusals.push((format!("adversaries[{index}]"), "only the simulator plays a schedule"));
         }
     }
     for (index, action) in scenario.actions.iter().enumerate() {

@@ -34,6 +34,7 @@ pub fn shrink(
     loop {
         let before = search.best.clone();
         search.drop_actions();
+        search.drop_moves();
         search.shorten();
         search.drop_peers();
         search.thin_actions();
@@ -90,6 +91,15 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
                 }
             }
             length /= 2;
+        }
+    }
+
+    /// Removes single moves of the schedule.
+    fn drop_moves(&mut self) {
+        for index in (0..self.best.schedule.len()).rev() {
+            let mut candidate = self.best.clone();
+            candidate.schedule.remove(index);
+            self.offer(candidate);
         }
     }
 

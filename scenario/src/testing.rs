@@ -73,6 +73,7 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         absent: Vec::new(),
         confirmations: 6,
         adversaries: BTreeMap::new(),
+        schedule: Vec::new(),
         roster: Roster::ALL_FULL,
         overlays: None,
         workload: Workload::PLAIN,

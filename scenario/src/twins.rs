@@ -2,27 +2,23 @@
 //! whole, honest nodes with one key. On different sides of a partition they propose and vote for
 //! different blocks, under any engine.
 //!
-//! The partitions change with the rounds of the honest validators, because a fork needs each side
-//! to stay together for whole rounds. One that allows no round to end changes after a while, too.
+//! Unless the scenario has a schedule, the twins draw one: a row of splits. These change with the
+//! rounds, because a fork needs each side to stay together for whole rounds.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use synod_consensus::adversary::Behaviour;
 use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Graph, ModelError};
-use synod_sim::{CutId, Direction, NetOf};
 
-use crate::chain_experiment::FullPeers;
-use crate::{Alarm, ScenarioPlan, Trial};
+use crate::ScenarioPlan;
+use crate::config::{Move, MoveKind};
 
 /// The name of the behaviour.
 pub(crate) const TWINS: &str = "twins";
 /// For how many rounds a partition may last. A lock is broken within a few, and checkpoints take
 /// dozens to become final.
 const ROUNDS: [u64; 8] = [1, 1, 2, 3, 5, 8, 24, 48];
-/// A partition ends after this many of the engine's timeouts without a new round.
-const TIMEOUTS_MAX: u32 = 6;
 /// One pair in this many is on one side.
 const TOGETHER_ONE_IN: u64 = 8;
 
@@ -58,23 +54,18 @@ pub(crate) fn include_copies(
     peers.extend(copies);
 }
 
-fn twins_in(adversaries: &BTreeMap<PeerId, Behaviour>) -> impl Iterator<Item = PeerId> + '_ {
+pub(crate) fn twins_in(
+    adversaries: &BTreeMap<PeerId, Behaviour>,
+) -> impl Iterator<Item = PeerId> + '_ {
     adversaries.iter().filter(|(_, it)| **it == Behaviour::Other(TWINS)).map(|(peer, _)| *peer)
 }
 
-/// The twins of a run, and their partitions.
+/// The twins of a run.
 #[derive(Debug)]
 pub(crate) struct Twins {
     /// The original of each copy.
     originals: BTreeMap<PeerId, PeerId>,
     rng: Rng,
-    patience: Duration,
-    cut: Option<CutId>,
-    /// The highest height and round of an honest validator under this partition.
-    progress: (u64, u64),
-    rounds_left: u64,
-    /// The number of the timer that counts. Earlier ones are ignored.
-    timer: u64,
     is_stopped: bool,
 }
 
@@ -83,15 +74,9 @@ impl Twins {
         let validators = plan.chain.genesis().engine.validators().len();
         let (originals, copies): (Vec<PeerId>, Vec<PeerId>) =
             twins_in(&plan.adversaries).partition(|peer| (peer.0 as usize) < validators);
-        let timeout = plan.chain.rule().leader_timeout().unwrap_or(plan.chain.block_time());
         Self {
             originals: copies.into_iter().zip(originals).collect(),
             rng: Rng::new(plan.seed, 0, "twins"),
-            patience: timeout * TIMEOUTS_MAX,
-            cut: None,
-            progress: (0, 0),
-            rounds_left: 0,
-            timer: 0,
             is_stopped: false,
         }
     }
@@ -110,55 +95,27 @@ impl Twins {
         self.originals.get(&peer).copied().unwrap_or(peer)
     }
 
-    /// Makes no more partitions, because the network has healed.
+    /// Draws no more splits, because the network has healed.
     pub(crate) const fn stop(&mut self) {
         self.is_stopped = true;
     }
 
-    /// An honest node has a new tip or round.
-    pub(crate) fn on_progress(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
+    /// Draws a split of `count` nodes that begins in this round, unless there are no twins.
+    pub(crate) fn draw_split(&mut self, count: u32, round: u64) -> Option<Move> {
         if self.is_empty() || self.is_stopped {
-            return;
+            return None;
         }
-        let Some(replica) = net.full_peer(peer).map(|peer| peer.replica()) else { return };
-        let round = replica.engine_state().round.map_or(0, |round| round.number);
-        let progress = (replica.state().height().0, round);
-        if progress <= self.progress {
-            return;
-        }
-        self.progress = progress;
-        self.rounds_left -= 1;
-        if self.rounds_left == 0 { self.partition(net) } else { self.restart_timer(net) }
-    }
-
-    pub(crate) fn on_timer(&mut self, net: &mut NetOf<Trial>, number: u64) {
-        if number == self.timer {
-            self.partition(net);
-        }
-    }
-
-    /// Replaces the partition by a new one.
-    pub(crate) fn partition(&mut self, net: &mut NetOf<Trial>) {
-        if self.is_empty() || self.is_stopped {
-            return;
-        }
-        let mut side: Vec<PeerId> = Vec::new();
-        for peer in net.peers() {
-            let is_inside = match self.originals.get(&peer) {
-                Some(original) => side.contains(original) == (self.rng.below(TOGETHER_ONE_IN) == 0),
+        let mut side = Vec::new();
+        for peer in 0..count {
+            let is_inside = match self.originals.get(&PeerId(peer)) {
+                Some(original) => {
+                    side.contains(&original.0) == (self.rng.below(TOGETHER_ONE_IN) == 0)
+                }
                 None => self.rng.below(2) == 0,
             };
             side.extend(is_inside.then_some(peer));
         }
-        if let Some(last) = self.cut.replace(net.cut(&side, Direction::Both, None)) {
-            net.heal(last);
-        }
-        self.rounds_left = *self.rng.pick(&ROUNDS).expect("the list is not empty");
-        self.restart_timer(net);
-    }
-
-    fn restart_timer(&mut self, net: &mut NetOf<Trial>) {
-        self.timer += 1;
-        net.alarm(net.now() + self.patience, Alarm::Seal(self.timer));
+        let rounds = *self.rng.pick(&ROUNDS).expect("the list is not empty");
+        Some(Move { round, rounds, ..Move::new(MoveKind::Split, side) })
     }
 }

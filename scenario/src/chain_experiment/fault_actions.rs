@@ -127,7 +127,7 @@ impl Trial {
         spend_twice(replica, self.payer.keys(), self.rng.next_u64())
     }
 
-    fn crash(&mut self, net: &mut NetOf<Self>, peers: &[PeerId], tail: UnsyncedWrites) {
+    pub(super) fn crash(&mut self, net: &mut NetOf<Self>, peers: &[PeerId], tail: UnsyncedWrites) {
         for peer in peers {
             self.stop_peer(net, *peer, tail);
             self.kept_down.insert(*peer);
@@ -145,7 +145,7 @@ impl Trial {
         }
     }
 
-    fn start(&mut self, net: &mut NetOf<Self>, peers: &[PeerId]) {
+    pub(super) fn start(&mut self, net: &mut NetOf<Self>, peers: &[PeerId]) {
         for peer in peers {
             self.kept_down.remove(peer);
             self.starts.schedule(net, net.now(), *peer);
@@ -303,7 +303,7 @@ impl Trial {
     /// Ends all faults and churn, and starts all offline nodes.
     fn heal(&mut self, net: &mut NetOf<Self>) {
         self.churn.clear();
-        self.twins.stop();
+        self.stop_schedule(net);
         let all: Vec<PeerId> = net.peers().collect();
         self.repair(net, &all);
         all.iter().for_each(|peer| net.resume(*peer));

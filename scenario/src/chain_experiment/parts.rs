@@ -50,10 +50,7 @@ impl Trial {
                 miner: (plan.power[peer.0 as usize] > 0).then(|| self.payer.reward_address(peer)),
                 signer: (plan.chain.about().makers() != Makers::Miners)
                     .then(|| plan.simulated(signer(self.twins.original(peer)))),
-                // Each twin is honest.
-                behaviour: (plan.adversaries.get(&peer).copied())
-                    .filter(|_| !self.twins.contains(peer))
-                    .unwrap_or_default(),
+                behaviour: self.behaviour_of(peer),
                 extra: u64::from(peer.0),
             }),
         }

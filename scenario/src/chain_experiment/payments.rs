@@ -2,6 +2,7 @@
 
 use std::collections::btree_map::Entry;
 
+use synod_consensus::adversary::Behaviour;
 use synod_consensus::{Command as ReplicaCommand, SubmitError};
 use synod_ledger::{Tx, TxId};
 use synod_machine::PeerId;
@@ -10,6 +11,7 @@ use synod_sim::NetOf;
 
 use super::{Acknowledged, Alarm, Trial};
 use crate::chain_experiment::FullPeers;
+use crate::config::SCHEDULED;
 use crate::forge::spend_confirmed;
 use crate::payer::{CONFLICT_DELAY, PaymentOrder, SUBMISSION_DRAWS};
 
@@ -56,7 +58,7 @@ impl Trial {
         let draws: Vec<PeerId> = (0..SUBMISSION_DRAWS)
             .map(|_| PeerId(self.rng.below(net.len() as u64) as u32))
             .collect();
-        draws.into_iter().find(|peer| net.full_peer(*peer).is_some())
+        draws.into_iter().find(|peer| self.has_clients(net, *peer))
     }
 
     /// Bundles go to the nodes in turn. At random, they would load them far less evenly than their
@@ -64,9 +66,15 @@ impl Trial {
     fn peer_in_turn(&mut self, net: &NetOf<Self>) -> Option<PeerId> {
         let turns = self.next_receiver..self.next_receiver + net.len();
         let mut peers = turns.map(|turn| PeerId((turn % net.len()) as u32));
-        let peer = peers.find(|peer| net.full_peer(*peer).is_some())?;
+        let peer = peers.find(|peer| self.has_clients(net, *peer))?;
         self.next_receiver = peer.0 as usize + 1;
         Some(peer)
+    }
+
+    /// A scheduled attacker has no clients, or it could do any damage by dropping what they send.
+    fn has_clients(&self, net: &NetOf<Self>, peer: PeerId) -> bool {
+        net.full_peer(peer).is_some()
+            && self.plan.adversaries.get(&peer) != Some(&Behaviour::Other(SCHEDULED))
     }
 
     /// Submits a transaction to a node and returns the transaction's ticket.

@@ -79,6 +79,7 @@ impl Plan {
 pub struct RunPlan {
     base: Plan,
     roster: Roster,
+    schedule: Vec<crate::config::Move>,
     /// The gossip, if [`Plan::gossip`] cannot name it.
     tree: Option<Gossip>,
     overlays: Option<OverlayPlan>,
@@ -188,6 +189,7 @@ impl RunPlan {
                 adversaries,
             },
             roster: plan.roster,
+            schedule: plan.schedule,
             tree,
             overlays: plan.overlays,
             further_actions,
@@ -206,6 +208,7 @@ impl RunPlan {
             (!self.roster.light.is_empty(), "light"),
             (self.workload != Workload::PLAIN, "load"),
             (self.overlays.is_some(), "overlays"),
+            (!self.schedule.is_empty(), "schedule"),
         ];
         let Some((_, field)) = fields.into_iter().find(|(is_set, _)| *is_set) else {
             return Ok(self.base);
@@ -220,6 +223,7 @@ impl From<Plan> for RunPlan {
         Self {
             base,
             roster: Roster::ALL_FULL,
+            schedule: Vec::new(),
             tree: None,
             overlays: None,
             further_actions: Vec::new(),
@@ -235,7 +239,16 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
         let plan: RunPlan = plan.into();
         let actions = plan.actions();
         let gossip = plan.any_gossip();
-        let RunPlan { base, roster, overlays, workload, has_real_signatures, warnings, .. } = plan;
+        let RunPlan {
+            base,
+            roster,
+            schedule,
+            overlays,
+            workload,
+            has_real_signatures,
+            warnings,
+            ..
+        } = plan;
         let Plan {
             name,
             seed,
@@ -274,6 +287,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             adversaries,
             gossip,
             actions,
+            schedule,
             roster,
             overlays,
             workload,

@@ -9,7 +9,7 @@ use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine;
 use synod_machine::PeerId;
 
-use super::{EngineConfig, PeerSelection, ScenarioError};
+use super::{EngineConfig, PeerSelection, SCHEDULED, ScenarioError};
 use crate::twins::TWINS;
 
 /// Validators that are Byzantine during the whole run.
@@ -19,8 +19,9 @@ pub struct AdversaryConfig {
     /// The nodes, which must be validators. A random selection draws among these.
     pub peers: PeerSelection,
     /// Their behaviour. With `twins`, each of them runs twice with one key, under partitions that
-    /// change with the rounds. Engines other than pBFT have `replayer`, `silent`, `slow`, and
-    /// behaviours of their own.
+    /// change with the rounds: those of the `schedule`, or else random ones. With `scheduled`, they
+    /// follow the protocol except for their moves in the `schedule`, and clients avoid them.
+    /// Engines other than pBFT have `replayer`, `silent`, `slow`, and behaviours of their own.
     #[serde(serialize_with = "write_behaviour", deserialize_with = "read_behaviour")]
     #[schemars(with = "ValidatorBehaviour")]
     pub behaviour: ValidatorBehaviour,
@@ -49,7 +50,7 @@ pub enum ValidatorBehaviour {
     LyingChanger,
     /// Sends corrupt blocks to validators that are catching up.
     LyingDonor,
-    /// `twins`, or a behaviour that only engines other than pBFT have.
+    /// `twins`, `scheduled`, or a behaviour that only engines other than pBFT have.
     #[serde(skip)]
     Other(&'static str),
     /// Repeats old messages.
@@ -67,7 +68,7 @@ impl ValidatorBehaviour {
     pub(crate) fn named(name: &str) -> Result<Self, de::value::Error> {
         let added = engine::added()
             .flat_map(|engine| engine.adversaries())
-            .chain([&TWINS])
+            .chain([&TWINS, &SCHEDULED])
             .find(|known| **known == name);
         Self::deserialize(name.into_deserializer())
             .or_else(|error| added.map(|name| Self::Other(name)).ok_or(error))
@@ -86,6 +87,11 @@ impl ValidatorBehaviour {
     /// Returns the same behaviour as the type in `consensus`, or what the engine expects instead.
     fn behaviour(self, engine: &EngineConfig) -> Result<Behaviour, String> {
         match engine {
+            EngineConfig::Other(_) | EngineConfig::Pbft { .. }
+                if self == Self::Other(SCHEDULED) =>
+            {
+                Ok(Behaviour::Other(SCHEDULED))
+            }
             EngineConfig::Other(other) => {
                 let known = other.engine.adversaries();
                 let found = known.iter().find(|known| **known == self.name());

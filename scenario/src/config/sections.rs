@@ -73,7 +73,8 @@ pub struct StopConfig {
 #[serde(rename_all = "kebab-case")]
 pub enum Check {
     /// The chain reached the height `stop.blocks` in time, and all online nodes have the same tip.
-    /// Without `stop.blocks`, this checks nothing.
+    /// Without `stop.blocks`, that is not checked. Under a `schedule`, no two honest nodes have
+    /// decided conflicting blocks either.
     Agreement,
     /// No oracle finds a violation. The oracles check blocks, UTXOs, fork choice, durability and
     /// limits with a ledger of their own, which is only practical for small networks. If the last

@@ -3,6 +3,7 @@
 
 use synod_sim::model::{LINKS_MAX, Topology};
 
+use super::schedule::MOVES_MAX;
 use super::{Scenario, ScenarioError};
 
 impl Scenario {
@@ -38,6 +39,7 @@ impl Scenario {
         for (field, count, max) in [
             ("actions", self.actions.len(), ACTIONS_MAX),
             ("adversaries", self.adversaries.len(), ADVERSARIES_MAX),
+            ("schedule", self.schedule.len(), MOVES_MAX),
             ("places", self.places.len(), PLACES_MAX),
         ] {
             if count > max {

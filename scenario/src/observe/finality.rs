@@ -3,11 +3,12 @@
 use std::collections::{BTreeSet, HashMap};
 
 use synod_consensus::Replica;
-use synod_ledger::{BlockId, Height, SharedHeader};
+use synod_ledger::{Block, BlockId, Height, SharedHeader};
 use synod_machine::{PeerId, Time};
 
 use super::Found;
 use crate::ScenarioPlan;
+use crate::history::{Decision, Fork};
 
 /// How the reason of a violation begins if two conflicting blocks are final.
 pub(crate) const FORK: &str = "two blocks are final";
@@ -27,6 +28,11 @@ pub(crate) struct Finality {
     committed: Vec<BlockId>,
     /// The first case of two conflicting final blocks, or of a node that has left one.
     pub(crate) violation: Option<String>,
+    /// Whether the next two fields are kept. They also know the blocks without certificates.
+    pub(crate) finds_forks: bool,
+    /// The first decision of an honest node at each height.
+    decisions: HashMap<Height, Decision>,
+    pub(crate) fork: Option<Fork>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -57,6 +63,9 @@ impl Finality {
             times: plan.blocks_above().is_none().then(HashMap::new),
             committed: Vec::new(),
             violation: None,
+            finds_forks: !plan.schedule.is_empty(),
+            decisions: HashMap::new(),
+            fork: None,
         }
     }
 
@@ -107,6 +116,7 @@ impl Finality {
         for header in new.collect::<Vec<_>>().into_iter().rev() {
             if is_honest {
                 self.check(header, peer);
+                self.note_decision(now, peer, replica, header, || replica.block(&header.id()));
             }
             let Some(times) = &mut self.times else { continue };
             let times = times.entry(header.id()).or_default();
@@ -117,6 +127,42 @@ impl Finality {
                 times.at_half = Some(now);
                 self.committed.push(header.id());
             }
+        }
+    }
+
+    /// A validator has decided a block, which may have no certificate yet.
+    pub(crate) fn on_decided(&mut self, now: Time, peer: PeerId, replica: &Replica, id: BlockId) {
+        if !self.finds_forks || self.faulty.contains(&peer) {
+            return;
+        }
+        // A block that has its certificate by now comes with the next tip.
+        if let Some(block) = replica.decided().into_iter().find(|block| block.id() == id) {
+            self.note_decision(now, peer, replica, block.shared_header(), || Some(block.clone()));
+        }
+    }
+
+    fn note_decision(
+        &mut self,
+        now: Time,
+        peer: PeerId,
+        replica: &Replica,
+        header: &SharedHeader,
+        block: impl FnOnce() -> Option<Block>,
+    ) {
+        if !self.finds_forks || self.fork.is_some() {
+            return;
+        }
+        let height = header.height;
+        let first = self.decisions.get(&height).copied();
+        if first.is_some_and(|first| first.block == header.id()) {
+            return;
+        }
+        let maker = block().and_then(|block| replica.chain().maker(&block)).map(|it| it.0.into());
+        let decision =
+            Decision { block: header.id(), maker, made_at: header.time, node: peer.0, at: now };
+        match first {
+            Some(first) => self.fork = Some(Fork { height, first, second: decision }),
+            None => _ = self.decisions.insert(height, decision),
         }
     }
 

@@ -97,6 +97,7 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
         && has_enough_leaders(plan, |peer| healthy.contains(&peer))
         && (about.faults != Faults::Crashes || plan.adversaries.is_empty())
         && trial.twins.is_empty()
+        && plan.schedule.is_empty()
         && healthy.iter().all(are_linked);
     is_tolerated.then_some(healthy)
 }

@@ -71,6 +71,8 @@ pub(super) fn of_difference(
 ) -> BTreeSet<String> {
     let mut names = BTreeSet::from([path.to_owned()]);
     let mut inner = Vec::new();
+    // All kinds of moves have the same fields, so their `do` is a field like any other.
+    let tag = |table| tag(table).filter(|_| path != "schedule");
     match one.zip(other) {
         Some((a @ Value::Table(left), b @ Value::Table(right))) if tag(a) == tag(b) => {
             let path = with_kind(path, tag(a));

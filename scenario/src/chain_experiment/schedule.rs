@@ -1,0 +1,350 @@
+//! Follows the validators' rounds, and plays a schedule of moves: the scenario's, or else the
+//! random splits of [`Twins`](crate::twins::Twins).
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use synod_consensus::Command as ReplicaCommand;
+use synod_consensus::adversary::Behaviour;
+use synod_consensus::engine::BlockRoute;
+use synod_machine::{PeerId, Time};
+use synod_peer::Command;
+use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites};
+
+use super::{Alarm, FullPeers, Trial};
+use crate::ScenarioPlan;
+use crate::config::{Move, MoveKind, SCHEDULED};
+use crate::history::{MoveChange, RoundStart};
+
+/// Moves that do not repeat end after this many of the engine's timeouts, if no validator has got
+/// to a new round or block in that time.
+const TIMEOUTS_MAX: u32 = 6;
+
+/// The state of a schedule.
+#[derive(Debug)]
+pub(super) struct Schedule {
+    moves: Vec<Move>,
+    /// By the index of the move.
+    in_force: BTreeMap<usize, InForce>,
+    /// The greatest progress of each validator, and of all of them.
+    progress: BTreeMap<PeerId, Progress>,
+    front: Progress,
+    /// The last is the current one.
+    pub(super) rounds: Vec<RoundStart>,
+    pub(super) changes: Vec<MoveChange>,
+    patience: Duration,
+    /// The number of the timer that counts. Earlier ones are ignored.
+    timer: u64,
+}
+
+#[derive(Debug)]
+struct InForce {
+    last_round: u64,
+    cuts: Vec<CutId>,
+}
+
+/// How far a validator is. An engine's round may last for many blocks, or begin again with each.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Progress {
+    /// 0 for an ordering protocol, whose rounds count on by themselves.
+    height: u64,
+    round: u64,
+}
+
+impl Schedule {
+    pub(super) fn new(plan: &ScenarioPlan) -> Self {
+        let timeout = plan.chain.rule().leader_timeout().unwrap_or(plan.chain.block_time());
+        Self {
+            moves: plan.schedule.clone(),
+            in_force: BTreeMap::new(),
+            progress: BTreeMap::new(),
+            front: Progress::default(),
+            rounds: vec![RoundStart { number: 1, at: Time::ZERO, leader: None }],
+            changes: Vec::new(),
+            patience: timeout * TIMEOUTS_MAX,
+            timer: 0,
+        }
+    }
+
+    /// Whether there are moves. The alarm [`Alarm::Seal`] is then this schedule's timer.
+    pub(super) fn has_moves(&self) -> bool {
+        !self.moves.is_empty()
+    }
+
+    fn round(&self) -> RoundStart {
+        *self.rounds.last().expect("the first round begins with the run")
+    }
+
+    /// The moves of a kind that are in force for a node.
+    fn in_force_for(&self, peer: PeerId, kind: MoveKind) -> impl Iterator<Item = &Move> {
+        let moves = self.in_force.keys().map(|index| &self.moves[*index]);
+        moves.filter(move |it| it.kind == kind && it.peers.contains(&peer.0))
+    }
+}
+
+impl Trial {
+    /// Begins the moves of the first round.
+    pub(super) fn begin_schedule(&mut self, net: &mut NetOf<Self>) {
+        self.enter_rounds(net, 1..=1);
+        self.draw_split(net);
+        self.restart_schedule_timer(net);
+    }
+
+    /// Ends all moves for good.
+    pub(super) fn stop_schedule(&mut self, net: &mut NetOf<Self>) {
+        self.twins.stop();
+        self.end_moves(net, |_, _| true);
+        self.schedule.moves.clear();
+    }
+
+    /// The behaviour of a validator under the moves in force. The last of them counts.
+    pub(super) fn behaviour_of(&self, peer: PeerId) -> Behaviour {
+        let last = self.schedule.in_force_for(peer, MoveKind::Misbehave).last();
+        if let Some(name) = last.and_then(|it| it.behaviour.as_ref()) {
+            return self.plan.chain.adversary(name).expect("the scenario was checked");
+        }
+        let will_misbehave =
+            |it: &Move| it.kind == MoveKind::Misbehave && it.peers.contains(&peer.0);
+        match self.twins.contains(peer) {
+            // Only a validator that starts as an adversary can become another.
+            true if self.plan.schedule.iter().any(will_misbehave) => Behaviour::Other(SCHEDULED),
+            true => Behaviour::Honest,
+            false => self.plan.adversaries.get(&peer).copied().unwrap_or_default(),
+        }
+    }
+
+    /// A node has a new tip, round or leader.
+    pub(super) fn on_progress(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+        if !self.schedule.has_moves() && !self.observed.keeps_arrivals {
+            return;
+        }
+        let validators = self.plan.chain.genesis().engine.validators().len();
+        let is_validator = (self.twins.original(peer).0 as usize) < validators;
+        let Some(node) = net.full_peer(peer).filter(|_| is_validator) else { return };
+        let state = node.replica().engine_state();
+        let counts_on =
+            self.plan.chain.about().block_route() == BlockRoute::Derived && state.round.is_some();
+        let progress = Progress {
+            height: if counts_on { 0 } else { node.replica().state().height().0 },
+            round: state.round.map_or(0, |round| round.number),
+        };
+        let schedule = &mut self.schedule;
+        let own = schedule.progress.entry(peer).or_default();
+        let is_news = progress > *own;
+        *own = progress.max(*own);
+
+        let current = schedule.round().number;
+        let number = if counts_on { progress.round } else { current + 1 };
+        if progress > schedule.front {
+            schedule.front = progress;
+            if number > current {
+                schedule.rounds.push(RoundStart { number, at: net.now(), leader: None });
+                self.enter_rounds(net, current + 1..=number);
+            }
+        }
+        // The validators of an ordering protocol start in a round 0, which the schedule lacks.
+        let is_in_front = progress == self.schedule.front && number > 0;
+        if let Some(leader) = state.leader.filter(|_| is_in_front) {
+            self.on_leader(net, leader.0.into());
+        }
+        self.end_expired_moves(net);
+        if is_news {
+            self.restart_schedule_timer(net);
+        }
+    }
+
+    pub(super) fn on_schedule_timer(&mut self, net: &mut NetOf<Self>, number: u64) {
+        if number == self.schedule.timer {
+            self.end_moves(net, |step, _| !step.repeats());
+            self.draw_split(net);
+            self.restart_schedule_timer(net);
+        }
+    }
+
+    /// Begins the moves that are due in these rounds. Validators can skip all but the last.
+    fn enter_rounds(&mut self, net: &mut NetOf<Self>, rounds: RangeInclusive<u64>) {
+        for index in 0..self.schedule.moves.len() {
+            let Move { round: first, every, leader, .. } = self.schedule.moves[index];
+            let Some(passed) = rounds.end().checked_sub(first) else { continue };
+            let latest = every.map_or(first, |every| rounds.end() - passed % every);
+            if leader.is_none() && rounds.contains(&latest) {
+                self.begin_move(net, index, latest);
+            }
+        }
+    }
+
+    /// Begins the moves that wait for this leader, if it is the first that the round has.
+    fn on_leader(&mut self, net: &mut NetOf<Self>, leader: u32) {
+        let Some(round) = self.schedule.rounds.last_mut().filter(|it| it.leader.is_none()) else {
+            return;
+        };
+        round.leader = Some(leader);
+        let number = round.number;
+        for index in 0..self.schedule.moves.len() {
+            let step = &self.schedule.moves[index];
+            if step.leader == Some(leader) && step.round <= number {
+                self.begin_move(net, index, number);
+            }
+        }
+    }
+
+    /// Ends the moves whose rounds are over. Those that have just begun again go on without a gap.
+    fn end_expired_moves(&mut self, net: &mut NetOf<Self>) {
+        let round = self.schedule.round().number;
+        self.end_moves(net, |_, last_round| last_round < round);
+        self.draw_split(net);
+    }
+
+    /// Lets twins without a written schedule have their next split, if the last one has ended.
+    fn draw_split(&mut self, net: &mut NetOf<Self>) {
+        if !self.plan.schedule.is_empty() || !self.schedule.in_force.is_empty() {
+            return;
+        }
+        let round = self.schedule.round().number;
+        if let Some(split) = self.twins.draw_split(net.len() as u32, round) {
+            self.schedule.moves = vec![split];
+            self.begin_move(net, 0, round);
+        }
+    }
+
+    fn restart_schedule_timer(&mut self, net: &mut NetOf<Self>) {
+        let schedule = &mut self.schedule;
+        schedule.timer += 1;
+        if schedule.in_force.keys().any(|index| !schedule.moves[*index].repeats()) {
+            net.alarm(net.now() + schedule.patience, Alarm::Seal(schedule.timer));
+        }
+    }
+
+    fn begin_move(&mut self, net: &mut NetOf<Self>, index: usize, first_round: u64) {
+        let last_round = first_round.saturating_add(self.schedule.moves[index].rounds - 1);
+        if let Some(in_force) = self.schedule.in_force.get_mut(&index) {
+            in_force.last_round = last_round;
+            return;
+        }
+        let step = self.schedule.moves[index].clone();
+        let peers = Vec::from_iter(step.peers.iter().copied().map(PeerId));
+        self.note_change(net, index, true);
+        if step.kind == MoveKind::Restart {
+            return peers.iter().for_each(|peer| self.restart(net, *peer));
+        }
+        let before = Vec::from_iter(peers.iter().map(|peer| self.behaviour_of(*peer)));
+        self.schedule.in_force.insert(index, InForce { last_round, cuts: cut(net, &step) });
+        match step.kind {
+            MoveKind::Crash => self.crash(net, &peers, UnsyncedWrites::Lost),
+            MoveKind::Delay => change_delays(net, &step, Duration::saturating_add),
+            MoveKind::Misbehave => self.change_behaviours(net, &peers, &before),
+            MoveKind::Deafen | MoveKind::Mute | MoveKind::Restart | MoveKind::Split => {}
+        }
+    }
+
+    /// Ends the moves in force for which `is_over` holds, given a move and its last round.
+    fn end_moves(&mut self, net: &mut NetOf<Self>, is_over: impl Fn(&Move, u64) -> bool) {
+        let Schedule { moves, in_force, .. } = &self.schedule;
+        let over = in_force.iter().filter(|(index, it)| is_over(&moves[**index], it.last_round));
+        for index in Vec::from_iter(over.map(|(index, _)| *index)) {
+            self.end_move(net, index);
+        }
+    }
+
+    fn end_move(&mut self, net: &mut NetOf<Self>, index: usize) {
+        let step = self.schedule.moves[index].clone();
+        let mut peers = Vec::from_iter(step.peers.iter().copied().map(PeerId));
+        let before = Vec::from_iter(peers.iter().map(|peer| self.behaviour_of(*peer)));
+        let ended = self.schedule.in_force.remove(&index).expect("the move is in force");
+        ended.cuts.into_iter().for_each(|cut| net.heal(cut));
+        self.note_change(net, index, false);
+        match step.kind {
+            MoveKind::Crash => {
+                peers.retain(|it| self.schedule.in_force_for(*it, step.kind).next().is_none());
+                self.start(net, &peers);
+            }
+            MoveKind::Delay => change_delays(net, &step, Duration::saturating_sub),
+            MoveKind::Misbehave => self.change_behaviours(net, &peers, &before),
+            MoveKind::Deafen | MoveKind::Mute | MoveKind::Restart | MoveKind::Split => {}
+        }
+    }
+
+    fn note_change(&mut self, net: &NetOf<Self>, index: usize, begins: bool) {
+        if !self.plan.schedule.is_empty() {
+            let round = self.schedule.round().number;
+            self.schedule.changes.push(MoveChange { at: net.now(), round, index, begins });
+        }
+    }
+
+    fn restart(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+        if net.is_up(peer) {
+            self.stop_peer(net, peer, UnsyncedWrites::Lost);
+            self.starts.schedule(net, net.now(), peer);
+        }
+    }
+
+    /// Tells validators their behaviours, if these differ from those `before`. One that is down
+    /// gets its own when it starts.
+    fn change_behaviours(&mut self, net: &mut NetOf<Self>, peers: &[PeerId], before: &[Behaviour]) {
+        for (&peer, &before) in peers.iter().zip(before) {
+            let behaviour = self.behaviour_of(peer);
+            if behaviour == before || !net.is_up(peer) {
+                continue;
+            }
+            // The engine of a silent plugin has missed its events, and cannot go on from there.
+            if before == Behaviour::Other("silent") {
+                self.restart(net, peer);
+            } else {
+                net.command(
+                    net.now(),
+                    peer,
+                    Command::Replica(ReplicaCommand::Misbehave(behaviour)),
+                );
+            }
+        }
+    }
+}
+
+/// Makes the cuts of a move, if it loses messages.
+fn cut(net: &mut NetOf<Trial>, step: &Move) -> Vec<CutId> {
+    let peers = step.peers.iter().copied().map(PeerId);
+    let direction = match step.kind {
+        MoveKind::Deafen => Direction::In,
+        MoveKind::Mute => Direction::Out,
+        MoveKind::Split => return vec![net.cut(&Vec::from_iter(peers), Direction::Both, None)],
+        MoveKind::Crash | MoveKind::Delay | MoveKind::Misbehave | MoveKind::Restart => {
+            return Vec::new();
+        }
+    };
+    let others = others_of(net, step);
+    // Observers see only the cuts of whole nodes.
+    let is_whole = step.others.is_empty() && step.messages.is_empty();
+    let cut = |peer| match is_whole {
+        true => net.cut(&[peer], direction, None),
+        false => net.cut_messages(peer, &others, direction, &step.messages),
+    };
+    peers.map(cut).collect()
+}
+
+/// Adds the delay of a move to the links of its nodes, or takes it away again.
+fn change_delays(net: &mut NetOf<Trial>, step: &Move, change: fn(Duration, Duration) -> Duration) {
+    let others = others_of(net, step);
+    let delay = step.delay.unwrap_or_default().duration();
+    for peer in step.peers.iter().copied().map(PeerId) {
+        net.shape(peer, |shapes| {
+            for other in others.iter().filter(|other| **other != peer) {
+                let mut link = shapes.links.remove(other).unwrap_or(shapes.default);
+                link.delay = change(link.delay, delay);
+                if link != shapes.default {
+                    shapes.links.insert(*other, link);
+                }
+            }
+        });
+    }
+}
+
+fn others_of(net: &NetOf<Trial>, step: &Move) -> Vec<PeerId> {
+    match step.others.is_empty() {
+        true => net.peers().collect(),
+        false => step.others.iter().copied().map(PeerId).collect(),
+    }
+}

@@ -1,0 +1,93 @@
+//! Tells a move in one sentence.
+
+use std::fmt;
+
+use super::{Move, MoveKind};
+
+/// One sentence, such as "Whenever p1 leads, p2 does not hear the `vote` messages of the others."
+impl fmt::Display for Move {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, {}.", self.when(), self.what())
+    }
+}
+
+impl Move {
+    fn when(&self) -> String {
+        let Self { round, rounds, .. } = *self;
+        let span = |first: u64| match rounds {
+            0 | 1 => first.to_string(),
+            2 => format!("{first} and {}", first.saturating_add(1)),
+            _ => format!("{first} to {}", first.saturating_add(rounds - 1)),
+        };
+        let repeated = |phrase: String| match round {
+            0 | 1 => phrase[..1].to_uppercase() + &phrase[1..],
+            _ => format!("From round {round} on, {phrase}"),
+        };
+        match (self.leader, self.every) {
+            (Some(leader), _) => repeated(match rounds {
+                0 | 1 => format!("whenever p{leader} leads"),
+                2 => format!("whenever p{leader} leads, and in the round after"),
+                _ => format!("whenever p{leader} leads, and in the {} rounds after", rounds - 1),
+            }),
+            (None, Some(1)) if self.kind == MoveKind::Restart => repeated("in each round".into()),
+            (None, Some(every)) if rounds >= every => repeated("all the time".into()),
+            (None, Some(every)) => {
+                let (first, second) = (span(round), span(round.saturating_add(every)));
+                format!("In {rounds} of every {every} rounds ({first}, {second}, …)")
+            }
+            (None, None) if rounds == 1 => format!("In round {round}"),
+            (None, None) => format!("In rounds {}", span(round)),
+        }
+    }
+
+    fn what(&self) -> String {
+        let peers = nodes(&self.peers);
+        let others = nodes(&self.others);
+        let verb = |singular, plural| if self.peers.len() == 1 { singular } else { plural };
+        let messages_of = |senders: &str| match self.messages.is_empty() {
+            true => senders.to_owned(),
+            false => {
+                let kinds = list(self.messages.iter().map(|kind| format!("`{kind}`")));
+                format!("the {kinds} messages of {senders}")
+            }
+        };
+        match self.kind {
+            MoveKind::Crash => format!("{peers} {} down", verb("is", "are")),
+            MoveKind::Deafen => {
+                let senders = if self.others.is_empty() { "the others" } else { &others };
+                format!("{peers} {} not hear {}", verb("does", "do"), messages_of(senders))
+            }
+            MoveKind::Delay => {
+                let to = if self.others.is_empty() { others } else { format!(" to {others}") };
+                format!(
+                    "the messages of {peers}{to} arrive {} late",
+                    self.delay.unwrap_or_default()
+                )
+            }
+            MoveKind::Misbehave => {
+                let name = self.behaviour.as_deref().unwrap_or_default();
+                format!("{peers} {} as the adversary `{name}`", verb("acts", "act"))
+            }
+            MoveKind::Mute => match self.others.len() {
+                0 => format!("nobody hears {}", messages_of(&peers)),
+                1 => format!("{others} does not hear {}", messages_of(&peers)),
+                _ => format!("{others} do not hear {}", messages_of(&peers)),
+            },
+            MoveKind::Restart => {
+                format!("{peers} {} at once", verb("crashes and restarts", "crash and restart"))
+            }
+            MoveKind::Split => format!("{peers} {} cut off from the others", verb("is", "are")),
+        }
+    }
+}
+
+fn nodes(numbers: &[u32]) -> String {
+    list(numbers.iter().map(|number| format!("p{number}")))
+}
+
+/// Joins words as in "a, b and c".
+fn list(words: impl Iterator<Item = String>) -> String {
+    let mut words = Vec::from_iter(words);
+    let last = words.pop().unwrap_or_default();
+    if words.is_empty() { last } else { format!("{} and {last}", words.join(", ")) }
+}
