@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
-const EDGES: [(&str, &[&str]); 27] = [
+const EDGES: [(&str, &[&str]); 28] = [
     ("child", &["consensus", "ordering"]),
     (
         "classics",
@@ -98,6 +98,7 @@ const EDGES: [(&str, &[&str]); 27] = [
     ("parallel", &[]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),
     ("scenario", &["consensus", "dht", "ledger", "machine", "parallel", "peer", "sim", "tables"]),
+    ("search", &["consensus", "machine", "parallel", "scenario", "sim"]),
     ("sim", &["machine", "tables"]),
     ("tables", &[]),
     (

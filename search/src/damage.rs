@@ -1,0 +1,321 @@
+//! The search for the worst latency, throughput or fairness.
+//!
+//! The best of many noisy runs looks better than it is. So three sets of seeds are kept apart: each
+//! try has its own, a few others choose among the best tries and shrink the winner, and fresh ones
+//! give all figures that are reported.
+
+use std::ops::ControlFlow;
+
+use synod_scenario::config::{Move, MoveKind};
+use synod_scenario::stats;
+
+use crate::attempt::Attempt;
+use crate::draw::Draw;
+use crate::findings::SIGNIFICANCE;
+use crate::run::{Length, Run};
+use crate::runner::{Runner, Stage, Stopped};
+use crate::safety::{self, Found, SHRINK_RUNS_MAX};
+use crate::target::{Habits, Target};
+use crate::{Attack, Estimate, Findings, Goal, Rival, explain};
+
+/// How many of the best tries are run again, and how many of the best crashes and adversaries.
+const FINALISTS: usize = 12;
+const RIVAL_FINALISTS: usize = 3;
+const CHOICE_SEEDS: u64 = 4;
+const FRESH_SEEDS: u64 = 20;
+/// Shrinking may give up this share of the damage.
+const SHRINK_LOSS_MAX: f64 = 0.04;
+/// Less damage than this share of the figure is not worth a report.
+const DAMAGE_MIN: f64 = 0.02;
+/// A share of few blocks is mostly chance, so tries count as if they had this many fair ones more.
+const FAIR_BLOCKS: f64 = 4.0;
+/// The known faults are tried with at most this many rows of neighbouring validators.
+const ROWS_MAX: u32 = 4;
+
+pub(crate) fn search(
+    runner: &mut Runner<'_>,
+    habits: &Habits,
+    findings: &mut Findings,
+) -> Result<(), Stopped> {
+    let judge = Judge { target: runner.target, habits };
+    let mut contest = Contest::default();
+    let result = contest.run(runner, judge, findings);
+    if result.is_err() {
+        // The search was stopped, and the attack is not confirmed.
+        let best = contest.winner.as_ref().or(contest.best()).filter(|it| it.damage > 0.0);
+        findings.attack = best.map(|it| judge.attack(it, &habits.run, &it.found.run));
+    }
+    findings.violation = contest.failed.as_ref().map(|it| safety::violation(runner.target, it));
+    result?;
+    match contest.failed {
+        Some(found) => safety::shrink_violation(runner, found, Length::Whole, findings),
+        None => Ok(()),
+    }
+}
+
+/// Reads the goal's figure from runs.
+#[derive(Clone, Copy)]
+struct Judge<'a> {
+    target: &'a Target,
+    habits: &'a Habits,
+}
+
+/// An attempt with the damage that it does.
+#[derive(Clone)]
+struct Entry {
+    found: Found,
+    damage: f64,
+    moves_drawn: usize,
+    is_shrunk: bool,
+}
+
+/// The best attempts so far, each list with the best first.
+#[derive(Default)]
+struct Contest {
+    crashes: Vec<Entry>,
+    written: Vec<Entry>,
+    drawn: Vec<Entry>,
+    winner: Option<Entry>,
+    /// The first run with a failure.
+    failed: Option<Found>,
+}
+
+impl Contest {
+    fn run(
+        &mut self,
+        runner: &mut Runner<'_>,
+        judge: Judge<'_>,
+        findings: &mut Findings,
+    ) -> Result<(), Stopped> {
+        let Judge { target, habits } = judge;
+        let known = known_faults(target);
+        runner.begin(Stage::Measuring, Some(known.len() as u64));
+        let mut attempts = known.into_iter().map(|it| (it, habits.run.seed));
+        runner.each(&mut attempts, Length::Whole, &mut |attempt, run, best| {
+            self.enter(judge, Found { attempt, run, number: 0 }, best)
+        })?;
+
+        runner.begin(Stage::Searching, Some(target.tries));
+        let mut attempts = (0..target.tries).map(|number| {
+            (Draw::new(target, habits, number).for_damage(), target.seed_of("try", number))
+        });
+        runner.each(&mut attempts, Length::Whole, &mut |attempt, run, best| {
+            findings.tries += 1;
+            self.enter(judge, Found { attempt, run, number: findings.tries }, best)
+        })?;
+
+        runner.begin(Stage::Shrinking, None);
+        for list in [&mut self.crashes, &mut self.written, &mut self.drawn] {
+            for entry in list.iter_mut() {
+                (entry.damage, entry.found.run) = judge.rate(runner, &entry.found.attempt)?;
+            }
+            list.sort_by(|one, other| other.damage.total_cmp(&one.damage));
+        }
+        let Some(best) = self.best().cloned() else { return Ok(()) };
+        shrink(runner, judge, self.winner.insert(best))?;
+        self.confirm(runner, judge, findings)
+    }
+
+    /// Takes a run into its list, if it is among the best.
+    fn enter(&mut self, judge: Judge<'_>, found: Found, best: &mut Option<f64>) -> ControlFlow<()> {
+        if found.run.failure.is_some() {
+            self.failed.get_or_insert(found);
+            return ControlFlow::Continue(());
+        }
+        let (list, length) = match found.attempt.moves[0].kind {
+            _ if found.number > 0 => (&mut self.drawn, FINALISTS),
+            MoveKind::Crash => (&mut self.crashes, RIVAL_FINALISTS),
+            _ => (&mut self.written, RIVAL_FINALISTS),
+        };
+        let damage = judge.damage(&found.attempt, &found.run);
+        let place = list.partition_point(|entry| entry.damage >= damage);
+        if !list.iter().any(|entry| entry.found.attempt == found.attempt) {
+            let moves_drawn = found.attempt.moves.len();
+            list.insert(place, Entry { found, damage, moves_drawn, is_shrunk: false });
+            list.truncate(length);
+        }
+        *best = self.best().map(|it| judge.value(&it.found.attempt, &it.found.run));
+        ControlFlow::Continue(())
+    }
+
+    /// Of equally good entries, a known fault is the best.
+    fn best(&self) -> Option<&Entry> {
+        let firsts = [&self.drawn, &self.written, &self.crashes].map(|list| list.first());
+        firsts.into_iter().flatten().max_by(|one, other| one.damage.total_cmp(&other.damage))
+    }
+
+    /// Measures the winner, its rivals and the network without an attack on the same fresh seeds.
+    fn confirm(
+        &self,
+        runner: &mut Runner<'_>,
+        judge: Judge<'_>,
+        findings: &mut Findings,
+    ) -> Result<(), Stopped> {
+        let entries = [self.winner.as_ref(), self.crashes.first(), self.written.first()];
+        let seeds = judge.target.seeds("fresh", FRESH_SEEDS);
+        let values_of = |attempt: &Attempt, runs: &[Run]| {
+            Vec::from_iter(runs.iter().map(|run| judge.value(attempt, run)))
+        };
+        runner.begin(Stage::Confirming, None);
+        let mut measured = Vec::new();
+        for (entry, rival) in
+            entries.into_iter().zip([None, Some(&mut findings.crash), Some(&mut findings.written)])
+        {
+            let Some(entry) = entry else { continue };
+            let attempt = &entry.found.attempt;
+            let runs = runner.repeat(attempt, &seeds, Length::Whole)?;
+            if let Some(rival) = rival {
+                *rival = Some(Rival {
+                    name: attempt.moves[0].behaviour.clone().unwrap_or("crash".to_owned()),
+                    faulty: attempt.faulty.clone(),
+                    estimate: Estimate::of_mean(&values_of(attempt, &runs)),
+                });
+            }
+            let damage: f64 = runs.iter().map(|run| judge.damage(attempt, run)).sum();
+            measured.push((damage, entry, runs));
+        }
+        // Shrinking, or chance, may have put the winner just behind a rival.
+        let best = measured.into_iter().rev().max_by(|one, other| one.0.total_cmp(&other.0));
+        let Some((_, entry, runs)) = best else { return Ok(()) };
+        let attempt = &entry.found.attempt;
+        let idle = Attempt { moves: Vec::new(), ..attempt.clone() };
+        let idle_runs = runner.repeat(&idle, &seeds, Length::Whole)?;
+        let (values, idle_values) = (values_of(attempt, &runs), values_of(&idle, &idle_runs));
+        let (confirmed, baseline) = (Estimate::of_mean(&values), Estimate::of_mean(&idle_values));
+        findings.baseline = Some(baseline);
+        let differences =
+            Vec::from_iter(values.iter().zip(idle_values).map(|(it, idle)| it - idle));
+        let damage = judge.sign() * (confirmed.mean - baseline.mean);
+        if damage <= DAMAGE_MIN * baseline.mean || stats::paired(&differences) > SIGNIFICANCE {
+            return Ok(());
+        }
+
+        // The scenario gets the seed of a typical run.
+        let distance = |index: &usize| (values[*index] - confirmed.mean).abs();
+        let typical =
+            (0..runs.len()).min_by(|one, other| distance(one).total_cmp(&distance(other)));
+        let typical = typical.expect("there are fresh seeds");
+        let mut attack = judge.attack(entry, &idle_runs[typical], &runs[typical]);
+        attack.confirmed = Some(confirmed);
+        attack.is_shrunk = true;
+        for index in (0..attempt.moves.len()).filter(|_| attempt.moves.len() > 1) {
+            let fewer = attempt.without_move(index);
+            let values = values_of(&fewer, &runner.repeat(&fewer, &seeds, Length::Whole)?);
+            let value = stats::moments(&values).0;
+            attack.effects.push(explain::without_move(judge.target.goal, index, value));
+        }
+        findings.attack = Some(attack);
+        Ok(())
+    }
+}
+
+/// Removes moves and makes them plainer, as long as nearly all of the damage remains.
+fn shrink(runner: &mut Runner<'_>, judge: Judge<'_>, entry: &mut Entry) -> Result<(), Stopped> {
+    let mut damage_min = entry.damage - SHRINK_LOSS_MAX * entry.damage.abs();
+    'smaller: loop {
+        let current = &entry.found.attempt;
+        let count = current.moves.len();
+        let fewer = (0..count).filter(|_| count > 1).map(|index| current.without_move(index));
+        for attempt in Vec::from_iter(fewer.chain(current.plainer())) {
+            if runner.done() >= SHRINK_RUNS_MAX || !runner.is_valid(&attempt) {
+                continue;
+            }
+            let (damage, run) = judge.rate(runner, &attempt)?;
+            if damage >= damage_min {
+                damage_min = damage_min.max(damage - SHRINK_LOSS_MAX * damage.abs());
+                entry.damage = damage;
+                entry.found.attempt = attempt;
+                entry.found.run = run;
+                continue 'smaller;
+            }
+        }
+        entry.is_shrunk = true;
+        return Ok(());
+    }
+}
+
+/// Lasting crashes, and each written adversary. The faulty validators follow each other, or are
+/// spread among the others.
+fn known_faults(target: &Target) -> Vec<Attempt> {
+    let count = target.validators;
+    let row = |first| target.faulty_among((0..count).map(|it| (first + it) % count));
+    let mut groups = Vec::from_iter((0..count.min(ROWS_MAX)).map(row));
+    let gap = count / target.faulty_count();
+    let mut spread = Vec::from_iter(0..count);
+    spread.sort_by_key(|validator| validator % gap);
+    groups.push(target.faulty_among(spread.into_iter()));
+    groups.sort();
+    groups.dedup();
+    let mut all = Vec::new();
+    for faulty in groups {
+        for behaviour in [None].into_iter().chain(target.adversaries.iter().map(Some)) {
+            let kind = if behaviour.is_some() { MoveKind::Misbehave } else { MoveKind::Crash };
+            let mut step = Move::new(kind, faulty.clone());
+            step.behaviour = behaviour.map(ToString::to_string);
+            step.every = Some(1);
+            all.push(Attempt { faulty: faulty.clone(), has_twins: false, moves: vec![step] });
+        }
+    }
+    all
+}
+
+impl Judge<'_> {
+    /// The goal's figure.
+    fn value(self, attempt: &Attempt, run: &Run) -> f64 {
+        self.value_with(0.0, attempt, run)
+    }
+
+    /// How much worse the figure is than without faults.
+    fn damage(self, attempt: &Attempt, run: &Run) -> f64 {
+        let usual = self.value(attempt, &self.habits.run);
+        self.sign() * (self.value_with(FAIR_BLOCKS, attempt, run) - usual)
+    }
+
+    fn value_with(self, fair_blocks: f64, attempt: &Attempt, run: &Run) -> f64 {
+        let faulty = &attempt.faulty;
+        match self.target.goal {
+            Goal::Fairness => {
+                let fair = 1.0 - faulty.len() as f64 / f64::from(self.target.validators);
+                let usual = self.habits.run.share_without(faulty, 0.0, fair);
+                run.share_without(faulty, fair_blocks, usual)
+            }
+            Goal::Latency => run.latency,
+            Goal::Safety => unreachable!("a fork is no matter of degree"),
+            Goal::Throughput => run.throughput,
+        }
+    }
+
+    /// 1 if the attacker wants a high figure, and otherwise −1.
+    fn sign(self) -> f64 {
+        if self.target.goal == Goal::Latency { 1.0 } else { -1.0 }
+    }
+
+    /// The mean damage on the seeds that choose, and the first of their runs. A run that fails
+    /// counts as none.
+    fn rate(self, runner: &mut Runner<'_>, attempt: &Attempt) -> Result<(f64, Run), Stopped> {
+        let seeds = self.target.seeds("choice", CHOICE_SEEDS);
+        let mut runs = runner.repeat(attempt, &seeds, Length::Whole)?;
+        let sound = runs.iter().filter(|run| run.failure.is_none());
+        let sum: f64 = sound.map(|run| self.damage(attempt, run)).sum();
+        Ok((sum / CHOICE_SEEDS as f64, runs.swap_remove(0)))
+    }
+
+    /// The attack of an entry, told by one of its runs and one without it.
+    fn attack(self, entry: &Entry, usual: &Run, run: &Run) -> Attack {
+        let attempt = &entry.found.attempt;
+        let mut scenario = attempt.scenario(&self.target.network, run.seed);
+        scenario.about = explain::summary(self.target);
+        Attack {
+            scenario,
+            found_at: entry.found.number,
+            faulty: attempt.faulty.clone(),
+            cast: explain::cast(self.target, attempt),
+            moves: explain::moves(attempt, run),
+            moves_drawn: entry.moves_drawn,
+            effects: explain::damage(self.target, attempt, usual, run),
+            value: self.value(attempt, run),
+            confirmed: None,
+            is_shrunk: entry.is_shrunk,
+        }
+    }
+}

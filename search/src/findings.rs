@@ -1,0 +1,152 @@
+//! What a search has found.
+
+use serde::Serialize;
+use synod_scenario::{Scenario, stats};
+
+use crate::Goal;
+use crate::target::Target;
+
+/// What a search has found. That it has found nothing proves nothing.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Findings {
+    /// The goal.
+    pub goal: Goal,
+    /// The engine's name.
+    pub engine: String,
+    /// The number of validators.
+    pub validators: u32,
+    /// How many of them the attacker may have. With unequal stakes, the lightest.
+    pub faulty: u32,
+    /// How many such validators the engine claims to tolerate.
+    pub tolerated: u32,
+    /// Whether they may lie. Otherwise they only crash, and lose or delay messages.
+    pub is_byzantine: bool,
+    /// The number of schedules that were tried. A search for safety ends at its first fork.
+    pub tries: u64,
+    /// The number of all runs, with those that shrink and confirm.
+    pub runs: u64,
+    /// Whether the search was stopped.
+    pub is_interrupted: bool,
+    /// The attack. `None` if no run has forked, or if fresh seeds show no damage.
+    pub attack: Option<Attack>,
+    /// The first run in which a lemma or an assertion has failed. It need not have forked.
+    pub violation: Option<Violation>,
+    /// The goal's figure without an attack. This and the next two are measured on the attack's
+    /// fresh seeds, and not for safety.
+    pub baseline: Option<Estimate>,
+    /// The worst crash of as many validators.
+    pub crash: Option<Rival>,
+    /// The worst of the engine's adversaries.
+    pub written: Option<Rival>,
+}
+
+/// An attack that reaches the goal.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Attack {
+    /// The scenario that replays it.
+    #[serde(skip)]
+    pub scenario: Scenario,
+    /// The number of the try that has found it, from 1. It is 0 if no try has done better than a
+    /// crash or a written adversary, or if the network forks without any move.
+    pub found_at: u64,
+    /// The faulty validators.
+    pub faulty: Vec<u32>,
+    /// Sentences on who is faulty, and how.
+    pub cast: Vec<String>,
+    /// One sentence for each move.
+    pub moves: Vec<String>,
+    /// The number of moves before shrinking.
+    pub moves_drawn: usize,
+    /// Sentences on what the moves bring about.
+    pub effects: Vec<String>,
+    /// The goal's figure in the scenario's own run.
+    pub value: f64,
+    /// The same on fresh seeds, unless the search was stopped before.
+    pub confirmed: Option<Estimate>,
+    /// Whether shrinking has come to its end.
+    pub is_shrunk: bool,
+}
+
+/// A run in which an engine's own check has failed.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Violation {
+    /// The scenario that replays it. It is shrunk unless the search has found a fork, too.
+    #[serde(skip)]
+    pub scenario: Scenario,
+    /// The number of the try that has found it, as in [`Attack::found_at`].
+    pub found_at: u64,
+    /// The message of the check.
+    pub reason: String,
+    /// Whether it is an assertion, or a failure of a child process. Otherwise it is a lemma.
+    pub is_assertion: bool,
+    /// Sentences on who is faulty, and how.
+    pub cast: Vec<String>,
+    /// One sentence for each move.
+    pub moves: Vec<String>,
+}
+
+/// A known fault with which an attack is compared.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Rival {
+    /// `crash`, or the name of the adversary.
+    pub name: String,
+    /// The validators that have it.
+    pub faulty: Vec<u32>,
+    /// The goal's figure under it.
+    pub estimate: Estimate,
+}
+
+/// A figure with its 95 % confidence interval: in seconds, in tx/s, or a share from 0 to 1.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Estimate {
+    /// The mean over the seeds.
+    pub mean: f64,
+    /// The lower end of the interval.
+    pub low: f64,
+    /// Its upper end.
+    pub high: f64,
+    /// The number of seeds.
+    pub seeds: u64,
+}
+
+pub(crate) const SIGNIFICANCE: f64 = 0.05;
+
+impl Findings {
+    pub(crate) fn none(target: &Target) -> Self {
+        Self {
+            goal: target.goal,
+            engine: target.chain.about().name.to_owned(),
+            validators: target.validators,
+            faulty: target.faulty_count(),
+            tolerated: target.tolerated,
+            is_byzantine: target.is_byzantine,
+            tries: 0,
+            runs: 0,
+            is_interrupted: false,
+            attack: None,
+            violation: None,
+            baseline: None,
+            crash: None,
+            written: None,
+        }
+    }
+}
+
+impl Estimate {
+    /// Of at least two values, none of which is negative.
+    pub(crate) fn of_mean(values: &[f64]) -> Self {
+        let interval = stats::mean(values, SIGNIFICANCE);
+        let (mean, _) = stats::moments(values);
+        Self { mean, low: interval.low.max(0.0), high: interval.high, seeds: values.len() as u64 }
+    }
+
+    pub(crate) fn of_share(times: u64, seeds: u64) -> Self {
+        let interval = stats::probability(times, seeds, SIGNIFICANCE);
+        Self { mean: times as f64 / seeds as f64, low: interval.low, high: interval.high, seeds }
+    }
+}

@@ -1,0 +1,126 @@
+//! What an attacker wants, and the network in which it tries by default.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use serde::Serialize;
+use synod_consensus::engine::{self, Makers};
+use synod_scenario::Scenario;
+
+use crate::SearchError;
+
+/// What an attacker wants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Goal {
+    /// Two conflicting blocks that are final at honest nodes.
+    Safety,
+    /// A high median latency for the clients of honest nodes.
+    Latency,
+    /// Few committed transactions per second.
+    Throughput,
+    /// A small share of the blocks for the honest validators.
+    Fairness,
+}
+
+impl Goal {
+    /// All goals.
+    pub const ALL: [Self; 4] = [Self::Safety, Self::Latency, Self::Throughput, Self::Fairness];
+
+    /// Its name in commands.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Safety => "safety",
+            Self::Latency => "latency",
+            Self::Throughput => "throughput",
+            Self::Fairness => "fairness",
+        }
+    }
+
+    /// What its values measure.
+    pub const fn figure(self) -> &'static str {
+        match self {
+            Self::Safety => "share of runs that fork",
+            Self::Latency => "median latency",
+            Self::Throughput => "throughput",
+            Self::Fairness => "honest validators' share of the blocks",
+        }
+    }
+
+    /// A value with its unit.
+    pub fn show(self, value: f64) -> String {
+        match self {
+            Self::Safety | Self::Fairness => format!("{:.0} %", 100.0 * value),
+            Self::Latency => crate::explain::seconds(value),
+            Self::Throughput if value < 100.0 => format!("{value:.1} tx/s"),
+            Self::Throughput => format!("{value:.0} tx/s"),
+        }
+    }
+}
+
+impl FromStr for Goal {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        let names = || Self::ALL.map(Self::name).join(", ");
+        let found = Self::ALL.into_iter().find(|goal| goal.name() == name);
+        found.ok_or_else(|| format!("unknown goal `{name}`; expected one of: {}", names()))
+    }
+}
+
+/// The default network of a goal, in which all nodes are validators. Its links, and for latency its
+/// load, are those of `synod compare adversaries`.
+pub fn network(goal: Goal, engine: &str, nodes: u32) -> Result<Scenario, SearchError> {
+    if engine::find(engine).is_none_or(|about| about.makers() != Makers::Validators) {
+        let with_validators = engine::all().filter(|about| about.makers() == Makers::Validators);
+        let names = Vec::from_iter(with_validators.map(|about| about.name)).join(", ");
+        return Err(SearchError::Unsuitable(format!(
+            "the search needs an engine with validators, and `{engine}` is none; use one of: {names}"
+        )));
+    }
+    let parse = |slowdown: u64| {
+        let text = text_of(goal, engine, nodes, slowdown);
+        Scenario::parse(&text).map_err(|error| SearchError::from(error.unplaced()))
+    };
+    // Where blocks come at a pace, a run is longer, with as many transactions.
+    let scenario = parse(1)?;
+    let chain = scenario.chain()?;
+    let confirmed = match chain.rule().time_to_finality() {
+        _ if chain.about().is_final() => Duration::ZERO,
+        Some(time) => time,
+        None => chain.block_time() * scenario.confirmations as u32,
+    };
+    parse((confirmed.as_secs() / SECONDS_TO_CONFIRM).max(1))
+}
+
+/// The default runs are long enough for an engine that confirms a transaction in this time.
+const SECONDS_TO_CONFIRM: u64 = 3;
+
+fn text_of(goal: Goal, engine: &str, nodes: u32, slowdown: u64) -> String {
+    let (seconds, rate, further) = match goal {
+        // A run ends soon after its last move.
+        Goal::Safety => (60, 5.0, "chain.coins = 8"),
+        Goal::Latency => (40, 10.0, "chain.coins = 50\nchain.payments = 'gossip'"),
+        // Without a limit, the network would catch up after any pause.
+        Goal::Throughput => (
+            30,
+            2_000.0,
+            "load.bundle = 200\nload.transaction-bytes = 512\nlinks.upload = '50 Mbit/s'",
+        ),
+        // A proposal without transactions makes no block, so nearly each must have some.
+        Goal::Fairness => (20, 30.0, "chain.coins = 75"),
+    };
+    format!(
+        "name = 'attack'
+        peers = {nodes}
+        topology.kind = 'complete'
+        links.delay = {{ kind = 'log-normal', median = '50 ms', sigma = 0.4 }}
+        chain.engine = {{ kind = '{engine}', validators = {nodes} }}
+        chain.block-time = '2 s'
+        load.rate = {:?}
+        stop.time = '{} s'
+        {further}",
+        rate / slowdown as f64,
+        seconds * slowdown,
+    )
+}

@@ -1,0 +1,164 @@
+//! Simulates one attempt, and keeps what the search needs of it.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use synod_machine::Time;
+use synod_scenario::history::{Fork, MoveChange, RoundStart};
+use synod_scenario::measure::{LoggedTx, Measurement};
+use synod_scenario::{ScenarioPlan, Trial, advance};
+use synod_sim::{RunStatus, World};
+
+/// When a run ends.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Length {
+    /// At a fork, or this many rounds after the last move. Nothing is measured.
+    UntilFork { rounds_after: u64 },
+    /// At the scenario's end.
+    Whole,
+}
+
+/// What has happened in a run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Run {
+    pub(crate) seed: u64,
+    pub(crate) fork: Option<Fork>,
+    pub(crate) failure: Option<Failure>,
+    pub(crate) rounds: Vec<RoundStart>,
+    pub(crate) changes: Vec<MoveChange>,
+    pub(crate) counts: BTreeMap<&'static str, u64>,
+    /// The kinds of messages that were sent.
+    pub(crate) kinds: Vec<&'static str>,
+    pub(crate) events: u64,
+    pub(crate) end: Time,
+    /// When the first committed transaction was submitted, and when it was committed.
+    pub(crate) first_commit: Option<(Time, Time)>,
+    /// The median, in seconds. A transaction that is never committed counts with its age at the
+    /// end. This and the next two are those of the [`window`].
+    pub(crate) latency: f64,
+    /// In tx/s.
+    pub(crate) throughput: f64,
+    /// The number of blocks that each validator has made.
+    pub(crate) blocks: BTreeMap<u32, u64>,
+}
+
+/// A failed check of the engine.
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) reason: String,
+    /// Otherwise it is a lemma, and the run has gone on.
+    pub(crate) is_assertion: bool,
+}
+
+/// The number of events after which a run looks whether it is over.
+const EVENTS_PER_LOOK: u64 = 100;
+
+impl Run {
+    /// Runs a plan whose moves end with `last_round`. `None` if it is stopped.
+    pub(crate) fn of(
+        plan: ScenarioPlan,
+        length: Length,
+        last_round: u64,
+        events_max: u64,
+        is_stopped: &AtomicBool,
+    ) -> Option<Self> {
+        let end = plan.stop.time;
+        let mut world = Trial::world(plan);
+        world.parts_mut().0.keep_arrivals();
+        let assertion = loop {
+            let status = advance(&mut world, end, EVENTS_PER_LOOK);
+            let history = world.experiment().history();
+            let round = history.rounds.last().map_or(0, |it| it.number);
+            let is_over = match length {
+                Length::UntilFork { rounds_after } => {
+                    history.fork.is_some() || round > last_round + rounds_after
+                }
+                Length::Whole => false,
+            };
+            match status {
+                Err(broken) => break Some(broken.reason),
+                _ if is_stopped.load(Ordering::Relaxed) => return None,
+                Ok(status) if is_over || status != RunStatus::Paused => break None,
+                Ok(_) if world.net().stats().events > events_max => {
+                    break Some(format!("the run has not ended after {events_max} events"));
+                }
+                Ok(_) => {}
+            }
+        };
+        let mut run = Self::read(&world, assertion);
+        let is_sound = !run.failure.as_ref().is_some_and(|it| it.is_assertion);
+        if is_sound && matches!(length, Length::Whole) {
+            run.measure(&world);
+        }
+        Some(run)
+    }
+
+    /// The round that the schedule was in at a time.
+    pub(crate) fn round_at(&self, at: Time) -> u64 {
+        self.rounds.iter().rfind(|round| round.at <= at).map_or(1, |round| round.number)
+    }
+
+    /// The share of the blocks that others than these validators have made, as if `prior` further
+    /// blocks had the share `expected`.
+    pub(crate) fn share_without(&self, faulty: &[u32], prior: f64, expected: f64) -> f64 {
+        let of_others = self.blocks.iter().filter(|(maker, _)| !faulty.contains(maker));
+        let part = of_others.map(|(_, count)| *count).sum::<u64>() as f64 + prior * expected;
+        let whole = self.blocks.values().sum::<u64>() as f64 + prior;
+        if whole > 0.0 { part / whole } else { expected }
+    }
+
+    fn read(world: &World<Trial>, assertion: Option<String>) -> Self {
+        let trial = world.experiment();
+        let history = trial.history();
+        let faulty = &trial.scenario_plan().adversaries;
+        let wrong_view = trial.observed().wrong_views.iter().find(|it| !faulty.contains_key(&it.0));
+        let lemma = (history.lemma.map(str::to_owned))
+            .or(wrong_view.map(|(node, reason)| format!("node {}: {reason}", node.0)));
+        let failure = |is_assertion| move |reason| Failure { reason, is_assertion };
+        let traffic = world.net().counters().traffic.by_kind();
+        Self {
+            seed: trial.scenario_plan().seed,
+            fork: history.fork.copied(),
+            failure: assertion.map(failure(true)).or(lemma.map(failure(false))),
+            rounds: history.rounds.to_vec(),
+            changes: history.moves.to_vec(),
+            counts: history.counts.clone(),
+            kinds: traffic.iter().map(|it| it.kind).collect(),
+            events: world.net().stats().events,
+            end: world.net().now(),
+            ..Self::default()
+        }
+    }
+
+    /// Only honest nodes have clients, so all transactions count.
+    fn measure(&mut self, world: &World<Trial>) {
+        let trial = world.experiment();
+        let end = trial.scenario_plan().stop.time;
+        let window = window(end);
+        let log = Measurement::so_far(world).log;
+        let span = |tx: &LoggedTx| Some((tx.submitted?, tx.client_latency));
+        let spans = Vec::from_iter(log.transactions.iter().flatten().filter_map(span));
+        let commits = || spans.iter().filter_map(|(at, took)| Some((*at, *at + (*took)?)));
+        self.first_commit = commits().min();
+
+        let own = spans.iter().filter(|(at, _)| window.contains(at));
+        let mut latencies = Vec::from_iter(own.map(|(at, took)| took.unwrap_or(end.since(*at))));
+        latencies.sort_unstable();
+        self.latency = latencies.get(latencies.len() / 2).map_or(0.0, |it| it.as_secs_f64());
+
+        let committed = commits().filter(|(_, at)| window.contains(at)).count();
+        let seconds = window.end.since(window.start).as_secs_f64();
+        self.throughput = log.bundling.transactions(committed) as f64 / seconds;
+
+        for block in trial.observed().main_chain().iter().skip(1) {
+            *self.blocks.entry(block.by.0).or_default() += u64::from(window.contains(&block.at));
+        }
+    }
+}
+
+/// The part of a run that is measured. An attack sets in before it, and its transactions have time
+/// to be committed after it.
+pub(crate) fn window(end: Time) -> Range<Time> {
+    Time(end.0 / 5)..Time(end.0 / 5 * 4)
+}

@@ -1,0 +1,160 @@
+//! The search for a fork, and the shrinking of runs that fail.
+
+use std::ops::ControlFlow;
+
+use synod_scenario::Scenario;
+use synod_scenario::config::Check;
+use synod_sim::model::Span;
+
+use crate::attempt::Attempt;
+use crate::draw::Draw;
+use crate::run::{Length, Run};
+use crate::runner::{Runner, Stage, Stopped};
+use crate::target::{Habits, Target};
+use crate::{Attack, Estimate, Findings, Violation, explain};
+
+/// An attempt with the run in which it has succeeded.
+#[derive(Clone)]
+pub(crate) struct Found {
+    pub(crate) attempt: Attempt,
+    pub(crate) run: Run,
+    /// See [`Attack::found_at`].
+    pub(crate) number: u64,
+}
+
+/// A smaller attempt gets this many seeds, because the removal of a move shifts all times.
+const SHRINK_SEEDS: u64 = 6;
+/// Shrinking ends after this many runs.
+pub(crate) const SHRINK_RUNS_MAX: u64 = 1_500;
+const FRESH_SEEDS: u64 = 100;
+
+pub(crate) fn search(
+    runner: &mut Runner<'_>,
+    habits: &Habits,
+    findings: &mut Findings,
+) -> Result<(), Stopped> {
+    let target = runner.target;
+    let length = Length::UntilFork { rounds_after: habits.lag + 3 };
+    let without_faults = Found { attempt: Attempt::default(), run: habits.run.clone(), number: 0 };
+    let mut fork = Some(without_faults.clone()).filter(|it| it.run.fork.is_some());
+    let mut failed = Some(without_faults).filter(|it| it.run.failure.is_some());
+    let mut searched = Ok(());
+    if fork.is_none() {
+        runner.begin(Stage::Searching, Some(target.tries));
+        let mut attempts = (0..target.tries).map(|number| {
+            (Draw::new(target, habits, number).against_safety(), target.seed_of("try", number))
+        });
+        searched = runner.each(&mut attempts, length, &mut |attempt, run, _| {
+            findings.tries += 1;
+            let found = Found { attempt, run, number: findings.tries };
+            if failed.is_none() && found.run.failure.is_some() {
+                failed = Some(found.clone());
+            }
+            fork = Some(found).filter(|it| it.run.fork.is_some());
+            if fork.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+    }
+    findings.violation = failed.as_ref().map(|found| violation(target, found));
+    let Some(mut fork) = fork else {
+        searched?;
+        return failed.map_or(Ok(()), |found| shrink_violation(runner, found, length, findings));
+    };
+
+    let moves_drawn = fork.attempt.moves.len();
+    let length = if fork.number == 0 { Length::Whole } else { length };
+    let shrunk = searched.and_then(|()| shrink(runner, &mut fork, length, &|it| it.fork.is_some()));
+    let attack = findings.attack.insert(Attack {
+        scenario: replay(target, &fork, fork.attempt.moves.is_empty()),
+        found_at: fork.number,
+        faulty: fork.attempt.faulty.clone(),
+        cast: explain::cast(target, &fork.attempt),
+        moves: explain::moves(&fork.attempt, &fork.run),
+        moves_drawn,
+        effects: explain::fork(target, habits, &fork.attempt, &fork.run),
+        value: 1.0,
+        confirmed: None,
+        is_shrunk: shrunk.is_ok(),
+    });
+    shrunk?;
+    runner.begin(Stage::Confirming, Some(FRESH_SEEDS));
+    let runs = runner.repeat(&fork.attempt, &target.seeds("fresh", FRESH_SEEDS), length)?;
+    let forks = runs.iter().filter(|run| run.fork.is_some()).count() as u64;
+    attack.confirmed = Some(Estimate::of_share(forks, FRESH_SEEDS));
+    Ok(())
+}
+
+/// Shrinks a run that has a failure, and puts it into the findings.
+pub(crate) fn shrink_violation(
+    runner: &mut Runner<'_>,
+    mut found: Found,
+    length: Length,
+    findings: &mut Findings,
+) -> Result<(), Stopped> {
+    let kind_of = |run: &Run| run.failure.as_ref().map(|failure| failure.is_assertion);
+    let kind = kind_of(&found.run);
+    let shrunk = shrink(runner, &mut found, length, &|run| kind_of(run) == kind);
+    findings.violation = Some(violation(runner.target, &found));
+    shrunk
+}
+
+pub(crate) fn violation(target: &Target, found: &Found) -> Violation {
+    let failure = found.run.failure.clone().expect("the run has failed");
+    Violation {
+        scenario: replay(target, found, !failure.is_assertion),
+        found_at: found.number,
+        reason: failure.reason,
+        is_assertion: failure.is_assertion,
+        cast: explain::cast(target, &found.attempt),
+        moves: explain::moves(&found.attempt, &found.run),
+    }
+}
+
+/// Removes moves and faults as long as any seed still fails. Then it makes moves plainer, as long
+/// as no fewer seeds fail.
+fn shrink(
+    runner: &mut Runner<'_>,
+    found: &mut Found,
+    length: Length,
+    fails: &dyn Fn(&Run) -> bool,
+) -> Result<(), Stopped> {
+    runner.begin(Stage::Shrinking, None);
+    let mut seeds = runner.target.seeds("shrink", SHRINK_SEEDS);
+    seeds[0] = found.run.seed;
+    let mut count =
+        runner.repeat(&found.attempt, &seeds, length)?.iter().filter(|it| fails(it)).count();
+    'smaller: while runner.done() < SHRINK_RUNS_MAX {
+        let smaller = found.attempt.smaller(runner.target.network.peers).into_iter();
+        let plainer = found.attempt.plainer().into_iter();
+        let count_min = count.max(1);
+        for (attempt, count_min) in
+            smaller.map(|it| (it, 1)).chain(plainer.map(|it| (it, count_min)))
+        {
+            if runner.done() >= SHRINK_RUNS_MAX || !runner.is_valid(&attempt) {
+                continue;
+            }
+            let mut failed = runner.repeat(&attempt, &seeds, length)?;
+            failed.retain(fails);
+            if failed.len() >= count_min {
+                count = failed.len();
+                found.attempt = attempt;
+                found.run = failed.swap_remove(0);
+                continue 'smaller;
+            }
+        }
+        break;
+    }
+    Ok(())
+}
+
+/// The scenario of a run, which ends soon after that has.
+fn replay(target: &Target, found: &Found, needs_oracles: bool) -> Scenario {
+    let mut scenario = found.attempt.scenario(&target.network, found.run.seed);
+    scenario.about = explain::summary(target);
+    scenario.checks = [if needs_oracles { Check::Oracles } else { Check::Agreement }].into();
+    let mut shorter = scenario.clone();
+    let seconds = found.run.end.0 / 1_000_000_000 + 2;
+    shorter.stop.time = Span::from_millis(1_000 * seconds).min(scenario.stop.time);
+    // The genesis may have as many UTXOs as the length of the run needs.
+    let genesis = |it: &Scenario| it.draw_in(it.seed, &target.folder).ok().map(|it| it.chain.id());
+    if genesis(&shorter) == genesis(&scenario) { shorter } else { scenario }
+}
