@@ -160,6 +160,10 @@ fn a_command_that_gives_no_protocol_is_refused_with_the_reason() {
         (load_source("broken", "def"), "SyntaxError"),
         (edited("jolteon", &[]), "its name `jolteon` is taken"),
         (edited("Capital", &[]), "lower-case letters"),
+        (
+            edited("half", &[("    votes = (", "    quorum_above = (2, 5)\n    votes = (")]),
+            "is 2/5",
+        ),
         (edited("voteless", &[("def on_vote", "def vote")]), "`votes` has `vote`"),
     ] {
         let error = result.expect_err(reason).to_string();

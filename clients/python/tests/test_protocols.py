@@ -130,6 +130,30 @@ def test_one_twin_cannot_fork_it_and_two_can() -> None:
         assert "unsafe" in synod(f"{MINE} swarm --consensus mine --twins 2 --seeds 200", 5)
 
 
+def test_a_double_spend_follows_a_stated_quorum_of_five_in_six() -> None:
+    edit("mine.py", "    votes = (", "    quorum_above = (4, 5)\n    votes = (")
+    before_each_vote("assert (self.n, self.quorum, self.f) == (6, 5, 1)")
+    synod(f"{MINE} up --consensus mine --nodes 6 --detach")
+    for backend in ("--sim --consensus mine --nodes 6", "--timeout 2m"):
+        report = synod_json(f"{MINE} attack double-spend {backend}")
+        assert (report["undone"], len(report["turned"])) == (1, 4), report
+
+
+def test_a_double_spend_tells_its_steps_at_once_and_gives_up_on_an_unstated_quorum() -> None:
+    five = "    def is_quorum(self, by):\n        return len(set(by)) >= 5\n\n"
+    edit("mine.py", "    def start(", f"{five}    def start(")
+    synod(f"{MINE} up --consensus mine --nodes 6 --detach")
+    command = [find_program(), *shlex.split(f"{MINE} attack double-spend --timeout 10s")]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as attack:
+        assert attack.stdout
+        assert any("pays the merchant" in line for line in attack.stdout)
+        assert any(Path().glob("**/attackers/*-copy")), "the attack must still run"
+        rest = attack.stdout.read()
+    assert attack.returncode == 0, rest
+    assert "gives up after 10 s: neither side has a final block" in rest
+    assert "mine states no quorum" in rest
+
+
 def test_real_nodes_run_it_and_are_not_started_with_other_code() -> None:
     before_each_vote("print('voting in', block.round)")
     synod(f"{MINE} {UP}")

@@ -10,16 +10,16 @@ mod page;
 mod rewards;
 mod selfish;
 mod simulation;
+mod story;
 
 use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use serde::Serialize;
-use synod_experiment::escape;
 use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles};
 use synod_localnet::files;
-use synod_scenario::attack::script::{Family, Strategy, TimelineEntry};
+use synod_scenario::attack::script::{Family, Strategy};
 
 use super::context::Context;
 use crate::error::CommandError;
@@ -153,13 +153,6 @@ fn share(text: &str) -> Result<f64, String> {
 /// An attacker's share must be below this limit. With more, its node would use almost the whole CPU
 /// of the machine.
 const SHARE_MAX: f64 = 0.95;
-
-fn timeline_text(timeline: &[TimelineEntry]) -> String {
-    let line = |entry: &TimelineEntry| {
-        format!("{:5.1} s  {}", entry.at_ms as f64 / 1_000.0, escape::line(&entry.what))
-    };
-    timeline.iter().map(line).collect::<Vec<_>>().join("\n")
-}
 
 fn status_table(
     shell: Shell,

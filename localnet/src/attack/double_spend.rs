@@ -47,6 +47,8 @@ pub async fn double_spend(
         return Err(violation.error());
     }
     let mut series = Series::new(network, attack, options).await?;
+    let empty = DoubleSpendReport::new(&series.attack, options, &series.attackers, Vec::new());
+    on_progress(AttackProgress::Begun(&empty));
     match series.play(program, stop, on_progress).await? {
         Err(LocalnetError::Interrupted | LocalnetError::TimedOut { .. })
             if !series.runs.is_empty() => {}
@@ -141,6 +143,7 @@ impl Series {
         let mut attacker = match attack.needs.makes_blocks {
             true if !attackers.is_empty() => Some(Attacker::with_stakes(network, attackers)),
             true => {
+                on_progress(AttackProgress::Step("starting the attacker's node"));
                 let node = AttackerNode::start(network, program, attack.params.share).await?;
                 Some(Attacker::with_work(network, node))
             }

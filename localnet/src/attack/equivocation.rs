@@ -64,6 +64,7 @@ pub async fn equivocate(
     colluders: Option<usize>,
     duration: Duration,
     stop: impl Future<Output = ()>,
+    on_event: &mut dyn FnMut(&TimelineEntry),
 ) -> Result<EquivocationReport, LocalnetError> {
     let attack = attack(&network, colluders, duration)?;
     let dir = network.network.dir().display().to_string();
@@ -81,10 +82,14 @@ pub async fn equivocate(
     let options = DoubleSpendOptions { tries: 1, joules_per_hash: 0.0, is_in_place: true };
     let mut series = Series::new(network, attack, options).await?;
     let mut timeline = Timeline::start();
+    let mut tell = |what: &str| {
+        timeline.record(what);
+        on_event(timeline.entries.last().expect("one was just recorded"));
+    };
     if kept_copy.is_some() {
-        timeline.record("the attack runs on a copy of the network, on this machine");
+        tell("the attack runs on a copy of the network, on this machine");
     }
-    timeline.record(&series.attack.needs.text);
+    tell(&series.attack.needs.text);
     let started_at = std::time::Instant::now();
     let mut violation = series.network.network.status().await.violation();
     let mut is_complete = true;
@@ -96,14 +101,14 @@ pub async fn equivocate(
         && started_at.elapsed() < duration
     {
         let mut on_progress = |progress: AttackProgress<'_>| {
-            if let AttackProgress::Step(text) = progress {
-                timeline.record(text);
+            if let AttackProgress::Event(event) = progress {
+                tell(&event.what);
             }
         };
         match series.play(program, stop.as_mut(), &mut on_progress).await? {
             Err(LocalnetError::Interrupted) => is_complete = false,
             Err(LocalnetError::Funds { .. }) if !series.runs.is_empty() => {
-                timeline.record("the attacker has no UTXO left that no other transaction spends");
+                tell("the attacker has no UTXO left that no other transaction spends");
                 break;
             }
             played => played?,
@@ -170,6 +175,7 @@ fn attack(
     // A pair that was begun in time gets the time that it needs.
     let to_finality = target.chain.rule().time_to_finality().unwrap_or_default();
     params.limit = duration.max(LIMIT_MIN + 4 * to_finality);
+    params.finality_wait_min = params.limit;
     Attack::new(Strategy::TWINS, target, params).map_err(invalid)
 }
 

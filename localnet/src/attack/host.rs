@@ -14,7 +14,7 @@ use synod_node::api::types::{
 };
 use synod_scenario::attack::script::{
     Answer, Attack, NodeState, PaymentStatus, Payments, Play, Request, Spend, Standing, Step,
-    Timeout, Votes,
+    TimelineEntry, Timeout, Votes,
 };
 
 pub(super) use self::rewards::Played;
@@ -25,7 +25,7 @@ use super::attacker::{Attacker, AttackerResources};
 use super::attacker_node;
 use super::far_side::FarSide;
 use super::journal::Journal;
-use super::report::{AttackCosts, DoubleSpendEvidence, DoubleSpendRun};
+use super::report::{AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
 use crate::error::LocalnetError;
 
 /// The maximum number of double spends to request from a node.
@@ -36,11 +36,15 @@ const BRANCH_DEPTH_MAX: u32 = 200;
 /// What an attack has just done.
 #[derive(Clone, Copy, Debug)]
 pub enum AttackProgress<'a> {
+    /// A double spend is about to begin. The report has no tries yet.
+    Begun(&'a DoubleSpendReport),
     /// The number of blocks so far, in an attack that ends after some.
     Blocks(u64),
+    /// A new entry of the timeline.
+    Event(&'a TimelineEntry),
     /// A whole try of a double spend.
     Run(&'a DoubleSpendRun),
-    /// A step, in words.
+    /// A preparation, in words.
     Step(&'a str),
 }
 
@@ -109,7 +113,8 @@ impl<'a> Host<'a> {
                 Request::Progress(blocks) => on_progress(AttackProgress::Blocks(*blocks)),
                 Request::Tell(text) => {
                     has_begun = true;
-                    on_progress(AttackProgress::Step(text));
+                    let entry = TimelineEntry::new(play.elapsed(), text.clone());
+                    on_progress(AttackProgress::Event(&entry));
                 }
                 _ => {}
             }

@@ -140,6 +140,8 @@ pub struct DoubleSpendReport {
     pub strategy: &'static str,
     /// What an attacker needs for it, in words.
     pub needs: String,
+    /// When this attacker gives up, in words.
+    pub setting: String,
     /// Whether each try had a copy of the network.
     pub is_on_copy: bool,
     /// The network's directory; empty in the simulator.
@@ -202,6 +204,7 @@ impl DoubleSpendReport {
             attack: "double-spend",
             strategy: attack.strategy.name,
             needs: attack.needs.text.clone(),
+            setting: attack.setting(),
             is_on_copy: options.is_on_copy(attack),
             dir: String::new(),
             chain_id: attack.target.chain.genesis().chain_id().to_string(),

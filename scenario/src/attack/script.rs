@@ -23,6 +23,7 @@ mod stage;
 mod strategy;
 mod twins;
 mod vector76;
+mod words;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,6 +124,9 @@ pub struct Params {
     pub colluders: Option<usize>,
     /// How long too few colluders try after the delivery. By default, several rounds.
     pub patience: Option<Duration>,
+    /// The least time for which twins wait for their final blocks, within the `limit`. They wait
+    /// longer if the engine's timeouts call for it.
+    pub finality_wait_min: Duration,
     /// The time limit of a double spend. The preparations of any attack, and the wait until the
     /// nodes agree afterwards, may each take as long.
     pub limit: Duration,
@@ -143,6 +147,8 @@ impl Params {
             give_up: 10,
             colluders: None,
             patience: None,
+            // Real nodes on a busy machine need a few seconds.
+            finality_wait_min: Duration::from_secs(30),
             limit: Duration::from_secs(600),
             duration: Duration::from_secs(600),
             blocks: 100,
@@ -203,6 +209,16 @@ impl Attack {
         match self.strategy.script {
             Script::DoubleSpend { theory, .. } => theory(&self.target, &self.params),
             Script::None { .. } | Script::Rewards { .. } => None,
+        }
+    }
+
+    /// When the attacker of a double spend gives up, in a sentence. Empty for other attacks.
+    pub fn setting(&self) -> String {
+        match self.strategy.script {
+            Script::DoubleSpend { gives_up, .. } => {
+                format!("The attacker gives up {}.", gives_up(self))
+            }
+            Script::None { .. } | Script::Rewards { .. } => String::new(),
         }
     }
 

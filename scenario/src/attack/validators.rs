@@ -90,6 +90,7 @@ fn set_up(case: &Case) -> Result<(Scenario, Attack), String> {
         confirmations: case.confirmations,
         give_up: case.give_up,
         colluders: Some((case.attacker() * case.validators / PARTS) as usize),
+        finality_wait_min: simulated::FINALITY_WAIT_MIN,
         limit: Duration::from_secs(86_400),
         ..Params::of(&target.chain)
     };

@@ -1,5 +1,6 @@
 //! `synod attack double-spend`: pays a merchant and reverses the payment.
 
+mod report;
 mod simulated;
 
 use std::path::PathBuf;
@@ -9,20 +10,18 @@ use clap::Args;
 use synod_localnet::attack::{self, AttackProgress, DoubleSpendOptions, DoubleSpendReport};
 use synod_localnet::files;
 use synod_localnet::settings::Consensus;
-use synod_scenario::attack::script::{Attack, Family, Outcome, Params, Strategy, Target, coins};
+use synod_scenario::attack::script::simulated::FINALITY_WAIT_MIN;
+use synod_scenario::attack::script::{Attack, Family, Params, Strategy, Target};
 
+use self::report::Narrator;
 use super::simulation::SimulationArgs;
-use super::{
-    JOULES_PER_HASH, RolesArgs, page, require_script, share, status_table, strategies,
-    timeline_text,
-};
+use super::{JOULES_PER_HASH, RolesArgs, page, require_script, share, strategies};
 use crate::cli::choices;
 use crate::cli::context::{Context, program};
-use crate::cli::layout::wrap;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, format_number, render};
+use crate::shell::Shell;
 use crate::units;
 
 /// `synod attack double-spend`.
@@ -125,15 +124,11 @@ pub(in crate::cli) struct DoubleSpendArgs {
     /// partition 5000, with --stake 500]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     runs: Option<u64>,
-    /// The time limit of one attack
-    #[arg(
-        long,
-        conflicts_with = "sim",
-        value_name = "TIME",
-        default_value = "10m",
-        value_parser = units::positive_duration
-    )]
-    timeout: Duration,
+    /// The time limit of one attack [default: 10m, but twins wait only as long for final blocks as
+    /// the engine's timeouts call for, and at least 30s]
+    #[arg(long, conflicts_with = "sim", value_name = "TIME")]
+    #[arg(value_parser = units::positive_duration)]
+    timeout: Option<Duration>,
     /// The energy per hash in joules, to compute the cost of the attack
     #[arg(long, value_name = "JOULES", default_value_t = JOULES_PER_HASH)]
     #[arg(value_parser = units::non_negative_number)]
@@ -164,15 +159,11 @@ pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit
     let options = args.options()?;
     let network = args.roles.target(context).await?;
     let attack = args.attack(network.target()?)?;
-    let bar = shell.bar(options.tries);
-    let mut show = |progress: AttackProgress<'_>| match progress {
-        AttackProgress::Blocks(_) => {}
-        AttackProgress::Run(_) => bar.inc(1),
-        AttackProgress::Step(text) => bar.set_message(text.to_owned()),
-    };
+    let mut narrator = Narrator::new(shell, options.tries);
+    let mut show = |progress: AttackProgress<'_>| narrator.show(progress);
     let stop = wait_for_signal();
     let report = attack::double_spend(network, &program()?, attack, options, stop, &mut show).await;
-    bar.finish_and_clear();
+    drop(narrator);
     args.finish(shell, &report?)
 }
 
@@ -201,7 +192,13 @@ impl DoubleSpendArgs {
             single_value(&self.confirmations, "--confirmations")?.unwrap_or(params.confirmations);
         params.give_up = self.give_up.unwrap_or(params.give_up);
         params.colluders = self.colluders;
-        params.limit = if self.sim { SIMULATED_TIME_MAX } else { self.timeout };
+        if self.sim {
+            params.limit = SIMULATED_TIME_MAX;
+            params.finality_wait_min = FINALITY_WAIT_MIN;
+        } else if let Some(timeout) = self.timeout {
+            params.limit = timeout;
+            params.finality_wait_min = timeout;
+        }
         let attack = Attack::new(strategy, target, params).map_err(CommandError::usage)?;
         let is_twins = attack.forks_final_blocks();
         let without_effect = [
@@ -226,7 +223,7 @@ impl DoubleSpendArgs {
         if let Some(path) = &self.html {
             files::write(path, page::double_spend_page(report).as_bytes())?;
         }
-        shell.result(report, || text(shell, report));
+        shell.result(report, || report::ending(shell, report));
         Ok(super::exit(report.is_complete))
     }
 }
@@ -239,58 +236,4 @@ fn single_value<T: Copy>(given: &[T], option: &str) -> Result<Option<T>, Command
             "`{option}`: a list of values needs `--sim`, with pow or pos"
         ))),
     }
-}
-
-/// A single attack is told in full, and several as a table.
-fn text(shell: Shell, report: &DoubleSpendReport) -> String {
-    let mut parts = vec![wrap(shell, &report.needs)];
-    if let [run] = report.runs.as_slice() {
-        parts.push(timeline_text(&run.timeline));
-        parts.push(status_table(shell, &run.pair_statuses, &report.corrupted_peers, &run.halted));
-    }
-    if report.runs.len() > 1 || report.runs.iter().any(|run| run.costs.blocks > 0) {
-        parts.push(runs_table(shell, report));
-    }
-    let mut conclusion = match report.undone {
-        0 => "The merchant has lost nothing.".to_owned(),
-        _ => format!("The merchant has lost {}.", coins(report.lost)),
-    };
-    if report.runs.len() > 1 || report.expected.is_some_and(|it| it > 0.0 && it < 1.0) {
-        conclusion += &format!(" {}.", page::summary(report));
-    }
-    if report.is_on_copy {
-        conclusion += " The attack ran on a copy; your network is as it was.";
-    }
-    parts.push(wrap(shell, &super::marked(&conclusion, report.is_complete)));
-    parts.join("\n\n")
-}
-
-fn runs_table(shell: Shell, report: &DoubleSpendReport) -> String {
-    let mut table = shell.table(&[
-        "#ATTACK",
-        "OUTCOME",
-        "#REORG DEPTH",
-        "#SECRET BLOCKS",
-        "#HASHES",
-        "#JOULES",
-        "#STAKE LOST",
-        "#MS",
-    ]);
-    for run in &report.runs {
-        let end_ms = run.timeline.last().map_or(0, |event| event.at_ms);
-        let costs = &run.costs;
-        let is_undone = run.outcome == Outcome::Undone;
-        let color = if is_undone { comfy_table::Color::Red } else { comfy_table::Color::Green };
-        let mut row =
-            vec![comfy_table::Cell::new(run.number), shell.cell(run.outcome.name(), color)];
-        let figures =
-            [run.reorganisation.to_string(), costs.blocks.to_string(), costs.hashes.to_string()];
-        row.extend(figures.map(comfy_table::Cell::new));
-        row.extend(
-            [format_number(costs.joules), costs.stake.to_string(), end_ms.to_string()]
-                .map(comfy_table::Cell::new),
-        );
-        table.add_row(row);
-    }
-    render(&table)
 }

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_localnet::attack;
+use synod_scenario::attack::script::TimelineEntry;
 
-use super::{PageArg, RolesArgs, exit, marked, status_table, timeline_text};
+use super::story::Story;
+use super::{PageArg, RolesArgs, exit, marked, status_table};
 use crate::cli::context::{Context, program};
 use crate::cli::signals::wait_for_signal;
 use crate::cli::violation;
@@ -42,10 +44,13 @@ pub(in crate::cli) struct EquivocationArgs {
 pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exit, CommandError> {
     let target = args.roles.target(context).await?;
     let bar = context.shell.spinner("waiting for two decided blocks at the same height");
+    let story = Story::new(context.shell, bar);
+    let EquivocationArgs { colluders, time_limit, .. } = args;
+    let stop = wait_for_signal();
+    let mut show = |event: &TimelineEntry| story.event(event);
     let report =
-        attack::equivocate(target, &program()?, args.colluders, args.time_limit, wait_for_signal())
-            .await?;
-    bar.finish_and_clear();
+        attack::equivocate(target, &program()?, colluders, time_limit, stop, &mut show).await?;
+    drop(story);
     let sentence = if report.forked {
         "The chain forked: two blocks were decided at the same height."
     } else if report.is_complete {
@@ -58,8 +63,7 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
         let conclusion =
             report.violation.as_ref().map_or_else(|| sentence.clone(), violation::text);
         format!(
-            "{}\n\n{}\n\n{conclusion}",
-            timeline_text(&report.timeline),
+            "\n{}\n\n{conclusion}",
             status_table(context.shell, &report.pair_statuses, &report.colluders, &report.stopped)
         )
     });

@@ -6,7 +6,8 @@ use synod_localnet::attack::{
 use synod_scenario::attack::script::Strategy;
 
 use super::simulation::show_interval;
-use super::{PageArg, exit, marked, timeline_text};
+use super::story::Story;
+use super::{PageArg, exit, marked};
 use crate::cli::context::program;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
@@ -21,31 +22,33 @@ pub(super) async fn run(
     page: &PageArg,
 ) -> Result<Exit, CommandError> {
     let bar = match options.blocks {
-        0 => shell.spinner("starting the attack"),
+        0 => shell.spinner("attacking"),
         blocks => shell.bar(blocks),
     };
+    let story = Story::new(shell, bar);
     let mut show = |progress: AttackProgress<'_>| match progress {
-        AttackProgress::Blocks(blocks) => bar.set_position(blocks),
-        AttackProgress::Run(_) => {}
-        AttackProgress::Step(text) => bar.set_message(text.to_owned()),
+        AttackProgress::Begun(_) | AttackProgress::Run(_) => {}
+        AttackProgress::Blocks(blocks) => story.bar.set_position(blocks),
+        AttackProgress::Event(event) => story.event(event),
+        AttackProgress::Step(text) => story.preparation(text),
     };
     let stop = wait_for_signal();
     let report = attack_rewards(network, &program()?, strategy, options, stop, &mut show).await;
-    bar.finish_and_clear();
+    drop(story);
     let report = report?;
     shell.result(&report, || text(shell, &report));
     page.write(report.attack, &conclusion(&report), &report)?;
     Ok(exit(report.is_complete))
 }
 
+/// What follows the steps.
 fn text(shell: Shell, report: &RewardsReport) -> String {
-    let timeline = timeline_text(&report.timeline);
     let conclusion = conclusion(report);
     match &report.pool {
         Some(pool) => {
-            format!("{timeline}\n\n{}\n\n{conclusion}\n{}", blocks_table(shell, pool), costs(pool))
+            format!("\n{}\n\n{conclusion}\n{}", blocks_table(shell, pool), costs(pool))
         }
-        None => format!("{timeline}\n\n{conclusion}"),
+        None => format!("\n{conclusion}"),
     }
 }
 

@@ -3,7 +3,8 @@
 
 use super::stage::{End, Stage};
 use super::strategy::Steps;
-use super::{Ended, Outcome, Request, Timeout};
+use super::words::{counted, time};
+use super::{Attack, Ended, Outcome, Request, Timeout};
 
 pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Timeout> {
     let end = loop {
@@ -14,7 +15,12 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
             End::NotStarted if stage.now() > stage.attack.params.limit => {
                 return Err(Timeout { awaited: "a secret branch that the others do not overtake" });
             }
-            End::NotStarted => stage.wait().await,
+            End::NotStarted => {
+                if !stage.timeline.is_empty() {
+                    stage.tell("the others were faster, so the attacker begins again").await;
+                }
+                stage.wait().await;
+            }
             end => break end,
         }
     };
@@ -22,12 +28,21 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
     let states = match end {
         End::Forked => stage.look_at(&stage.watched).await,
         End::Completed | End::GaveUp | End::NotStarted => stage.settle().await?,
+        End::Stalled { wait } => {
+            stage.wait_max = wait;
+            if let Ok(states) = stage.settle().await {
+                states
+            } else {
+                stage.tell(format!("{} later, the nodes have not agreed yet", time(wait))).await;
+                stage.look_at(&stage.watched).await
+            }
+        }
     };
     let is_undone = end == End::Forked || states.iter().all(|state| state.rival.is_confirmed());
     let outcome = match (stage.merchant_wait, is_undone) {
         (None, _) => Outcome::Undelivered,
         (Some(_), true) => Outcome::Undone,
-        (Some(_), false) if end == End::GaveUp => Outcome::GaveUp,
+        (Some(_), false) if matches!(end, End::GaveUp | End::Stalled { .. }) => Outcome::GaveUp,
         (Some(_), false) => Outcome::Kept,
     };
     let Stage { payments, timeline, merchant_wait, reorganisation, blocks, culprits, .. } = stage;
@@ -41,4 +56,15 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         sights: states,
         culprits,
     })
+}
+
+/// When an attacker gives up whose branch races another.
+pub(super) fn when_behind(attack: &Attack) -> String {
+    let blocks = counted(attack.params.give_up, "block");
+    format!("when its branch is {blocks} behind, or {}", at_limit(attack))
+}
+
+/// When any attacker gives up.
+pub(super) fn at_limit(attack: &Attack) -> String {
+    format!("after {}", time(attack.params.limit))
 }

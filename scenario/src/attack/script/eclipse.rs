@@ -1,5 +1,6 @@
 //! A merchant whose connections all lead to the attacker (Heilman et al. 2015, section 1.1).
 
+use super::double_spend::when_behind;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 use crate::attack::Model;
@@ -19,6 +20,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
             ))
         },
         steps: |stage| Box::pin(steps(stage)),
+        gives_up: when_behind,
         theory: |_, _| None,
     },
 };

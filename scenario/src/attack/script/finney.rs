@@ -1,5 +1,6 @@
 //! A block with the conflicting transaction, mined before the merchant is paid (Finney 2011).
 
+use super::double_spend::at_limit;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 
@@ -17,6 +18,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
             ))
         },
         steps: |stage| Box::pin(steps(stage)),
+        gives_up: at_limit,
         theory: |_, _| None,
     },
 };

@@ -2,6 +2,7 @@
 
 use synod_consensus::engine::Makers;
 
+use super::double_spend::when_behind;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Params, Script, Spend, Strategy, Target, Timeout};
 use crate::attack::{Case, Model, theory};
@@ -15,6 +16,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     script: Script::DoubleSpend {
         needs,
         steps: |stage| Box::pin(steps(stage)),
+        gives_up: when_behind,
         theory: |_, params| {
             let Params { share, confirmations, give_up, .. } = *params;
             let case = Case { share, confirmations, give_up, in_hand: 0, ..Case::default() };

@@ -3,7 +3,9 @@
 
 use synod_consensus::engine::Makers;
 
+use super::double_spend::when_behind;
 use super::stage::{End, Stage};
+use super::words::counted;
 use super::{Family, Needs, NodeState, Params, Script, Spend, Strategy, Target, Timeout};
 use crate::attack::Model;
 
@@ -16,6 +18,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     script: Script::DoubleSpend {
         needs,
         steps: |stage| Box::pin(steps(stage)),
+        gives_up: when_behind,
         theory: |_, _| None,
     },
 };
@@ -75,7 +78,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.partition(&[&near, &[&far[..], &stage.attackers].concat()]).await;
     let text = format!(
         "the network is partitioned: {} on the merchant's side, {} on the other",
-        peers(near.len()),
+        counted(near.len() as u64, "node"),
         far.len()
     );
     stage.tell(text).await;
@@ -100,7 +103,3 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
 /// The number of blocks by which the other side's validators must be ahead. The sides need time to
 /// meet again, and the merchant's may have the next slot, which would make up for one block.
 const LEAD_MIN: u64 = 2;
-
-fn peers(count: usize) -> String {
-    format!("{count} node{}", if count == 1 { "" } else { "s" })
-}

@@ -33,9 +33,17 @@ pub enum Step {
 #[derive(Default)]
 pub(super) struct Mailbox {
     pub(super) now: Duration,
+    /// When the steps began, after all false starts.
+    pub(super) began_at: Duration,
     pub(super) request: Option<Request>,
     pub(super) answer: Option<Answer>,
     pub(super) is_called_off: bool,
+}
+
+impl Mailbox {
+    pub(super) fn elapsed(&self) -> Duration {
+        self.now - self.began_at
+    }
 }
 
 impl Play {
@@ -63,6 +71,11 @@ impl Play {
                 Step::Request(request.expect("steps wait for nothing but answers"))
             }
         }
+    }
+
+    /// The time of the last request, as the timeline counts it.
+    pub fn elapsed(&self) -> Duration {
+        self.mailbox.borrow().elapsed()
     }
 
     /// Makes the attacker give up, as if its time were over.

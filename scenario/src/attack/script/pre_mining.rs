@@ -2,6 +2,7 @@
 //!
 //! Nodes stay on the block that they saw first, so here the attacker wins no tie.
 
+use super::double_spend::when_behind;
 use super::majority::pay_and_race;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
@@ -22,6 +23,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
             ))
         },
         steps: |stage| Box::pin(steps(stage)),
+        gives_up: when_behind,
         theory: |_, params| {
             let chance =
                 theory::pre_mining(params.share, params.confirmations, 0.0, Some(params.give_up));

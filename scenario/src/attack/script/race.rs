@@ -1,5 +1,6 @@
 //! Two conflicting transactions that are sent at once (Karame, Androulaki and Čapkun 2012).
 
+use super::double_spend::at_limit;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 use crate::attack::Model;
@@ -18,6 +19,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
             Ok(Needs { makes_blocks: params.share > 0.0, ..Needs::blocks(text) })
         },
         steps: |stage| Box::pin(steps(stage)),
+        gives_up: at_limit,
         theory: |_, _| None,
     },
 };

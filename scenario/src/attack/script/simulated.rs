@@ -20,6 +20,10 @@ use crate::payer::signer;
 use crate::twins::TWINS;
 use crate::{Found, Scenario, ScenarioError, Trial, advance};
 
+/// The [`finality_wait_min`](super::Params::finality_wait_min) of simulated networks, whose time is
+/// cheap.
+pub const FINALITY_WAIT_MIN: Duration = Duration::from_secs(600);
+
 /// A network of validators that are all linked, 50 ms apart, and have nothing else to do.
 pub fn validators(
     engine: &About,

@@ -7,8 +7,10 @@ use std::task::Poll;
 use std::time::Duration;
 
 use super::play::Mailbox;
+use super::words::{counted, time};
 use super::{
-    Answer, Attack, NodeState, PaymentStatus, Payments, Request, Spend, TimelineEntry, Timeout,
+    Answer, Attack, NodeState, Params, PaymentStatus, Payments, Request, Spend, TimelineEntry,
+    Timeout,
 };
 use crate::attack::merchant::{DeliveryBook, MerchantEvent, PaymentObservation};
 
@@ -21,6 +23,11 @@ pub(super) enum End {
     GaveUp,
     /// The attacker had to stop before it paid, and begins again with other UTXOs.
     NotStarted,
+    /// The validators have not decided although they should have. They may never do so, and get
+    /// only this long to agree.
+    Stalled {
+        wait: Duration,
+    },
 }
 
 impl End {
@@ -45,8 +52,9 @@ pub(super) struct Stage {
     pub(super) reorganisation: u64,
     pub(super) blocks: u64,
     pub(super) culprits: Vec<usize>,
+    /// The time limit of [`wait_for`](Self::wait_for).
+    pub(super) wait_max: Duration,
     book: DeliveryBook,
-    began_at: Duration,
     first_height: u64,
     mailbox: Rc<RefCell<Mailbox>>,
 }
@@ -65,6 +73,7 @@ impl Stage {
             honest: peers.filter(|peer| !attackers.contains(peer)).collect(),
             merchant: attack.target.merchant,
             book: DeliveryBook::new(attack.params.confirmations),
+            wait_max: attack.params.limit,
             attack,
             attackers,
             watched,
@@ -74,7 +83,6 @@ impl Stage {
             reorganisation: 0,
             blocks: 0,
             culprits: Vec::new(),
-            began_at: Duration::ZERO,
             first_height: 0,
             mailbox,
         }
@@ -94,7 +102,7 @@ impl Stage {
 
     /// The time since the steps began.
     pub(super) fn elapsed(&self) -> Duration {
-        self.now() - self.began_at
+        self.mailbox.borrow().elapsed()
     }
 
     pub(super) fn is_called_off(&self) -> bool {
@@ -103,6 +111,16 @@ impl Stage {
 
     pub(super) fn is_out_of_time(&self) -> bool {
         self.is_called_off() || self.elapsed() > self.attack.params.limit
+    }
+
+    /// Tells that the attacker is out of time after `limit`, and what it still lacks.
+    pub(super) async fn give_up_after(&mut self, limit: Duration, lack: &str) {
+        let text = if self.is_called_off() {
+            format!("the attack is called off: {lack}")
+        } else {
+            format!("the attacker gives up after {}: {lack}", time(limit))
+        };
+        self.tell(text).await;
     }
 
     /// The honest nodes other than the merchant's.
@@ -212,7 +230,7 @@ impl Stage {
             if is_met(&states) {
                 return Ok(states);
             }
-            if self.now() - since > self.attack.params.limit {
+            if self.now() - since > self.wait_max {
                 return Err(Timeout { awaited });
             }
             self.wait().await;
@@ -240,7 +258,8 @@ impl Stage {
         };
         self.payments = payments;
         self.first_height = self.look(self.merchant).await.height;
-        self.began_at = self.now();
+        let now = self.now();
+        self.mailbox.borrow_mut().began_at = now;
         self.timeline.clear();
     }
 
@@ -263,8 +282,7 @@ impl Stage {
             let text = match event {
                 MerchantEvent::Delivered { confirmations, .. } => {
                     self.merchant_wait = Some(self.elapsed());
-                    let s = if confirmations == 1 { "" } else { "s" };
-                    format!("the merchant delivers at {confirmations} confirmation{s}")
+                    format!("the merchant delivers at {}", counted(confirmations, "confirmation"))
                 }
                 MerchantEvent::Seen { .. } => "the merchant sees the payment".to_owned(),
                 MerchantEvent::Shaken { .. } => "the payment has lost its confirmations".to_owned(),
@@ -286,10 +304,17 @@ impl Stage {
             }
             let is_lost = rival.is_confirmed() || payment.status == PaymentStatus::Conflicted;
             if is_lost && !payment.is_confirmed() {
+                self.tell("the merchant's node confirms the conflicting transaction first").await;
                 return false;
             }
             if self.is_out_of_time() {
-                self.tell("the attack's time is over before the merchant delivers").await;
+                let Params { confirmations, limit, .. } = self.attack.params;
+                let lack = format!(
+                    "the merchant waits for {}, and has {}",
+                    counted(confirmations, "confirmation"),
+                    payment.confirmations
+                );
+                self.give_up_after(limit, &lack).await;
                 return false;
             }
             self.wait().await;
@@ -316,14 +341,19 @@ impl Stage {
                 return true;
             }
             let behind = merchant.height.saturating_sub(other.height);
-            if behind >= self.attack.params.give_up || self.is_out_of_time() {
+            if behind >= self.attack.params.give_up {
+                self.tell(format!("the attacker gives up, {} behind", counted(behind, "block")))
+                    .await;
+                return false;
+            }
+            if self.is_out_of_time() {
                 // One side may have the votes for a checkpoint, which outweighs any length.
-                let text = if other.height > merchant.height && other.weight < merchant.weight {
-                    "the attacker gives up: its branch is longer, but lighter".to_owned()
+                let lack = if other.height > merchant.height && other.weight < merchant.weight {
+                    "its branch is longer, but lighter"
                 } else {
-                    format!("the attacker gives up, {behind} blocks behind")
+                    "its branch has not won"
                 };
-                self.tell(text).await;
+                self.give_up_after(self.attack.params.limit, lack).await;
                 return false;
             }
             self.wait().await;

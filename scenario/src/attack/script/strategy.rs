@@ -7,8 +7,8 @@ use synod_consensus::engine::Makers;
 
 use super::stage::{End, Stage};
 use super::{
-    Needs, Params, Rewards, Target, Timeout, eclipse, finney, grinding, long_range, majority,
-    nothing_at_stake, partition, pre_mining, race, selfish_mining, twins, vector76,
+    Attack, Needs, Params, Rewards, Target, Timeout, eclipse, finney, grinding, long_range,
+    majority, nothing_at_stake, partition, pre_mining, race, selfish_mining, twins, vector76,
 };
 use crate::attack::Model;
 
@@ -59,6 +59,8 @@ pub(super) enum Script {
     DoubleSpend {
         needs: CheckNeeds,
         steps: Steps<End>,
+        /// Completes the sentence "The attacker gives up".
+        gives_up: fn(&Attack) -> String,
         /// The probability of success, if there is a formula.
         theory: fn(&Target, &Params) -> Option<f64>,
     },

@@ -7,9 +7,10 @@
 use std::time::Duration;
 
 use super::stage::{End, Stage};
+use super::words::time;
 use super::{
-    Family, Needs, NodeState, Params, Request, Script, Spend, Strategy, Target, Timeout, Votes,
-    coins,
+    Attack, Family, Needs, NodeState, Params, Request, Script, Spend, Strategy, Target, Timeout,
+    Votes, coins,
 };
 use crate::attack::Model;
 
@@ -22,6 +23,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     script: Script::DoubleSpend {
         needs,
         steps: |stage| Box::pin(steps(stage)),
+        gives_up,
         theory: |target, params| {
             let can_fork = |count| is_enough(target, &colluders(target, count));
             Some(f64::from(params.colluders.is_none_or(can_fork)))
@@ -37,7 +39,16 @@ fn quorum(target: &Target) -> u64 {
     let chain = &target.chain;
     let quorum = chain.quorum_stake();
     // A checkpoint takes more than two thirds, which is one more than a quorum if 3 divides n.
-    if chain.about().is_final() { quorum } else { quorum.max(2 * chain.stakes().total() / 3 + 1) }
+    if chain.about().is_final() || chain.stated_quorum_stake().is_some() {
+        quorum
+    } else {
+        quorum.max(2 * chain.stakes().total() / 3 + 1)
+    }
+}
+
+/// What [`quorum`] counts.
+fn unit(target: &Target) -> &'static str {
+    if target.chain.stakes().are_equal() { "votes" } else { "units of stake" }
 }
 
 /// The `count` validators that the attacker takes.
@@ -91,8 +102,8 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
              off; use `--colluders {needed}`"
         ));
     }
-    let (which, unit) =
-        if stakes.are_equal() { ("", "votes") } else { (", the heaviest first", "units of stake") };
+    let which = if stakes.are_equal() { "" } else { ", the heaviest first" };
+    let unit = unit(target);
     let mut text = format!(
         "An attacker needs {needed} of the {validators} validators{which}, and a partition between \
          the other {}. Each side then has the {} {unit} that make a block final under {}.",
@@ -106,6 +117,37 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
     Ok(Needs { text, makes_blocks: false, colluders })
 }
 
+fn gives_up(attack: &Attack) -> String {
+    let wait = time(finality_wait(attack));
+    match patience(attack) {
+        Some(patience) => format!("{} after the delivery, or after {wait} in all", time(patience)),
+        None => format!("if either side has no final block after {wait}"),
+    }
+}
+
+/// How long both sides get for their final blocks.
+fn finality_wait(attack: &Attack) -> Duration {
+    let Attack { target, params, needs, .. } = attack;
+    // Each side lacks some validators. They may lead in a row, while the timeouts double.
+    let far = far_side(target, &needs.colluders).len();
+    let absent = far.max(target.validators() - needs.colluders.len() - far);
+    let rounds = some_rounds(target).saturating_mul(2_u32.saturating_pow(absent as u32));
+    let checkpoints = 8 * target.chain.rule().time_to_finality().unwrap_or_default();
+    rounds.max(checkpoints).max(params.finality_wait_min).min(params.limit)
+}
+
+/// How long the other side gets after the delivery, if the colluders are too few.
+fn patience(attack: &Attack) -> Option<Duration> {
+    let Attack { target, params, needs, .. } = attack;
+    let to_finality = target.chain.rule().time_to_finality().unwrap_or_default();
+    let patience = params.patience.unwrap_or(some_rounds(target).max(to_finality));
+    (!is_enough(target, &needs.colluders)).then_some(patience)
+}
+
+fn some_rounds(target: &Target) -> Duration {
+    4 * target.chain.rule().leader_timeout().unwrap_or(target.chain.block_time())
+}
+
 fn in_words(count: usize) -> String {
     let words = ["zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"];
     words.get(count).map_or_else(|| count.to_string(), |word| (*word).to_owned())
@@ -113,7 +155,12 @@ fn in_words(count: usize) -> String {
 
 /// The honest validators of the other side: all that the merchant's side can spare.
 fn far_side(target: &Target, colluders: &[usize]) -> Vec<usize> {
-    let mut spare = target.chain.stakes().total() - quorum(target);
+    let stakes = target.chain.stakes();
+    let mut spare = stakes.total() - quorum(target);
+    if stakes.are_equal() {
+        // Further colluders then strengthen both sides, in case the engine needs more votes.
+        spare = spare.min((stakes.total() - colluders.len() as u64).div_ceil(2));
+    }
     let mut far = target.possible_colluders();
     far.retain(|peer| {
         let left = spare.checked_sub(target.stake_of(&[*peer]));
@@ -142,33 +189,70 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.submit(&far[..1], Spend::Rival).await;
     stage.tell("the attacker pays the merchant, and on the other side pays itself instead").await;
     let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
-    let votes = target.stake_of(&far) + target.stake_of(&colluders);
-    if votes < quorum(&target) && !is_rival_final {
-        let unit = if target.chain.stakes().are_equal() { "votes" } else { "units of stake" };
+    if is_rival_final && stage.merchant_wait.is_some() {
+        stage.ask(Request::Rejoin).await;
+        tell_aftermath(stage, [far[0], stage.merchant]).await;
+        return Ok(End::Forked);
+    }
+    let end = give_up(stage, &far, is_rival_final).await;
+    stage.ask(Request::Rejoin).await;
+    stage.tell("the partition heals").await;
+    Ok(end)
+}
+
+/// Tells which side has no final block, and why.
+async fn give_up(stage: &mut Stage, far: &[usize], is_rival_final: bool) -> End {
+    let attack = stage.attack.clone();
+    let Attack { target, needs, .. } = &attack;
+    let (quorum, unit) = (quorum(target), unit(target));
+    let is_delivered = stage.merchant_wait.is_some();
+    let votes = target.stake_of(far) + target.stake_of(&needs.colluders);
+    if is_delivered && votes < quorum {
         let text = format!(
             "{} has no final block with the conflicting transaction: its side has {votes} of the \
-             {} {unit} that a block needs",
+             {quorum} {unit} that a block needs",
             target.names[far[0]],
-            quorum(&target)
         );
         stage.tell(text).await;
-    } else if !is_rival_final || stage.merchant_wait.is_none() {
-        stage.tell("both sides have enough votes, but the attack's time is over").await;
+        return End::GaveUp;
     }
-    stage.ask(Request::Rejoin).await;
-    if !is_rival_final || stage.merchant_wait.is_none() {
-        stage.tell("the partition heals").await;
-        return Ok(End::GaveUp);
+    let near_votes = target.chain.stakes().total() - target.stake_of(far);
+    let lack = match (is_delivered, is_rival_final) {
+        (true, _) => format!("the other side has no final block with its {votes} {unit}"),
+        (false, true) => {
+            format!("the merchant's side has no final block with its {near_votes} {unit}")
+        }
+        (false, false) => {
+            format!("neither side has a final block, with {near_votes} and {votes} {unit}")
+        }
+    };
+    let wait = finality_wait(&attack);
+    stage.give_up_after(wait, &lack).await;
+    let name = target.chain.about().name;
+    if target.chain.other().is_some() && target.chain.stated_quorum_stake().is_none() {
+        stage
+            .tell(format!("{name} states no quorum, so the attack has assumed {quorum} {unit}"))
+            .await;
+        // Each side then lacks only one validator.
+        let most = target.validators().saturating_sub(2);
+        let or_more = if most > needs.colluders.len() {
+            format!(", or try `--colluders {most}`")
+        } else {
+            String::new()
+        };
+        stage.tell(format!("if it needs more, state its quorum in its code{or_more}")).await;
+    } else {
+        stage.tell(format!("{quorum} {unit} are a quorum, so {name} is slow or stuck")).await;
     }
-    tell_aftermath(stage, [far[0], stage.merchant]).await;
-    Ok(End::Forked)
+    End::Stalled { wait }
 }
 
 /// Waits until the payment is final at the merchant's node, and the conflicting one at `witness`.
 /// Returns whether the latter is.
 async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
     let target = stage.attack.target.clone();
-    let patience = patience(stage);
+    let patience = patience(&stage.attack).unwrap_or(Duration::MAX);
+    let finality_wait = finality_wait(&stage.attack);
     let mut is_rival_final = false;
     loop {
         let states = stage.look_at(&[stage.merchant, witness]).await;
@@ -193,22 +277,12 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
             stage.tell(text).await;
         }
         let is_over = |wait| is_rival_final || stage.elapsed() - wait > patience;
-        if stage.merchant_wait.is_some_and(is_over) || stage.is_out_of_time() {
+        let is_late = stage.elapsed() > finality_wait || stage.is_called_off();
+        if stage.merchant_wait.is_some_and(is_over) || is_late {
             return is_rival_final;
         }
         stage.wait().await;
     }
-}
-
-/// How long the other side gets after the delivery.
-fn patience(stage: &Stage) -> Duration {
-    let super::Attack { target, params, needs, .. } = &stage.attack;
-    if is_enough(target, &needs.colluders) {
-        return params.limit;
-    }
-    let rule = target.chain.rule();
-    let rounds = rule.leader_timeout().unwrap_or(target.chain.block_time()) * 4;
-    params.patience.unwrap_or(rounds.max(rule.time_to_finality().unwrap_or_default()))
 }
 
 /// Waits until a node of each side has seen the other's final block, and tells who is to blame.

@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use super::double_spend::at_limit;
 use super::stage::{End, Stage};
 use super::{Family, Needs, NodeState, Params, Script, Spend, Strategy, Target, Timeout};
 use crate::attack::{Model, theory};
@@ -20,6 +21,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     script: Script::DoubleSpend {
         needs,
         steps: |stage| Box::pin(steps(stage)),
+        gives_up: at_limit,
         theory: |target, params| {
             let peers = target.names.len();
             target.has_equal_miners.then(|| success(params.share, peers, params.confirmations))
@@ -83,9 +85,13 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let is_sent = mine_up_to(stage, height).await && send_to_merchant(stage, height).await;
     stage.count_blocks().await;
     if !is_sent {
-        stage
-            .tell("the attacker publishes nothing, because the others found their blocks first")
-            .await;
+        if stage.is_out_of_time() {
+            stage.give_up_after(stage.attack.params.limit, "too few blocks were found").await;
+        } else {
+            let text =
+                "the attacker publishes nothing, because the others found their blocks first";
+            stage.tell(text).await;
+        }
         abandon(stage).await?;
         return Ok(End::GaveUp);
     }

@@ -2,7 +2,7 @@
 //! simulated network for an engine with validators.
 
 use synod_consensus::engine::{self, About, Makers};
-use synod_localnet::attack::{DoubleSpendReport, DoubleSpendRun};
+use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
 use synod_localnet::settings::{Consensus, Settings, peer_name};
 use synod_scenario::Watch;
 use synod_scenario::attack::Axis;
@@ -10,6 +10,7 @@ use synod_scenario::attack::script::{Strategy, Target, simulated};
 use synod_scenario::private_mining::Wait;
 
 use super::DoubleSpendArgs;
+use super::report::Narrator;
 use crate::cli::attack::simulation::{Choice, Choices, without_effect};
 use crate::cli::signals::workers;
 use crate::error::CommandError;
@@ -120,6 +121,9 @@ fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Ex
     let options = args.options()?;
     let seed = args.simulation.seed;
     let report = workers::compute(move || {
+        let mut narrator = Narrator::new(shell, options.tries);
+        let plan = DoubleSpendReport::new(&attack, options, &[], Vec::new());
+        narrator.show(AttackProgress::Begun(&plan));
         let mut runs = Vec::new();
         for number in 1..=options.tries {
             let is_stopped = || workers::watch() == Watch::Stop;
@@ -127,7 +131,12 @@ fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Ex
             let Some(ended) = simulated::play(&scenario, &attack, seed, &is_stopped)? else {
                 break;
             };
-            runs.push(DoubleSpendRun::new(number, &attack, ended));
+            let run = DoubleSpendRun::new(number, &attack, ended);
+            for event in &run.timeline {
+                narrator.show(AttackProgress::Event(event));
+            }
+            narrator.show(AttackProgress::Run(&run));
+            runs.push(run);
         }
         Ok::<_, String>(DoubleSpendReport::new(&attack, options, &[], runs))
     })?;
