@@ -137,6 +137,9 @@ def test_a_double_spend_follows_a_stated_quorum_of_five_in_six() -> None:
     for backend in ("--sim --consensus mine --nodes 6", "--timeout 2m"):
         report = synod_json(f"{MINE} attack double-spend {backend}")
         assert (report["undone"], len(report["turned"])) == (1, 4), report
+    synod(f"{MINE} swarm --consensus mine --twins 1 --seeds 1")
+    if IS_LONG:
+        synod(f"{MINE} conformance --consensus mine --param timeout_ms=300")
 
 
 def test_a_double_spend_tells_its_steps_at_once_and_gives_up_on_an_unstated_quorum() -> None:

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use synod_consensus::engine::{self, About};
+use synod_localnet::settings::peer_name;
 use synod_node::api::types::{BlockSummary, EngineInfo, WaitingFor};
 
 use super::network::Network;
@@ -69,20 +71,30 @@ impl Conformance {
     }
 }
 
-/// With validators, these are the first four nodes, and the fifth only follows.
-const FULL_PEERS: [&str; 5] = ["peer1", "peer2", "peer3", "peer4", "peer5"];
-const LIGHT_PEER: &str = "peer6";
-
 /// Runs small networks of real nodes with an engine, and tries each [`Feature`]. `program` has the
 /// engine; an integration test finds it with `env!("CARGO_BIN_EXE_…")`. `options` go to its `up`,
 /// such as a short `--block-time`.
+///
+/// The networks have four validators. If the engine states a quorum that takes more to survive a
+/// crash, [register](crate::engine::register) it in the calling process, too.
 ///
 /// # Panics
 ///
 /// If the program offers a feature that then does not work.
 pub fn conformance(program: &Path, engine: &str, options: &[&str]) -> Conformance {
-    let options = [&["--consensus", engine, "--validators", "4"], options].concat();
-    let mut suite = Suite { net: Network::new(program), seen: Conformance::default() };
+    let validators = engine::find(engine).map_or(4, About::small_committee);
+    let count = validators.to_string();
+    let options = [&["--consensus", engine, "--validators", &count], options].concat();
+    let names: Vec<String> = (0..validators + 2).map(peer_name).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut suite = Suite {
+        net: Network::new(program),
+        seen: Conformance::default(),
+        validators: &names[..validators],
+        full_peers: &names[..=validators],
+        follower: names[validators],
+        light_peer: names[validators + 1],
+    };
     suite.start(&options);
     suite.payments();
     suite.finality();
@@ -99,13 +111,23 @@ pub fn conformance(program: &Path, engine: &str, options: &[&str]) -> Conformanc
 struct Suite<'a> {
     net: Network<'a>,
     seen: Conformance,
+    /// The first nodes, which are the validators if the engine has any.
+    validators: &'a [&'a str],
+    /// Those and the follower.
+    full_peers: &'a [&'a str],
+    /// With validators, it makes no blocks.
+    follower: &'a str,
+    light_peer: &'a str,
 }
 
 impl Suite<'_> {
     fn start(&mut self, options: &[&str]) {
-        let light = self.net.try_up(&[options, &["--nodes", "6", "--light-clients", "1"]].concat());
+        let full = self.full_peers.len().to_string();
+        let all = (self.full_peers.len() + 1).to_string();
+        let light =
+            self.net.try_up(&[options, &["--nodes", &all, "--light-clients", "1"]].concat());
         if light.is_err() {
-            self.net.up(&[options, &["--nodes", "5"]].concat());
+            self.net.up(&[options, &["--nodes", &full]].concat());
         }
         self.note(Feature::LightPeers, light);
     }
@@ -120,11 +142,11 @@ impl Suite<'_> {
     /// Follows a payment from the node that makes no blocks until it is final at all nodes.
     fn finality(&mut self) {
         let net = &self.net;
-        let id = net.pay("alice", "peer5");
-        net.wait_confirmed(&id, &FULL_PEERS);
+        let id = net.pay("alice", self.follower);
+        net.wait_confirmed(&id, self.full_peers);
         let has_finality = net.status("peer1").is_some_and(|status| status.last_final.is_some());
         let mut height = None;
-        for peer in FULL_PEERS {
+        for peer in self.full_peers {
             height = net.wait(&format!("{peer} to say whether {id} is final"), || {
                 let info = net.payment(&id, peer).filter(|info| info.is_final == has_finality)?;
                 info.height.map(Some)
@@ -132,7 +154,7 @@ impl Suite<'_> {
         }
         if self.seen.has(Feature::LightPeers) {
             net.wait("the light client to follow", || {
-                let status = net.status(LIGHT_PEER)?;
+                let status = net.status(self.light_peer)?;
                 let last_final = status.last_final.map(|last| last.height);
                 (Some(status.height) >= height && (!has_finality || last_final >= height))
                     .then_some(())
@@ -147,7 +169,7 @@ impl Suite<'_> {
         let has_rounds = round.is_some();
         let leader = has_rounds.then(|| net.wait("a leader", || self.engine("peer1").leader));
         let killed = leader.as_deref().unwrap_or("peer1");
-        let others: Vec<&str> = FULL_PEERS.into_iter().filter(|peer| *peer != killed).collect();
+        let others = self.all_but(killed);
         net.run(&["fault", "kill", killed]);
         let id = net.pay("bob", others[0]);
         net.wait_confirmed(&id, &others);
@@ -161,7 +183,8 @@ impl Suite<'_> {
             let newest: BlockSummary =
                 serde_json::from_value(chain["blocks"][0].clone()).expect("a block");
             let maker = newest.maker.expect("a validator has made the block");
-            assert!(others[..3].contains(&maker.as_str()), "{maker} cannot have made the block");
+            let is_live = maker != killed && self.validators.contains(&maker.as_str());
+            assert!(is_live, "{maker} cannot have made the block");
         }
         net.run(&["fault", "restart", killed]);
         net.wait_confirmed(&id, &[killed]);
@@ -177,8 +200,8 @@ impl Suite<'_> {
         net.wait_confirmed(&outside, &["peer1"]);
         assert!(!net.is_confirmed(&outside, "peer4"), "a transaction has crossed the partition");
         net.run(&["fault", "heal"]);
-        net.wait_confirmed(&inside, &FULL_PEERS);
-        net.wait_confirmed(&outside, &FULL_PEERS);
+        net.wait_confirmed(&inside, self.full_peers);
+        net.wait_confirmed(&outside, self.full_peers);
     }
 
     /// Starts the network again with the route of transactions that it has not used yet.
@@ -191,7 +214,7 @@ impl Suite<'_> {
             Ok(()) => assert_eq!(self.engine("peer1").payments, other),
             Err(_) => net.up(&[]),
         }
-        net.wait_confirmed(&net.pay("alice", "peer5"), &FULL_PEERS);
+        net.wait_confirmed(&net.pay("alice", self.follower), self.full_peers);
         self.note(Feature::Restart, Ok(()));
         self.note(Feature::PaymentsToTheLeader, routed);
     }
@@ -205,7 +228,7 @@ impl Suite<'_> {
         };
         net.run(&["down"]);
         net.up(&["--adversary", behaviour]);
-        net.wait_confirmed(&net.pay("bob", "peer3"), &["peer1", "peer3", "peer4", "peer5"]);
+        net.wait_confirmed(&net.pay("bob", "peer3"), &self.all_but("peer2"));
         self.note(Feature::Adversaries, Ok(()));
     }
 
@@ -227,21 +250,26 @@ impl Suite<'_> {
 
     fn play(&mut self, options: &[&str]) {
         let net = &self.net;
-        let started = net.try_up(&[options, &["--nodes", "4", "--mine", "on-demand"]].concat());
+        let nodes = self.validators.len().to_string();
+        let started = net.try_up(&[options, &["--nodes", &nodes, "--mine", "on-demand"]].concat());
         if started.is_ok() {
             net.run(&["snapshot", "save", "start"]);
             let id = net.pay("alice", "peer1");
             assert!(!net.is_confirmed(&id, "peer1"), "a block was made without a demand");
             net.run(&["mine"]);
-            net.wait_confirmed(&id, &FULL_PEERS[..4]);
+            net.wait_confirmed(&id, self.validators);
             net.run(&["snapshot", "revert", "start"]);
             assert!(!net.is_confirmed(&id, "peer1"), "the transaction has outlived the snapshot");
             let id = net.pay("bob", "peer2");
             net.run(&["mine"]);
-            net.wait_confirmed(&id, &FULL_PEERS[..4]);
+            net.wait_confirmed(&id, self.validators);
         }
         self.note(Feature::BlocksOnDemand, started.clone());
         self.note(Feature::Snapshots, started);
+    }
+
+    fn all_but(&self, name: &str) -> Vec<&str> {
+        self.full_peers.iter().copied().filter(|peer| *peer != name).collect()
     }
 
     fn engine(&self, peer: &str) -> EngineInfo {

@@ -51,7 +51,8 @@ pub(super) struct SwarmArgs {
     #[arg(long, conflicts_with = "overlay", value_parser = super::choices::simulated_gossip())]
     gossip: Option<String>,
     /// Run only Twins: N of four validators run twice with one key, under changing partitions. A
-    /// BFT engine survives 1, and should fork with 2
+    /// BFT engine survives 1, and should fork with 2. An engine that states a larger quorum gets
+    /// more validators
     #[arg(long, value_name = "N", conflicts_with_all = ["overlay", "gossip"])]
     twins: Option<u32>,
     /// Run every seed to its end. Otherwise the few longest runs are cut short
@@ -185,7 +186,7 @@ pub(super) fn test_of(
     let Some(twins) = twins else { return Ok(test) };
     test.with_twins(twins).ok_or_else(|| {
         CommandError::usage(format!(
-            "`--twins {twins}`: expected 1 or 2, and an engine with validators"
+            "`--twins {twins}`: expected an engine with validators, and 1 to all but two of them"
         ))
     })
 }

@@ -50,12 +50,14 @@ impl SwarmTest {
         Self { gossip: GossipConfig::KINDS.into_iter().find(|known| kind == Some(known)), ..self }
     }
 
-    /// Makes each run one of four validators, of which the first `twins` run twice with one key.
-    /// `None` unless these are one or two, so that two are honest, and the engine has validators.
+    /// Makes each run one of a [small committee](engine::About::small_committee), of which the
+    /// first `twins` run twice with one key. `None` unless there is a twin, two validators stay
+    /// honest, and the engine has validators.
     pub fn with_twins(self, twins: u32) -> Option<Self> {
         let Subject::Engine(engine) = self.subject else { return None };
         let has_validators = engine::find(engine.name())?.makers() == Makers::Validators;
-        (has_validators && (1..=2).contains(&twins)).then_some(Self { twins: Some(twins), ..self })
+        let is_in_range = (1..=small_committee(engine.name()) - 2).contains(&twins);
+        (has_validators && is_in_range).then_some(Self { twins: Some(twins), ..self })
     }
 
     /// The options that choose its gossip and twins, each after a space.
@@ -74,7 +76,9 @@ impl SwarmTest {
     /// Generates the scenario of a seed.
     pub fn scenario(self, seed: u64) -> Scenario {
         match (self.subject, self.twins) {
-            (Subject::Engine(engine), Some(twins)) => with_twins(engine.name(), 4, twins, seed),
+            (Subject::Engine(engine), Some(twins)) => {
+                with_twins(engine.name(), small_committee(engine.name()), twins, seed)
+            }
             (Subject::Engine(engine), None) => {
                 engine.varied_scenario(seed, self.gossip.and_then(GossipConfig::named).as_ref())
             }
@@ -194,6 +198,10 @@ impl SeedRun {
             test.replay_command(*seed)
         )
     }
+}
+
+fn small_committee(name: &str) -> u32 {
+    engine::find(name).expect("the program has the engine").small_committee() as u32
 }
 
 #[cfg(test)]

@@ -79,7 +79,8 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
     if quorum(target) == stakes.total() {
         return Err(format!(
             "a final block takes the votes of all validators here, so one honest validator \
-             prevents a fork; attack a network with more than {validators}"
+             prevents a fork; attack a network with {} validators",
+            target.chain.about().small_committee().max(validators + 1)
         ));
     }
     let needed = colluders_needed(target).ok_or(
