@@ -65,6 +65,17 @@ async fn a_majority_undoes_payments_that_have_two_confirmations() {
     assert_eq!(after.supply, Some(after.supply_scheduled), "the supply must follow the schedule");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn one_attempt_is_told_with_the_share_and_the_work_and_without_statistics() {
+    let net = Net::up(2, configure_fast_blocks).await;
+    let output = net.synod(&["attack", "double-spend", "--share", "0.83", "-z", "1"]);
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success() && text.contains("has 83 % of the hash rate"), "{text}");
+    assert!(text.lines().any(|line| line.matches("(work: ").count() == 2), "{text}");
+    assert!(text.contains("HASHES") && !text.contains("STAKE LOST"), "{text}");
+    assert!(!text.contains("confidence"), "{text}");
+}
+
 /// A merchant that delivers without waiting for a block loses to a Finney attack, which uses a
 /// block mined in advance, and to a race between two conflicting payments.
 #[tokio::test(flavor = "multi_thread")]

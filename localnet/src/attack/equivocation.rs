@@ -89,7 +89,9 @@ pub async fn equivocate(
     if kept_copy.is_some() {
         tell("the attack runs on a copy of the network, on this machine");
     }
-    tell(&series.attack.needs.text);
+    for sentence in series.attack.needs.text.split_inclusive(". ") {
+        tell(sentence.trim_end());
+    }
     let started_at = std::time::Instant::now();
     let mut violation = series.network.network.status().await.violation();
     let mut is_complete = true;

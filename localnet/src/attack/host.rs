@@ -7,14 +7,14 @@ use std::pin::pin;
 use std::time::Instant;
 
 use futures::future::{FutureExt as _, try_join_all};
-use synod_ledger::{Amount, BlockId, Tx, TxId};
+use synod_ledger::{Amount, BlockId, Tx, TxId, U256};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockSummary, CertifiedBlock, ChainQuery, MempoolQuery, TransactionStatus,
 };
 use synod_scenario::attack::script::{
-    Answer, Attack, NodeState, PaymentStatus, Payments, Play, Request, Spend, Standing, Step,
-    TimelineEntry, Timeout, Votes,
+    Answer, Attack, Branch, NodeState, PaymentStatus, Payments, Play, Request, Spend, Standing,
+    Step, TimelineEntry, Timeout, Votes,
 };
 
 pub(super) use self::rewards::Played;
@@ -172,6 +172,9 @@ impl<'a> Host<'a> {
     async fn execute(&mut self, request: Request) -> Result<Answer, LocalnetError> {
         match request {
             Request::Begin => return self.begin().await.map(Answer::Payments),
+            Request::CompareBranches(one, other) => {
+                return self.branches(one, other).await.map(Answer::Branches);
+            }
             Request::Connect => {
                 if let Some(client) = self.attacker.as_deref().and_then(Attacker::own_node) {
                     self.network.wait_until_connected(attacker_node::NAME, client).await?;
@@ -179,7 +182,9 @@ impl<'a> Host<'a> {
             }
             Request::CountBlocks(above) => return self.attacker_blocks(above).await,
             Request::CountFound(above) => return self.count_found(above).await.map(Answer::Found),
-            Request::CountOwnBlocks(node, other) => return self.own_blocks(node, other).await,
+            Request::CountOwnBlocks(node, other) => {
+                return Ok(Answer::Count(self.branches(node, other).await?[0].blocks));
+            }
             Request::HasSeenConflict => {
                 let evidence = self.evidence(self.network.merchant_peer).await?;
                 return Ok(Answer::Flag(!evidence.is_empty()));
@@ -341,11 +346,9 @@ impl<'a> Host<'a> {
         self.client(node).chain(query).await.map_err(|error| self.error(node, error))
     }
 
-    async fn own_blocks(&self, node: usize, other: usize) -> Result<Answer, LocalnetError> {
-        let own = self.last_blocks(node).await?;
-        let others: BTreeSet<BlockId> =
-            self.last_blocks(other).await?.into_iter().map(|block| block.id).collect();
-        Ok(Answer::Count(own.iter().take_while(|block| !others.contains(&block.id)).count() as u64))
+    async fn branches(&self, one: usize, other: usize) -> Result<[Branch; 2], LocalnetError> {
+        let (one, other) = tokio::try_join!(self.last_blocks(one), self.last_blocks(other))?;
+        Ok([branch(&one, &other), branch(&other, &one)])
     }
 
     async fn attacker_blocks(&self, above: u64) -> Result<Answer, LocalnetError> {
@@ -374,6 +377,17 @@ impl<'a> Host<'a> {
         });
         Ok(evidence.collect())
     }
+}
+
+/// The blocks of one chain that another lacks. Both begin with their tips.
+fn branch(own: &[BlockSummary], others: &[BlockSummary]) -> Branch {
+    let others: BTreeSet<BlockId> = others.iter().map(|block| block.id).collect();
+    let work = |block: &BlockSummary| {
+        let target = U256::from_str_radix(block.seal.target.as_ref()?, 16).ok()?;
+        Some(U256::MAX / target.saturating_add(U256::from(1)))
+    };
+    let blocks = own.iter().take_while(|block| !others.contains(&block.id));
+    Branch::of(blocks.map(|block| work(block).unwrap_or_default()))
 }
 
 async fn standing(client: &Client, id: TxId) -> Result<Standing, ClientError> {

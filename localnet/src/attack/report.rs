@@ -4,6 +4,7 @@
 use std::time::Instant;
 
 use serde::Serialize;
+use synod_consensus::engine::Makers;
 use synod_ledger::{Amount, TxId};
 use synod_node::api::types::ViolationInfo;
 pub(super) use synod_scenario::attack::script::TimelineEntry;
@@ -140,7 +141,8 @@ pub struct DoubleSpendReport {
     pub strategy: &'static str,
     /// What an attacker needs for it, in words.
     pub needs: String,
-    /// When this attacker gives up, in words.
+    /// What this attacker has, what the merchant waits for, and when the attacker gives up, in
+    /// words.
     pub setting: String,
     /// Whether each try had a copy of the network.
     pub is_on_copy: bool,
@@ -180,6 +182,12 @@ pub struct DoubleSpendReport {
     pub expected: Option<f64>,
     /// The merchant's total loss.
     pub lost: Amount,
+    /// Whose power the attacker has for making blocks, if any. It says which costs apply.
+    #[serde(skip)]
+    pub makes_blocks_as: Option<Makers>,
+    /// Whether a success is a fork of final blocks, instead of a reorganisation.
+    #[serde(skip)]
+    pub forks_final_blocks: bool,
     /// The completed attacks.
     pub runs: Vec<DoubleSpendRun>,
 }
@@ -226,6 +234,11 @@ impl DoubleSpendReport {
             probability_high: interval.high,
             expected: attack.expected(),
             lost: Amount::checked_sum(runs.iter().map(|run| run.lost)).unwrap_or(Amount::MAX),
+            makes_blocks_as: attack
+                .needs
+                .makes_blocks
+                .then(|| attack.target.chain.about().makers()),
+            forks_final_blocks: attack.forks_final_blocks(),
             runs,
         }
     }

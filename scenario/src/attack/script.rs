@@ -35,7 +35,8 @@ use synod_ledger::Amount;
 
 pub use self::play::{Play, Step};
 pub use self::request::{
-    Answer, BlocksFound, NodeState, PaymentStatus, Payments, Request, Spend, Stake, Standing, Votes,
+    Answer, BlocksFound, Branch, NodeState, PaymentStatus, Payments, Request, Spend, Stake,
+    Standing, Votes,
 };
 pub use self::rewards::Rewards;
 use self::strategy::Script;
@@ -212,12 +213,11 @@ impl Attack {
         }
     }
 
-    /// When the attacker of a double spend gives up, in a sentence. Empty for other attacks.
+    /// What the attacker of a double spend has, what the merchant waits for, when the attacker
+    /// gives up, and what theory expects, in words. Empty for other attacks.
     pub fn setting(&self) -> String {
         match self.strategy.script {
-            Script::DoubleSpend { gives_up, .. } => {
-                format!("The attacker gives up {}.", gives_up(self))
-            }
+            Script::DoubleSpend { gives_up, .. } => double_spend::setting(self, &gives_up(self)),
             Script::None { .. } | Script::Rewards { .. } => String::new(),
         }
     }

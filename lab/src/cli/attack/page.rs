@@ -3,9 +3,11 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Serialize;
 use serde_json::{Map, Value};
+use synod_consensus::engine::Makers;
 use synod_experiment::escape;
 
 use crate::shell::{format_number, short};
+use crate::units::counted;
 use synod_localnet::attack::{DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
 use synod_scenario::attack::script::Outcome;
 
@@ -25,9 +27,13 @@ pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
     let title = format!("{}: {}", report.attack, report.strategy);
     let details = html! {
         (params_table(report))
-        @for run in &report.runs { (attack_section(run)) }
+        @for run in &report.runs { (attack_section(report, run)) }
     };
-    page(&title, &summary(report), details)
+    let sentence = match report.runs.as_slice() {
+        [run] => format!("In one attempt, {}.", run.outcome.text()),
+        _ => summary(report),
+    };
+    page(&title, &sentence, details)
 }
 
 /// Returns the page of any other attack: a sentence with the result, and the report's JSON as
@@ -37,7 +43,7 @@ pub(super) fn report_page<T: Serialize>(attack: &str, sentence: &str, report: &T
     page(attack, sentence, value_html(&value))
 }
 
-/// Summarises the result in a sentence.
+/// Summarises several attempts in a sentence.
 pub(super) fn summary(report: &DoubleSpendReport) -> String {
     let expected = report
         .expected
@@ -128,19 +134,14 @@ fn params_table(report: &DoubleSpendReport) -> Markup {
         table {
             tr { th { "network" } td { (network) } }
             tr { th { "what it takes" } td { (report.needs) } }
-            tr {
-                th { "the attacker's share of the hash rate, stake or validators" }
-                td { (format_number(report.share * 100.0)) " %" }
-            }
+            tr { th { "this attack" } td { (report.setting) } }
             tr { th { "nodes of the attacker" } td { (corrupted_peers) } }
-            tr { th { "confirmations before the merchant delivers" } td { (report.confirmations) } }
-            tr { th { "the attacker gives up" } td { (report.give_up) " blocks behind" } }
             tr { th { "the merchant's loss" } td { (report.lost) " coins" } }
         }
     }
 }
 
-fn attack_section(run: &DoubleSpendRun) -> Markup {
+fn attack_section(report: &DoubleSpendReport, run: &DoubleSpendRun) -> Markup {
     let class = if run.outcome == Outcome::Undone { "undone" } else { "kept" };
     let costs = &run.costs;
     html! {
@@ -148,11 +149,18 @@ fn attack_section(run: &DoubleSpendRun) -> Markup {
         p {
             "Payment " code { (run.payment) }
             ", conflicting transaction " code { (run.rival) } ". "
-            "Reorganisation of " (run.reorganisation) " blocks; "
-            (costs.blocks) " blocks mined in secret; "
-            (costs.hashes) " hashes, " (format_number(costs.joules)) " J; "
-            (costs.messages) " messages with " (costs.bytes) " bytes; "
-            (costs.stake) " coins of stake slashed."
+            @if !report.forks_final_blocks {
+                "Reorganisation of " (counted(run.reorganisation, "block")) ". "
+            }
+            @if let Some(makers) = report.makes_blocks_as {
+                "The attacker's costs: " (counted(costs.blocks, "block")) "; "
+                (costs.messages) " messages with " (costs.bytes) " bytes; "
+                @if makers == Makers::Miners {
+                    (costs.hashes) " hashes, " (format_number(costs.joules)) " J."
+                } @else {
+                    (costs.stake) " coins of stake slashed."
+                }
+            }
         }
         table {
             tr { th class="number" { "ms" } th { "event" } }

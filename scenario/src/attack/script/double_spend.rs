@@ -1,9 +1,11 @@
 //! The frame of all double spends. It prepares a try, runs the strategy's steps, and finds out how
 //! they have ended.
 
+use synod_consensus::engine::Makers;
+
 use super::stage::{End, Stage};
 use super::strategy::Steps;
-use super::words::{counted, time};
+use super::words::{counted, percent, time};
 use super::{Attack, Ended, Outcome, Request, Timeout};
 
 pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Timeout> {
@@ -56,6 +58,39 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         sights: states,
         culprits,
     })
+}
+
+/// See [`Attack::setting`].
+pub(super) fn setting(attack: &Attack, gives_up: &str) -> String {
+    let Attack { target, params, needs, .. } = attack;
+    let is_twins = attack.forks_final_blocks();
+    let share = percent(attack.share());
+    let means = match target.chain.about().makers() {
+        Makers::Miners if needs.makes_blocks => format!("{share} of the hash rate"),
+        Makers::Miners => "no hash rate".to_owned(),
+        Makers::Stakers => format!("{share} of the stake"),
+        _ if needs.colluders.is_empty() => "no validator".to_owned(),
+        _ => {
+            let validators = counted(needs.colluders.len() as u64, "validator");
+            format!("{validators} with {share} of the votes")
+        }
+    };
+    let delivery = match params.confirmations {
+        _ if is_twins => "when its payment is final".to_owned(),
+        0 => "as soon as it sees its payment".to_owned(),
+        count => format!("at {}", counted(count, "confirmation")),
+    };
+    let (lack, theory) = match attack.expected() {
+        Some(chance) if is_twins && chance == 0.0 => (", and that is not enough", String::new()),
+        Some(chance) if !is_twins => {
+            ("", format!(" By theory, {} of such attempts succeed.", percent(chance)))
+        }
+        Some(_) | None => ("", String::new()),
+    };
+    format!(
+        "This attacker has {means}{lack}. The merchant delivers {delivery}. The attacker gives up \
+         {gives_up}.{theory}"
+    )
 }
 
 /// When an attacker gives up whose branch races another.

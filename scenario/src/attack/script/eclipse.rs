@@ -34,7 +34,11 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let is_completed =
         stage.wait_for_delivery().await && stage.wait_for_heavier_branch(stage.witness()).await;
     stage.count_blocks().await;
+    let branches = stage.compare_branches(stage.witness()).await;
     stage.heal().await;
     stage.tell("the merchant's node is connected to the others again").await;
+    if is_completed {
+        stage.tell(format!("they have the heavier branch: {branches}")).await;
+    }
     Ok(End::completed_if(is_completed))
 }

@@ -94,9 +94,12 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     };
     let is_completed = stage.wait_for_delivery().await && stage.wait_for_branch(far[0], wins).await;
     stage.count_blocks().await;
+    let branches = stage.compare_branches(far[0]).await;
     stage.heal().await;
-    let result = if is_completed { ", and the other side has the heavier branch" } else { "" };
-    stage.tell(format!("the partition ends{result}")).await;
+    stage.tell("the partition ends").await;
+    if is_completed {
+        stage.tell(format!("the other side has the heavier branch: {branches}")).await;
+    }
     Ok(End::completed_if(is_completed))
 }
 

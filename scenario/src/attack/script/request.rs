@@ -10,6 +10,9 @@ use synod_peer::Behaviour;
 pub enum Request {
     /// Make two transactions that spend the same UTXOs, and submit neither: [`Answer::Payments`].
     Begin,
+    /// Find the blocks that each of two nodes has on its chain, and the other lacks:
+    /// [`Answer::Branches`].
+    CompareBranches(usize, usize),
     /// Wait until the attacker's nodes are connected to these nodes.
     Connect,
     /// Count the attacker's blocks above this height on its own chain: [`Answer::Count`].
@@ -56,6 +59,8 @@ pub enum Request {
 pub enum Answer {
     /// For each submission, whether the node has accepted it.
     Accepted(Vec<bool>),
+    /// The branch of each node.
+    Branches([Branch; 2]),
     /// A number of blocks.
     Count(u64),
     /// The request has no result.
@@ -72,6 +77,28 @@ pub enum Answer {
     Sights(Vec<NodeState>),
     /// What each node knows of the attacker's stake.
     Stakes(Vec<Stake>),
+}
+
+/// The blocks of a chain since it has forked from another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Branch {
+    /// Their number.
+    pub blocks: u64,
+    /// The number of hashes that finding them takes on average; 0 without proof of work.
+    pub work: U256,
+}
+
+impl Branch {
+    /// The branch whose blocks have this work each.
+    pub fn of(works: impl IntoIterator<Item = U256>) -> Self {
+        let mut branch = Self::default();
+        for work in works {
+            branch.blocks += 1;
+            branch.work = branch.work.saturating_add(work);
+        }
+        branch
+    }
 }
 
 /// The numbers of blocks that were found, on any branch.

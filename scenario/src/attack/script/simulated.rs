@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use synod_consensus::engine::About;
-use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
+use synod_consensus::{Command as ReplicaCommand, PowRule, Replica, TxStatus};
 use synod_ledger::{SharedHeader, Tx};
 use synod_machine::{PeerId, Time};
 use synod_peer::{Behaviour, Command, Peer};
@@ -11,8 +11,8 @@ use synod_sim::model::Span;
 use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites, World};
 
 use super::{
-    Answer, Attack, BlocksFound, Ended, Family, NodeState, PaymentStatus, Payments, Play, Request,
-    Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
+    Answer, Attack, BlocksFound, Branch, Ended, Family, NodeState, PaymentStatus, Payments, Play,
+    Request, Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
 };
 use crate::chain_experiment::FullPeers;
 use crate::config::{Action, AdversaryConfig, PeerSelection, ValidatorBehaviour};
@@ -198,6 +198,10 @@ impl SimulatedTry {
         let (trial, net) = world.parts_mut();
         match request {
             Request::Begin => return self.begin(trial, net).map(Answer::Payments),
+            Request::CompareBranches(one, other) => {
+                let branches = [branch(net, *one, *other)?, branch(net, *other, *one)?];
+                return Some(Answer::Branches(branches));
+            }
             Request::CountBlocks(_) => return own_blocks(net, self.attackers[0], self.merchant),
             Request::CountOwnBlocks(node, other) => return own_blocks(net, *node, *other),
             Request::CountFound(above) => {
@@ -378,10 +382,14 @@ fn standing(replica: &Replica, tx: &Tx) -> Standing {
     Standing { status, ..Standing::default() }
 }
 
-/// The number of blocks on the chain of `node` that are not on that of `other`.
 fn own_blocks(net: &NetOf<Trial>, node: usize, other: usize) -> Option<Answer> {
+    Some(Answer::Count(branch(net, node, other)?.blocks))
+}
+
+/// The blocks on the chain of `node` that are not on that of `other`.
+fn branch(net: &NetOf<Trial>, node: usize, other: usize) -> Option<Branch> {
     let (own, other) = (replica(net, node)?, replica(net, other)?);
-    let blocks = own.tree().ancestry(&own.tip());
-    let count = blocks.take_while(|it| !other.tree().is_on_chain(&it.id(), &other.tip())).count();
-    Some(Answer::Count(count as u64))
+    let headers = own.tree().ancestry(&own.tip());
+    let headers = headers.take_while(|it| !other.tree().is_on_chain(&it.id(), &other.tip()));
+    Some(Branch::of(headers.map(|header| PowRule::weight(header))))
 }

@@ -6,11 +6,13 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
+use synod_ledger::U256;
+
 use super::play::Mailbox;
-use super::words::{counted, time};
+use super::words::{branch, counted, time};
 use super::{
-    Answer, Attack, NodeState, Params, PaymentStatus, Payments, Request, Spend, TimelineEntry,
-    Timeout,
+    Answer, Attack, Branch, NodeState, Params, PaymentStatus, Payments, Request, Spend,
+    TimelineEntry, Timeout,
 };
 use crate::attack::merchant::{DeliveryBook, MerchantEvent, PaymentObservation};
 
@@ -205,6 +207,19 @@ impl Stage {
         self.count(Request::CountOwnBlocks(self.merchant, other)).await
     }
 
+    /// The branch of `other` since it has forked from the merchant's node, and the merchant's.
+    pub(super) async fn branches(&self, other: usize) -> [Branch; 2] {
+        let request = Request::CompareBranches(other, self.merchant);
+        let Answer::Branches(branches) = self.ask(request).await else { panic!("{WRONG_ANSWER}") };
+        branches
+    }
+
+    /// The same in words.
+    pub(super) async fn compare_branches(&self, other: usize) -> String {
+        let [other, merchants] = self.branches(other).await.map(branch);
+        format!("{other} against the merchant's {merchants}")
+    }
+
     /// Notes how many blocks the attacker has found.
     pub(super) async fn count_blocks(&mut self) {
         if !self.attackers.is_empty() {
@@ -342,8 +357,9 @@ impl Stage {
             }
             let behind = merchant.height.saturating_sub(other.height);
             if behind >= self.attack.params.give_up {
-                self.tell(format!("the attacker gives up, {} behind", counted(behind, "block")))
-                    .await;
+                let behind = counted(behind, "block");
+                let branches = self.compare_branches(node).await;
+                self.tell(format!("the attacker gives up, {behind} behind: {branches}")).await;
                 return false;
             }
             if self.is_out_of_time() {
@@ -353,7 +369,8 @@ impl Stage {
                 } else {
                     "its branch has not won"
                 };
-                self.give_up_after(self.attack.params.limit, lack).await;
+                let lack = format!("{lack}, with {}", self.compare_branches(node).await);
+                self.give_up_after(self.attack.params.limit, &lack).await;
                 return false;
             }
             self.wait().await;
@@ -361,14 +378,21 @@ impl Stage {
     }
 
     pub(super) async fn publish_branch(&mut self) {
-        self.reorganisation = self.depth_to(self.attackers[0]).await;
+        let [secret, public] = self.branches(self.attackers[0]).await;
+        self.reorganisation = public.blocks;
         self.count_blocks().await;
         self.heal().await;
-        let Self { blocks, reorganisation, .. } = *self;
-        self.tell(format!(
-            "the attacker publishes {blocks} blocks, which replace {reorganisation}"
-        ))
-        .await;
+        // The others may have found a block since the attacker last looked.
+        let is_outdone = public.work > U256::ZERO && secret.work <= public.work;
+        let effect = match public.blocks {
+            0 => "on top of the public chain".to_owned(),
+            _ if is_outdone => format!("too late to replace {}", branch(public)),
+            _ => format!("to replace {}", branch(public)),
+        };
+        self.tell(format!("the attacker publishes {} {effect}", branch(secret))).await;
+        if secret.blocks <= public.blocks && !is_outdone {
+            self.tell("the heavier branch wins, not the longer: blocks differ in difficulty").await;
+        }
     }
 
     /// Waits until the watched nodes agree on which transaction is confirmed, and returns what they

@@ -6,8 +6,10 @@
 
 use std::time::Duration;
 
+use synod_consensus::engine::Faults;
+
 use super::stage::{End, Stage};
-use super::words::time;
+use super::words::{counted, time};
 use super::{
     Attack, Family, Needs, NodeState, Params, Request, Script, Spend, Strategy, Target, Timeout,
     Votes, coins,
@@ -36,13 +38,19 @@ const HALT_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The stake that makes a block final.
 fn quorum(target: &Target) -> u64 {
-    let chain = &target.chain;
-    let quorum = chain.quorum_stake();
-    // A checkpoint takes more than two thirds, which is one more than a quorum if 3 divides n.
-    if chain.about().is_final() || chain.stated_quorum_stake().is_some() {
-        quorum
-    } else {
-        quorum.max(2 * chain.stakes().total() / 3 + 1)
+    quorum_among(target, target.chain.stakes().total())
+}
+
+/// The same if there were this much stake in all.
+fn quorum_among(target: &Target, total: u64) -> u64 {
+    let about = target.chain.about();
+    let stated = target.chain.other().and_then(|rule| rule.engine().quorum(total as usize));
+    let implied = about.faults.quorum(total as usize) as u64;
+    match stated {
+        Some(stated) => stated as u64,
+        None if about.is_final() => implied,
+        // A checkpoint takes more than two thirds, which is one more than a quorum if 3 divides n.
+        None => implied.max(2 * total / 3 + 1),
     }
 }
 
@@ -103,19 +111,46 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
              off; use `--colluders {needed}`"
         ));
     }
-    let which = if stakes.are_equal() { "" } else { ", the heaviest first" };
-    let unit = unit(target);
+    Ok(Needs { text: explain(target, needed), makes_blocks: false, colluders })
+}
+
+/// The engine's bound, and why `needed` validators break it.
+fn explain(target: &Target, needed: usize) -> String {
+    let about = target.chain.about();
+    let stakes = target.chain.stakes();
+    let (total, validators) = (stakes.total(), target.validators());
+    let faulty = target.chain.faulty_stake_max();
+    let bound = match about.faults {
+        Faults::Crashes => "crashes, but no Byzantine validator".to_owned(),
+        Faults::Byzantine | Faults::Minority if stakes.are_equal() => {
+            format!("{} among {total}", counted(faulty, "Byzantine validator"))
+        }
+        Faults::Byzantine | Faults::Minority => {
+            format!("Byzantine validators with {faulty} of the {total} units of stake")
+        }
+    };
+    let overlap = |total| (2 * quorum_among(target, total)).saturating_sub(total);
+    let which = if stakes.are_equal() { "" } else { ", the heaviest first," };
     let mut text = format!(
-        "An attacker needs {needed} of the {validators} validators{which}, and a partition between \
-         the other {}. Each side then has the {} {unit} that make a block final under {}.",
-        in_words(validators - needed),
+        "The engine {} claims to tolerate {bound}. A block is final with {} of the {total} {}, so \
+         the quorums of two conflicting blocks overlap in at least {}. An attacker needs {needed} \
+         of the {validators} validators{which} to vote for both, and a partition between the other \
+         {}.",
+        about.name,
         quorum(target),
-        target.chain.about().name,
+        unit(target),
+        overlap(total),
+        in_words(validators - needed),
     );
-    if count != needed {
-        text += &format!(" This attacker has {count}.");
+    // Among few validators, rounding makes the overlap look like a majority.
+    let many = if about.faults == Faults::Byzantine { 100 } else { 99 };
+    if 2 * needed >= validators && 2 * overlap(many) < many {
+        text += &format!(
+            " It is the overlap that counts, not a majority: among {many} validators, {} would do.",
+            overlap(many)
+        );
     }
-    Ok(Needs { text, makes_blocks: false, colluders })
+    text
 }
 
 fn gives_up(attack: &Attack) -> String {

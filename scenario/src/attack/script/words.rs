@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use synod_ledger::U256;
+
+use super::Branch;
+
 /// A number with a noun whose plural ends in s, such as `1 block`.
 pub(super) fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
@@ -16,6 +20,28 @@ pub(super) fn time(duration: Duration) -> String {
     }
 }
 
+/// A share with at most one decimal. It is never rounded to nothing or to all.
+pub(super) fn percent(share: f64) -> String {
+    match (1_000.0 * share).round() as u32 {
+        0 if share > 0.0 => "less than 0.1 %".to_owned(),
+        1_000 if share < 1.0 => "more than 99.9 %".to_owned(),
+        thousandths => format!("{} %", f64::from(thousandths) / 10.0),
+    }
+}
+
+/// A branch's length, and its work if it has any.
+pub(super) fn branch(Branch { blocks, work }: Branch) -> String {
+    let blocks = counted(blocks, "block");
+    if work == U256::ZERO {
+        return blocks;
+    }
+    let mut digits = work.to_string();
+    for position in (1..digits.len()).rev().skip(2).step_by(3) {
+        digits.insert(position, ',');
+    }
+    format!("{blocks} (work: {digits} hashes)")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -24,5 +50,21 @@ mod tests {
     fn a_time_has_the_largest_unit_that_divides_it() {
         let times = [1_500, 90_000, 600_000, 86_400_000].map(Duration::from_millis);
         assert_eq!(times.map(time), ["1.5 s", "90 s", "10 min", "24 h"]);
+    }
+
+    #[test]
+    fn a_share_is_never_rounded_to_nothing_or_to_all() {
+        assert_eq!(
+            [0.0, 0.000_4, 0.83, 0.428_57, 0.999_6, 1.0].map(percent),
+            ["0 %", "less than 0.1 %", "83 %", "42.9 %", "more than 99.9 %", "100 %"]
+        );
+    }
+
+    #[test]
+    fn a_branch_has_its_work_in_groups_of_three_digits() {
+        let of = |works: &[u64]| branch(Branch::of(works.iter().map(|work| U256::from(*work))));
+        assert_eq!(of(&[0]), "1 block");
+        assert_eq!(of(&[999]), "1 block (work: 999 hashes)");
+        assert_eq!(of(&[1_000_000, 234_567]), "2 blocks (work: 1,234,567 hashes)");
     }
 }

@@ -2,6 +2,7 @@
 //! runs. Of several, each then gets a row when it ends.
 
 use comfy_table::{Cell, Color};
+use synod_consensus::engine::Makers;
 use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
 use synod_scenario::attack::script::{Outcome, coins};
 
@@ -9,6 +10,7 @@ use crate::cli::attack::story::Story;
 use crate::cli::attack::{marked, page, status_table};
 use crate::cli::layout::wrap;
 use crate::shell::{Shell, format_number, render};
+use crate::units::format_count;
 
 /// Prints all of a report but its [`ending`].
 pub(super) struct Narrator {
@@ -44,8 +46,8 @@ impl Narrator {
 
     fn end_attempt(&mut self, run: &DoubleSpendRun) {
         let plan = self.plan.as_ref().expect("an attack begins before its attempts");
-        let [head, row] = table_lines(self.shell, run);
-        let has_table = plan.tries > 1 || run.costs.blocks > 0;
+        let [head, row] = table_lines(self.shell, plan, run);
+        let has_table = plan.tries > 1 || plan.makes_blocks_as.is_some();
         if self.is_first {
             let statuses =
                 status_table(self.shell, &run.pair_statuses, &plan.corrupted_peers, &run.halted);
@@ -68,8 +70,16 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
         0 => "The merchant has lost nothing.".to_owned(),
         _ => format!("The merchant has lost {}.", coins(report.lost)),
     };
-    if report.runs.len() > 1 || report.expected.is_some_and(|it| it > 0.0 && it < 1.0) {
-        conclusion += &format!(" {}.", page::summary(report));
+    match (report.tried, report.expected) {
+        (2.., _) => conclusion += &format!(" {}.", page::summary(report)),
+        (1, Some(chance)) if !report.forks_final_blocks && report.undone == 0 && chance > 0.5 => {
+            conclusion += " The attacker had bad luck, or too little time; try again, or with a \
+                           larger `--share`.";
+        }
+        (1, Some(chance)) if report.undone == 1 && chance < 0.5 => {
+            conclusion += " The attacker was lucky; `--runs 20` shows how often it is.";
+        }
+        _ => {}
     }
     if report.is_on_copy {
         conclusion += " The attack ran on a copy; your network is as it was.";
@@ -78,21 +88,30 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
 }
 
 /// The head of the attempts' table, and the row of one. Rows are printed one by one, so each column
-/// has room for any value.
-fn table_lines(shell: Shell, run: &DoubleSpendRun) -> [String; 2] {
+/// has room for any value. Columns that mean nothing for this attack are left out.
+fn table_lines(shell: Shell, plan: &DoubleSpendReport, run: &DoubleSpendRun) -> [String; 2] {
     let costs = &run.costs;
-    let end_ms = run.timeline.last().map_or(0, |event| event.at_ms);
+    let seconds = run.timeline.last().map_or(0, |event| event.at_ms) as f64 / 1_000.0;
     let color = if run.outcome == Outcome::Undone { Color::Red } else { Color::Green };
-    let columns = [
-        ("#ATTACK", Cell::new(run.number)),
-        ("OUTCOME      ", shell.cell(run.outcome.name(), color)),
-        ("#REORG DEPTH", Cell::new(run.reorganisation)),
-        ("#SECRET BLOCKS", Cell::new(costs.blocks)),
-        ("#     HASHES", Cell::new(costs.hashes)),
-        ("#  JOULES", Cell::new(format_number(costs.joules))),
-        ("#STAKE LOST", Cell::new(costs.stake)),
-        ("#      MS", Cell::new(end_ms)),
-    ];
+    let mut columns = Vec::new();
+    if plan.tries > 1 {
+        columns.push(("#ATTACK", Cell::new(run.number)));
+    }
+    columns.push(("OUTCOME      ", shell.cell(run.outcome.name(), color)));
+    if !plan.forks_final_blocks {
+        columns.push(("#REORG DEPTH", Cell::new(run.reorganisation)));
+    }
+    if plan.makes_blocks_as.is_some() {
+        columns.push(("#ATTACKER BLOCKS", Cell::new(costs.blocks)));
+    }
+    if plan.makes_blocks_as == Some(Makers::Miners) {
+        columns.push(("# HASHES", Cell::new(format_count(costs.hashes as f64))));
+        columns.push(("#  JOULES", Cell::new(format_number(costs.joules))));
+    }
+    if plan.makes_blocks_as == Some(Makers::Stakers) {
+        columns.push(("#STAKE LOST", Cell::new(costs.stake)));
+    }
+    columns.push(("#SECONDS", Cell::new(format!("{seconds:.1}"))));
     let (head, row): (Vec<&str>, Vec<Cell>) = columns.into_iter().unzip();
     let mut table = shell.table(&head);
     table.add_row(row);
