@@ -75,6 +75,14 @@ export class Story {
       case "fault":
         // The steps of the attack tell why its node is cut off.
         return isAttacker ? undefined : this.#fault(record, node.fault.values.at(-1));
+      case "move": {
+        /** @type {Line} */
+        const line = { time, nodes: record.nodes, text: () => record.text, tone: record.begins ? "loud" : undefined };
+        this.count++;
+        // It may come after later records.
+        for (const list of [this.lines, this.steps]) list.insert(time, line);
+        return;
+      }
       case "partition":
         return this.#partition(record);
       case "payment": {

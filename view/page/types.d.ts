@@ -173,6 +173,7 @@ type Entry = At &
     | { event: "end"; text: string }
     | ({ event: "engine" } & EngineState)
     | ({ event: "fault" } & Fault)
+    | { event: "move"; text: string; nodes: number[]; begins: boolean }
     | { event: "partition"; groups: number[][] }
     | { event: "payment"; id: string; submitted: boolean }
     | ({ event: "receive" } & Receive)

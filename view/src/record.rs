@@ -101,6 +101,12 @@ pub(crate) enum Note {
     End {
         text: String,
     },
+    /// A move of the scenario's schedule begins or ends. It may be recorded after later events.
+    Move {
+        text: String,
+        nodes: Vec<u32>,
+        begins: bool,
+    },
     /// Each of these groups is cut off from all other nodes.
     Partition {
         groups: Vec<Vec<usize>>,

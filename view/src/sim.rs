@@ -4,6 +4,7 @@
 mod attack;
 mod lesson;
 mod live;
+mod moves;
 mod searches;
 mod tables;
 
@@ -23,6 +24,7 @@ use synod_sim::{CutId, LinkShape, NetEvent, NetOf};
 
 pub use self::lesson::{Cue, Lesson, tour};
 pub use self::live::LiveRun;
+use self::moves::MoveWatch;
 use self::searches::SearchWatch;
 use self::tables::TableWatch;
 use crate::record::{FORMAT, Header, LessonFacts, NodeFacts, Note, strategies, success_by_theory};
@@ -94,6 +96,7 @@ struct State {
     details_from_ms: f64,
     /// By node.
     engines: Vec<EngineWatch>,
+    moves: MoveWatch,
     searches: SearchWatch,
     tables: TableWatch,
 }
@@ -128,6 +131,7 @@ impl Recorder {
                 EngineWatch::default();
                 if peers <= DETAILED_PEERS_MAX { peers } else { 1 }
             ],
+            moves: MoveWatch::new(&scenario.schedule),
             searches: SearchWatch::default(),
             tables: TableWatch::new(peers),
             feed: feed.clone(),

@@ -134,6 +134,10 @@ impl Simulation {
                     (self.now() >= end).then(|| "The run's time is over".to_owned())
                 }
             };
+            self.recorder.note_moves(self.world.experiment());
+            let fork = self.world.experiment().history().fork;
+            let fork = fork.filter(|_| self.scenario.checks.contains(&Check::Agreement));
+            let ending = fork.map(|fork| format!("A check has failed: {fork}")).or(ending);
             let verdict = self.oracles.as_mut().and_then(|oracles| match ending {
                 Some(_) => oracles.check(&self.world).err(),
                 None => oracles.check_in_row(&self.world, self.checks).err(),

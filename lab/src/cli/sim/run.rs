@@ -268,6 +268,7 @@ fn run_one(
     };
     let run = examine_observed(plan, options, &mut prepare, &mut watch);
     if let Some(recorder) = recorder {
+        recorder.note_moves(run.world.experiment());
         let failure = run.broken.as_ref().map(|broken| format!("A check has failed: {broken}"));
         recorder.finish(run.world.net().now(), failure.as_deref().unwrap_or("The run has ended"));
     }
