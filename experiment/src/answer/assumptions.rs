@@ -450,6 +450,7 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
         let behaviour = table.get("behaviour").map(crate::config::label).unwrap_or_default();
         parts.push(format!("{behaviour}: {}", selection(&adversary.peers, "validators")));
     }
+    parts.extend(scenario.schedule.iter().map(|it| it.to_string().trim_end_matches('.').into()));
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 

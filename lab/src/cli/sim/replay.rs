@@ -185,6 +185,8 @@ fn text(shell: Shell, replay: &ReplayReport) -> String {
     let has_failed = replay.report.failed.is_some();
     if let (Some(outcome), false) = (&replay.report.outcome, has_failed) {
         lines.push(run_text(shell, &replay.report, outcome));
+    } else {
+        lines.extend(replay.report.move_lines());
     }
     if !replay.last.is_empty() {
         lines.push(format!("the last {} events:", replay.last.len()));

@@ -31,6 +31,9 @@ pub(super) struct RunReport {
     pub(super) commit: &'static str,
     /// Whether a signal interrupted the run.
     pub(super) interrupted: bool,
+    /// A sentence for each move of the scenario's schedule.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) moves: Vec<String>,
     /// The failed check or broken invariant, if any.
     pub(super) failed: Option<RunFailure>,
     /// The measurements. `None` if the run failed or was interrupted before it began.
@@ -95,6 +98,7 @@ impl RunReport {
             seed,
             commit: COMMIT,
             interrupted: true,
+            moves: file.scenario.schedule.iter().map(ToString::to_string).collect(),
             failed: None,
             outcome: None,
             stalled: None,
@@ -118,6 +122,11 @@ impl RunReport {
 
     pub(super) fn json(&self) -> String {
         serde_json::to_string_pretty(self).expect("the value can be serialised")
+    }
+
+    /// The lines that tell the moves.
+    pub(super) fn move_lines(&self) -> impl Iterator<Item = String> {
+        self.moves.iter().map(|sentence| format!("move       {}", escape::line(sentence)))
     }
 
     /// The two lines that describe a failure. Other programs parse them.
@@ -186,8 +195,9 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
         format!("scenario   {}, seed {}, {} nodes", outcome.scenario, outcome.seed, outcome.peers),
         format!("ended      {} at {}", outcome.ended, format_seconds(outcome.virtual_seconds)),
         format!("trace      {}", outcome.trace_hash),
-        String::new(),
     ];
+    lines.extend(run.move_lines());
+    lines.push(String::new());
     lines.extend(run.has_chain.then(|| chain_lines(outcome)).into_iter().flatten());
     lines.extend([
         format!("rejects    {}", format_counts(&outcome.rejects, "none")),
