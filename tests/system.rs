@@ -13,6 +13,8 @@ mod adversaries;
 mod applications;
 #[path = "system/arguments.rs"]
 mod arguments;
+#[path = "system/attack_search.rs"]
+mod attack_search;
 #[path = "system/attacker.rs"]
 mod attacker;
 #[path = "system/attacks.rs"]

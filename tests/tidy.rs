@@ -73,6 +73,7 @@ const EDGES: [(&str, &[&str]); 28] = [
             "parallel",
             "peer",
             "scenario",
+            "search",
             "sim",
             "view",
         ],

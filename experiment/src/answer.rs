@@ -22,6 +22,7 @@ use synod_scenario::metrics::ChainMetric;
 use synod_scenario::real::approximations;
 
 use self::assumptions::Topic;
+pub use self::conditions::describe_network;
 use self::contest::Contest;
 use self::lineup::Lineup;
 use self::opening::ContestOpening;

@@ -50,7 +50,9 @@ const SIMULATIONS: [Case; 12] = [
     Case::new("classic --history pipe", &[Listening]).prints(NOTHING),
 ];
 
-const SIMULATED_ATTACKS: [Case; 5] = [
+const SIMULATED_ATTACKS: [Case; 6] = [
+    Case::new("attack search --consensus pbft --tries 1000000000 --jobs 1", &[Computed])
+        .prints(Partial::new("/is_interrupted", "true", "interrupted")),
     Case::new("attack double-spend --sim --runs 10000000 --jobs 1", &[Computed]).prints(ATTACK),
     Case::new("attack double-spend --sim --stake --runs 1000000 --jobs 1", &[Computed])
         .prints(ATTACK),

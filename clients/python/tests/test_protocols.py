@@ -210,6 +210,13 @@ def test_the_tasks_of_a_slurm_job_get_it(monkeypatch: pytest.MonkeyPatch) -> Non
     synod(f"{COMPARE} --only consensus=mine --on slurm")
 
 
+def test_the_search_for_attacks_tries_it_and_reports_its_exceptions() -> None:
+    search = f"{MINE} attack search --consensus mine --tries 3"
+    assert "the search found no way" in synod(search)
+    before_each_vote("1 / 0")
+    assert "ZeroDivisionError" in synod(search, 5)
+
+
 def test_it_is_not_started_on_other_machines() -> None:
     Path("hosts.txt").write_text("localhost address=127.0.0.1\n")
     assert "not copied to other machines" in synod(f"{MINE} {UP} --hosts hosts.txt", 2)

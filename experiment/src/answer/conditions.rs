@@ -11,6 +11,18 @@ use crate::grid::{GridCell, Workload};
 use crate::summary::{Platform, Summary};
 use crate::words::{self, amount, capitalised, number, percent};
 
+/// Sentences on a scenario's size, links and load, and on the leaders of its engine.
+pub fn describe_network(scenario: &Scenario) -> Vec<String> {
+    let mut facts = vec![format!("{} simulated nodes", scenario.peers)];
+    facts.extend(link_facts(scenario));
+    let rate = scenario.load.as_ref().and_then(|load| load.rate);
+    facts.extend(rate.map(|rate| words::payments_per_second(&number(rate))));
+    facts.push(format!("a block time of {}", time(scenario.chain.block_time)));
+    let leaders =
+        super::leaders::settings(scenario).map(|it| format!("Leaders and timeouts: {it}."));
+    [format!("{}.", facts.join("; "))].into_iter().chain(leaders).collect()
+}
+
 /// The number of nodes: `16 simulated peers`. `None` for attacks, which have no such number.
 pub(super) fn peers(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
     let counts = || cells.iter().filter_map(|cell| cell_peers(cell));
@@ -124,6 +136,16 @@ fn facts(cell: &GridCell) -> Vec<String> {
 }
 
 fn chain_facts(scenario: &Scenario) -> Vec<String> {
+    let is_faultless = super::assumptions::faults(scenario).is_none();
+    let facts = [
+        is_faultless.then(|| "no faults".to_owned()),
+        scenario.chain.enabled.then(|| super::assumptions::when_payments_count(scenario)),
+        scenario.searches.as_ref().map(|it| format!("{} searches in each run", it.count)),
+    ];
+    link_facts(scenario).into_iter().chain(facts.into_iter().flatten()).collect()
+}
+
+fn link_facts(scenario: &Scenario) -> Vec<String> {
     let links = &scenario.links;
     let delay = links.delay.as_ref().map(|delay| match delay {
         Distribution::Constant { value } => format!("a link delay of {}", time(*value)),
@@ -137,14 +159,10 @@ fn chain_facts(scenario: &Scenario) -> Vec<String> {
             format!("a mean link delay of {}", amount(delay.mean_secs(), "s"))
         }
     });
-    let is_faultless = super::assumptions::faults(scenario).is_none();
     let facts = [
         delay,
         links.regions.as_ref().map(|name| format!("the links of the regions `{name}`")),
         links.upload.map(|rate| format!("{} up", bandwidth(rate))),
-        is_faultless.then(|| "no faults".to_owned()),
-        scenario.chain.enabled.then(|| super::assumptions::when_payments_count(scenario)),
-        scenario.searches.as_ref().map(|it| format!("{} searches in each run", it.count)),
     ];
     facts.into_iter().flatten().collect()
 }

@@ -8,6 +8,7 @@ mod grinding;
 mod nothing_at_stake;
 mod page;
 mod rewards;
+mod search;
 mod selfish;
 mod simulation;
 mod story;
@@ -44,6 +45,8 @@ pub(super) enum AttackCommand {
     /// Make a node mint on every branch with the same stake (needs pos)
     #[command(name = "nothing-at-stake")]
     NothingAtStake(nothing_at_stake::NothingAtStakeArgs),
+    /// Search in the simulator for the worst that faulty validators can do to an engine
+    Search(search::SearchArgs),
     /// Withhold blocks to earn more than a fair share of the rewards (needs pow)
     #[command(name = "selfish-mining")]
     SelfishMining(Box<selfish::SelfishArgs>),
@@ -56,6 +59,7 @@ pub(super) async fn run(context: &Context, command: AttackCommand) -> Result<Exi
         AttackCommand::Flood(args) => flood::run(context, args).await,
         AttackCommand::Grinding(args) => grinding::run(context, *args).await,
         AttackCommand::NothingAtStake(args) => nothing_at_stake::run(context, args).await,
+        AttackCommand::Search(args) => search::run(context.shell, &args),
         AttackCommand::SelfishMining(args) => selfish::run(context, *args).await,
     }
 }

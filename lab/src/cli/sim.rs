@@ -28,7 +28,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::render;
 pub(super) use batch::{silence_panics, simulation_threads, single};
-use file::ScenarioFile;
+pub(super) use file::{ScenarioFile, name_files_from_anywhere};
 use replay::ReplayArgs;
 use run::RunArgs;
 use shrink::ShrinkArgs;
@@ -169,8 +169,7 @@ pub(super) fn real_scenario(
     path: &std::path::Path,
     set: &[(String, String)],
 ) -> Result<synod_localnet::scenario::RealScenario, CommandError> {
-    let file =
-        file::ScenarioFile::read(path, &Overrides { set: set.to_vec(), ..Overrides::default() })?;
+    let file = ScenarioFile::with_fields(path, set)?;
     file.real_scenario(file.scenario.seed)
 }
 

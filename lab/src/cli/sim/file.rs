@@ -69,12 +69,12 @@ impl SeededScenario {
 
 /// A scenario, its path, and the overrides that were applied to it.
 #[derive(Clone, Debug)]
-pub(super) struct ScenarioFile {
+pub(in crate::cli) struct ScenarioFile {
     /// The file, the name of a bundled scenario, or a name such as `swarm/pow`.
-    pub(super) path: PathBuf,
+    pub(in crate::cli) path: PathBuf,
     /// The options that name the swarm that generated the scenario, if one did.
     pub(super) swarm: Option<String>,
-    pub(super) scenario: Scenario,
+    pub(in crate::cli) scenario: Scenario,
     pub(super) overrides: Overrides,
 }
 
@@ -102,6 +102,29 @@ impl ScenarioFile {
         let scenario = Scenario::parse(&text).map_err(to_error)?;
         Self { path: path.to_path_buf(), swarm: None, scenario, overrides: overrides.clone() }
             .apply_overrides(Some(&text))
+    }
+
+    /// Reads a scenario, with the values of `--set` in some fields.
+    pub(in crate::cli) fn with_fields(
+        path: &Path,
+        set: &[(String, String)],
+    ) -> Result<Self, CommandError> {
+        Self::read(path, &Overrides { set: set.to_vec(), ..Overrides::default() })
+    }
+
+    /// Like [`Self::with_fields`], for a scenario that is in no file. Errors call it `name`.
+    pub(in crate::cli) fn generated(
+        name: &Path,
+        scenario: Scenario,
+        set: &[(String, String)],
+    ) -> Result<Self, CommandError> {
+        let overrides = Overrides { set: set.to_vec(), ..Overrides::default() };
+        Self { path: name.to_owned(), swarm: None, scenario, overrides }.apply_overrides(None)
+    }
+
+    /// The folder of the data files that the scenario names.
+    pub(in crate::cli) fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
     }
 
     /// `text` is the scenario as the user wrote it, unless it was generated.
@@ -149,8 +172,8 @@ impl ScenarioFile {
 
     /// Plans the run of a seed, if its network fits into the memory. Other files that the scenario
     /// names are read from the scenario's folder.
-    pub(super) fn plan(&self, seed: u64) -> Result<ScenarioPlan, CommandError> {
-        let folder = self.path.parent().unwrap_or(Path::new(""));
+    pub(in crate::cli) fn plan(&self, seed: u64) -> Result<ScenarioPlan, CommandError> {
+        let folder = self.folder();
         let check =
             |links| MemoryBound::of_process().check(&MemoryNeed::of_network(&self.scenario, links));
         let plan = check(self.scenario.link_count())
@@ -165,7 +188,7 @@ impl ScenarioFile {
     pub(super) fn real_scenario(&self, seed: u64) -> Result<RealScenario, CommandError> {
         // These errors are the same for both hosts.
         self.plan(seed)?;
-        let folder = self.path.parent().unwrap_or(Path::new(""));
+        let folder = self.folder();
         Ok(RealScenario::new(&self.scenario, seed, |name| input::read_data(&folder.join(name)))?)
     }
 
@@ -173,7 +196,7 @@ impl ScenarioFile {
     /// returns how many to execute at a time. `chosen` is the value of `--jobs`.
     ///
     /// A scenario without a real end is meant to be interrupted, so it only gets a warning.
-    pub(super) fn jobs(
+    pub(in crate::cli) fn jobs(
         &self,
         plan: &ScenarioPlan,
         runs: u64,
@@ -204,6 +227,19 @@ impl ScenarioFile {
         }
         format!("synod sim replay {} --seed {seed}{options}", quote_path(&self.path))
     }
+}
+
+/// Makes the paths of the scenario's data files absolute, so that a scenario in another folder
+/// finds them. `folder` is where they are relative to.
+pub(in crate::cli) fn name_files_from_anywhere(scenario: &mut Scenario, folder: &Path) {
+    let absolute = |name: &mut String| {
+        // A path that has no absolute form in UTF-8 stays as it is.
+        let path = std::path::absolute(folder.join(&*name)).ok();
+        if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {
+            *name = path;
+        }
+    };
+    scenario.files_mut().for_each(absolute);
 }
 
 /// From this `stop.time` on, a scenario without `stop.blocks` has no real end: 30 days.

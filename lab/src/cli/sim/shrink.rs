@@ -12,7 +12,7 @@ use synod_scenario::shrink::shrink;
 
 use super::Overrides;
 use super::batch::single;
-use super::file::{ScenarioFile, SeededScenario};
+use super::file::{ScenarioFile, SeededScenario, name_files_from_anywhere};
 use crate::cli::signals::{is_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -25,8 +25,8 @@ Example:
   synod sim shrink failing.toml --seed 7 --out smaller.toml
   synod sim shrink --swarm pow --seed 7
 
-Nodes, actions and settings are removed as long as the run still fails in the same way. The
-result is deterministic.")]
+Nodes, actions, moves and settings are removed as long as the run still fails in the same way.
+The result is deterministic.")]
 pub(in crate::cli) struct ShrinkArgs {
     /// The largest number of scenarios to try
     #[arg(long, value_name = "N", default_value_t = 500)]
@@ -52,6 +52,8 @@ struct ShrinkReport {
     peers: [u32; 2],
     /// The number of scheduled actions in the original and in the smaller scenario.
     actions: [usize; 2],
+    /// The number of moves in the schedule of the original and of the smaller scenario.
+    moves: [usize; 2],
     /// The reason for the failure.
     reason: String,
     /// The command that replays the failure.
@@ -100,19 +102,6 @@ pub(super) fn run(shell: Shell, args: &ShrinkArgs) -> Result<Exit, CommandError>
     let report = shrink_report(&file.scenario, &smaller, seed, tries, reason);
     shell.result(&report, || text(&report));
     Ok(if report.interrupted { Exit::Interrupted } else { Exit::Ok })
-}
-
-/// Makes the paths of the scenario's data files absolute, so that a scenario in another folder
-/// finds them. `folder` is where they are relative to.
-fn name_files_from_anywhere(scenario: &mut Scenario, folder: &Path) {
-    let absolute = |name: &mut String| {
-        // A path that has no absolute form in UTF-8 stays as it is.
-        let path = std::path::absolute(folder.join(&*name)).ok();
-        if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {
-            *name = path;
-        }
-    };
-    scenario.files_mut().for_each(absolute);
 }
 
 /// The reason why a seed fails. `None` if it passes, or if a signal interrupted its run.
@@ -167,17 +156,22 @@ fn shrink_report(
         tries,
         peers: [original.peers, scenario.peers],
         actions: [original.actions.len(), scenario.actions.len()],
+        moves: [original.schedule.len(), scenario.schedule.len()],
         reason,
         replay: smaller.replay_command(seed),
     }
 }
 
 fn text(report: &ShrinkReport) -> String {
-    let ShrinkReport { file, interrupted, tries, peers, actions, reason, replay } = report;
+    let ShrinkReport { file, interrupted, tries, peers, actions, moves, reason, replay } = report;
     let partial = if *interrupted { "interrupted; so far " } else { "" };
+    let moves = match moves {
+        [0, _] => String::new(),
+        [before, after] => format!(", {after} of {before} moves"),
+    };
     format!(
-        "{partial}reduced to {} of {} nodes and {} of {} actions after {tries} tries: {}\nfailure: \
-         {reason}\nreplay: {replay}",
+        "{partial}reduced to {} of {} nodes{moves} and {} of {} actions after {tries} tries: \
+         {}\nfailure: {reason}\nreplay: {replay}",
         peers[1],
         peers[0],
         actions[1],

@@ -7,6 +7,7 @@ use synod_localnet::behaviours;
 
 use super::schema::words;
 use super::text::{Markdown, code_list};
+use crate::cli::adversaries::describe;
 
 pub(super) fn page() -> String {
     let schema = synod_scenario::config::schema();
@@ -36,24 +37,11 @@ fn plugin_rows() -> Vec<[String; 3]> {
         }
     }
     let row = |(name, engines): (&str, Vec<&str>)| {
-        let described = PLUGIN_ADVERSARIES.iter().find(|(known, _)| *known == name);
-        let (_, does) = described.unwrap_or_else(|| panic!("describe `{name}` in {}", file!()));
+        let does = describe(engines[0], name);
+        let does = does.unwrap_or_else(|| panic!("describe `{name}` in cli/adversaries.rs"));
         let have_all = engines.len() == engine::added().count();
         let engines = if have_all { "all".to_owned() } else { code_list(engines) };
-        [format!("`{name}`"), engines, (*does).to_owned()]
+        [format!("`{name}`"), engines, does]
     };
     engines.into_iter().map(row).collect()
 }
-
-/// A plugin declares only the names of its adversaries.
-const PLUGIN_ADVERSARIES: [(&str, &str); 6] = [
-    ("amnesiac", "Forgets its lock, and so prevotes for every proposal."),
-    (
-        "forker",
-        "As the leader, builds on an older block, to drop those after it (Gai et al. 2021).",
-    ),
-    ("replayer", "Follows each message with an old one to the same receiver."),
-    ("silent", "Follows the chain, but neither votes nor makes blocks."),
-    ("slow", "Is late by two fifths of the block time."),
-    ("twins", "Runs twice with one key, and so equivocates."),
-];

@@ -1,0 +1,135 @@
+//! Saves what a search has found as scenario files. It never replaces a file.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use synod_experiment::escape;
+use synod_scenario::Scenario;
+
+use super::SearchReport;
+use super::text::story;
+use crate::cli::sim::name_files_from_anywhere;
+use crate::error::CommandError;
+use crate::quote::quote_path;
+use crate::shell::write_remark;
+
+/// Where the scenarios go.
+pub(super) struct Destination {
+    path: PathBuf,
+    /// The folder of the data files that the attacked network names.
+    inputs: PathBuf,
+}
+
+impl Destination {
+    /// Checks `--out` before the search, whose result would otherwise have no place.
+    pub(super) fn new(out: Option<&Path>, inputs: &Path) -> Result<Self, CommandError> {
+        let path = out.unwrap_or(Path::new(DEFAULT_FILE));
+        if out.is_some() && (path.symlink_metadata().is_ok() || path.file_name().is_none()) {
+            return Err(CommandError::usage(format!(
+                "`--out {}`: it exists; remove it, or name another file",
+                quote_path(path)
+            )));
+        }
+        let probe = create(path, "").and_then(fs::remove_file);
+        probe.map_err(|error| CommandError::io(path, error))?;
+        Ok(Self { path: path.to_owned(), inputs: inputs.to_owned() })
+    }
+
+    /// Writes the scenarios, and notes their files in the report. Returns whether all are written.
+    pub(super) fn save(&self, report: &mut SearchReport) -> bool {
+        let SearchReport { command, findings, .. } = &*report;
+        let cut_short = if findings.is_interrupted { " (interrupted)" } else { "" };
+        let origin = format!("Found by{cut_short}: {command}");
+        let file = findings.attack.as_ref().map(|attack| {
+            let story = story(&attack.cast, &attack.moves, &attack.scenario);
+            self.write(&self.path, &attack.scenario, &origin, &story)
+        });
+        let violation_file = findings.violation.as_ref().map(|violation| {
+            let story = story(&violation.cast, &violation.moves, &violation.scenario);
+            self.write(&with_suffix(&self.path, "violation"), &violation.scenario, &origin, &story)
+        });
+        let is_saved = file.iter().chain(&violation_file).all(Option::is_some);
+        report.file = file.flatten();
+        report.violation_file = violation_file.flatten();
+        is_saved
+    }
+
+    /// Returns the file's name. If it cannot be written, the error has the scenario, which may have
+    /// taken hours to find.
+    fn write(
+        &self,
+        path: &Path,
+        scenario: &Scenario,
+        origin: &str,
+        story: &[String],
+    ) -> Option<String> {
+        let mut scenario = scenario.clone();
+        if path.parent() != Some(self.inputs.as_path()) {
+            name_files_from_anywhere(&mut scenario, &self.inputs);
+        }
+        let remarks = [origin].into_iter().chain(story.iter().map(String::as_str));
+        let comment: String = remarks.map(|line| format!("# {}\n", escape::line(line))).collect();
+        let text = format!("{comment}\n{}", scenario.to_toml());
+        let tell = |error: &io::Error| {
+            write_remark("error", &format!("{}: {error}; its text is:\n{text}", path.display()));
+        };
+        Some(create(path, &text).inspect_err(tell).ok()?.display().to_string())
+    }
+}
+
+/// Writes a new file: `path`, or else the first that is free of `NAME-2`, `NAME-3` and so on.
+fn create(path: &Path, text: &str) -> io::Result<PathBuf> {
+    let numbered = (2..=FILES_MAX).map(|number| with_suffix(path, &number.to_string()));
+    for path in [path.to_owned()].into_iter().chain(numbered) {
+        match File::create_new(&path) {
+            Ok(mut file) => return file.write_all(text.as_bytes()).map(|()| path),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Err(io::Error::other(format!("{FILES_MAX} files of this name exist; use `--out`")))
+}
+
+/// `a/attack.toml` and `2` give `a/attack-2.toml`.
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.file_stem().unwrap_or_default().to_owned();
+    name.push(format!("-{suffix}"));
+    if let Some(extension) = path.extension() {
+        name.push(".");
+        name.push(extension);
+    }
+    path.with_file_name(name)
+}
+
+const DEFAULT_FILE: &str = "attack.toml";
+/// The maximum number of files that differ only in their number.
+const FILES_MAX: u32 = 10_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_exists_stays_and_the_new_one_gets_a_number() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("a.b.toml");
+        let files = ["one", "two", "three"].map(|text| create(&path, text).expect("our folder"));
+        assert_eq!(
+            files,
+            ["a.b.toml", "a.b-2.toml", "a.b-3.toml"].map(|it| folder.path().join(it))
+        );
+        assert_eq!(fs::read_to_string(&path).expect("it exists"), "one");
+    }
+
+    #[test]
+    fn the_check_of_a_destination_leaves_no_file() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let is_accepted =
+            |name| Destination::new(Some(&folder.path().join(name)), folder.path()).is_ok();
+        assert!(is_accepted("new.toml"));
+        assert!(!is_accepted("missing/new.toml"));
+        assert!(!is_accepted("."));
+        assert_eq!(fs::read_dir(&folder).expect("it exists").count(), 0);
+    }
+}

@@ -1,0 +1,249 @@
+//! Tells the result of a search: what was found, how it works, and what a defence can change.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use synod_consensus::engine::params_of;
+use synod_experiment::answer::describe_network;
+use synod_experiment::{escape, protocols};
+use synod_scenario::{Scenario, ScenarioPlan};
+use synod_search::{Attack, Estimate, Findings, Goal, Rival, Violation};
+
+use super::SearchReport;
+use crate::cli::adversaries;
+use crate::quote::quote_path;
+use crate::shell::{Shell, render};
+use crate::units::{counted, format_duration};
+
+/// The result in one sentence.
+pub(super) fn conclusion(findings: &Findings) -> String {
+    let Findings { engine, goal, .. } = findings;
+    let who = attackers(findings);
+    let figure = goal.figure();
+    let (verb, past) = match goal {
+        Goal::Latency => ("raise", "raised"),
+        Goal::Fairness | Goal::Safety | Goal::Throughput => ("lower", "lowered"),
+    };
+    let result = match (&findings.attack, goal) {
+        (None, Goal::Safety) => format!("the search found no way for {who} to fork {engine}"),
+        (None, _) => {
+            format!("the search found no way for {who} to {verb} the {figure} of {engine}")
+        }
+        (Some(_), Goal::Safety) => format!("{who} made two conflicting blocks final in {engine}"),
+        (Some(attack), _) => {
+            let from = findings.baseline.as_ref().map(|it| format!(" from {}", goal.show(it.mean)));
+            let to = goal.show(attack.confirmed.as_ref().map_or(attack.value, |it| it.mean));
+            format!("{who} {past} the {figure} of {engine}{} to {to}", from.unwrap_or_default())
+        }
+    };
+    let partial = if findings.is_interrupted { " before the search was interrupted" } else { "" };
+    format!("In {}{partial}, {result}.", counted(findings.tries, "run"))
+}
+
+/// The whole report. `network` and `plan` have no attack.
+pub(super) fn report(
+    shell: Shell,
+    report: &SearchReport,
+    network: &Scenario,
+    plan: &ScenarioPlan,
+) -> String {
+    let findings = &report.findings;
+    let mut paragraphs = vec![report.conclusion.clone()];
+    match &findings.attack {
+        Some(attack) => paragraphs.extend(attack_text(attack, report.file.as_deref())),
+        None => paragraphs.push(nothing_found(findings)),
+    }
+    paragraphs.extend(measurements(shell, findings));
+    paragraphs.push(network_text(network, plan));
+    paragraphs.extend(findings.attack.is_some().then(|| defence(report, plan)));
+    if let Some(violation) = &findings.violation {
+        paragraphs.push(violation_text(violation, report.violation_file.as_deref()));
+    }
+    paragraphs.push(format!(
+        "{} in all took {}.",
+        counted(findings.runs, "run"),
+        format_duration(Duration::from_secs_f64(report.wall_seconds))
+    ));
+    paragraphs.join("\n\n")
+}
+
+fn attackers(findings: &Findings) -> String {
+    if findings.faulty == 0 {
+        return "lost messages and restarts".to_owned();
+    }
+    let kind = if findings.is_byzantine { "Byzantine validator" } else { "faulty validator" };
+    format!("{} of {}", counted(findings.faulty.into(), kind), findings.validators)
+}
+
+fn attack_text(attack: &Attack, file: Option<&str>) -> Vec<String> {
+    let origin = match attack.found_at {
+        0 if attack.moves.is_empty() => "The network forks without any move".to_owned(),
+        0 => "No schedule did more harm than this known fault".to_owned(),
+        run => format!("The attack of run {run}"),
+    };
+    let shrunk = match attack.moves.len() {
+        _ if !attack.is_shrunk => ", not shrunk to its end".to_owned(),
+        count if count < attack.moves_drawn => {
+            format!(", shrunk from {} moves to {count}", attack.moves_drawn)
+        }
+        _ => String::new(),
+    };
+    let place = file.map(|file| format!(", saved in {}", escape::line(file))).unwrap_or_default();
+    let story = story(&attack.cast, &attack.moves, &attack.scenario);
+    let mut paragraphs = vec![listed(&format!("{origin}{shrunk}{place}:"), &story)];
+    if !attack.effects.is_empty() {
+        paragraphs.push(listed("What happens:", &attack.effects));
+    }
+    paragraphs
+}
+
+/// Who is faulty, the numbered moves, and what the adversaries in them do.
+pub(super) fn story(cast: &[String], moves: &[String], scenario: &Scenario) -> Vec<String> {
+    let mut lines = cast.to_vec();
+    lines.extend(moves.iter().zip(1..).map(|(sentence, number)| format!("{number}. {sentence}")));
+    let engine = scenario.chain.engine.about().name;
+    for name in BTreeSet::from_iter(scenario.schedule.iter().flat_map(|it| &it.behaviour)) {
+        let does = adversaries::describe(engine, name);
+        lines.extend(does.map(|does| format!("The adversary `{name}`: {does}")));
+    }
+    lines
+}
+
+fn nothing_found(findings: &Findings) -> String {
+    let mut text = "That proves nothing. These are few of all schedules, on one network. And \
+                    the faulty validators\nsend only what the engine or one of its adversaries \
+                    would send.\nTo search further, use more `--tries`, another `--seed`, or \
+                    another network."
+        .to_owned();
+    let too_many = findings.tolerated + 1;
+    // A fork needs two honest validators.
+    let is_possible = findings.faulty < too_many && too_many + 2 <= findings.validators;
+    if findings.goal == Goal::Safety && is_possible {
+        text += &format!(
+            "\nTo see whether the search can fork this engine at all, use `--byzantine {too_many}`."
+        );
+    }
+    text
+}
+
+/// What fresh seeds say about the attack, and about those that are written down.
+fn measurements(shell: Shell, findings: &Findings) -> Option<String> {
+    let goal = findings.goal;
+    let confirmed = findings.attack.as_ref().map(|attack| attack.confirmed.as_ref());
+    if goal == Goal::Safety {
+        let Estimate { mean, low, high, seeds, .. } = confirmed??;
+        return Some(format!(
+            "The saved seed forks each time. Of {seeds} fresh seeds, {:.0} fork too (95 % \
+             interval: {} to {}).",
+            mean * *seeds as f64,
+            goal.show(*low),
+            goal.show(*high)
+        ));
+    }
+    let baseline = findings.baseline.as_ref()?;
+    let mut rows = vec![("no attack".to_owned(), baseline)];
+    let mut rivals = Vec::new();
+    if let Some(crash) = &findings.crash {
+        rows.push((format!("the worst crash: {}", nodes(crash)), &crash.estimate));
+        rivals.push(("a crash".to_owned(), &crash.estimate));
+    }
+    if let Some(written @ Rival { name, estimate, .. }) = &findings.written {
+        rows.push((format!("the worst written adversary: {name} {}", nodes(written)), estimate));
+        rivals.push((format!("`{name}`"), estimate));
+    }
+    rows.extend(confirmed.flatten().map(|estimate| ("this attack".to_owned(), estimate)));
+    let figure = format!("#{}", goal.figure().to_uppercase());
+    let mut table = shell.table(&["FAULTS", &figure, "#95 % INTERVAL"]);
+    for (name, Estimate { mean, low, high, .. }) in rows {
+        let interval = format!("{} to {}", goal.show(*low), goal.show(*high));
+        table.add_row([name, goal.show(*mean), interval]);
+    }
+    let mut lines = vec![render(&table), format!("Means of {} fresh seeds.", baseline.seeds)];
+    match confirmed {
+        Some(Some(attack)) => {
+            lines.extend(rivals.iter().map(|(name, rival)| compare(goal, attack, name, rival)));
+        }
+        Some(None) => lines.push(
+            "The attack's figure is not confirmed: it is the best of many single runs, and so \
+             overstates it."
+                .to_owned(),
+        ),
+        None => {}
+    }
+    Some(lines.join("\n"))
+}
+
+fn compare(goal: Goal, attack: &Estimate, name: &str, rival: &Estimate) -> String {
+    let is_higher = attack.low > rival.high;
+    let is_lower = attack.high < rival.low;
+    if !is_higher && !is_lower {
+        return format!("These seeds do not tell the attack from {name}.");
+    }
+    let harm = if is_higher == (goal == Goal::Latency) { "more" } else { "less" };
+    format!("The attack does {harm} harm than {name}.")
+}
+
+fn nodes(rival: &Rival) -> String {
+    Vec::from_iter(rival.faulty.iter().map(|node| format!("p{node}"))).join(", ")
+}
+
+fn network_text(network: &Scenario, plan: &ScenarioPlan) -> String {
+    let mut facts = describe_network(network);
+    let params = params_of(plan.chain.genesis());
+    let params = Vec::from_iter(params.iter().map(|(name, value)| format!("{name}={value}")));
+    if !params.is_empty() {
+        facts.push(format!("Parameters: {}.", params.join(", ")));
+    }
+    listed("The network:", &facts)
+}
+
+/// What the reader can conclude from an attack, and try next.
+fn defence(report: &SearchReport, plan: &ScenarioPlan) -> String {
+    let Findings { engine, faulty, tolerated, validators, .. } = &report.findings;
+    let mut lines = Vec::new();
+    if faulty > tolerated {
+        let is_enough = |count: &usize| plan.chain.about().faulty_max(*count) >= *faulty as usize;
+        let needed = (1..=synod_ledger::VALIDATORS_MAX).find(is_enough);
+        // No number of validators lets an engine for crashes tolerate lies.
+        let needed = needed.filter(|count| *count > *validators as usize);
+        let needed =
+            needed.map(|count| format!("\nTo tolerate {faulty}, it needs {count} validators."));
+        lines.push(format!(
+            "{engine} claims to tolerate {} of {validators}, so it breaks no promise here.{}",
+            counted((*tolerated).into(), "Byzantine validator"),
+            needed.unwrap_or_default()
+        ));
+    } else if report.findings.goal == Goal::Safety {
+        lines.push(format!("{engine} claims to tolerate these faults, so this is a bug in it."));
+    }
+    if let Some(file) = &report.file {
+        let run = format!("synod sim run {}{}", quote_path(file), protocols::options());
+        lines.push(format!("To watch it: {run} --view"));
+        lines.push(format!("To try a defence on it: {run} --set chain.params.NAME=VALUE"));
+        lines.push("Then search again with that `--set`, because attackers adapt.".to_owned());
+    }
+    lines.join("\n")
+}
+
+fn violation_text(violation: &Violation, file: Option<&str>) -> String {
+    let Violation { found_at, reason, .. } = violation;
+    let what = if violation.is_assertion { "an assertion" } else { "a check of the engine" };
+    let run = match found_at {
+        0 => "Before the first try".to_owned(),
+        run => format!("In run {run}"),
+    };
+    let heading = format!("{run}, {what} failed, which need not mean a fork:\n{reason}");
+    let mut text = listed(&heading, &story(&violation.cast, &violation.moves, &violation.scenario));
+    if let Some(file) = file {
+        let seed = violation.scenario.seed;
+        let options = protocols::options();
+        text += &format!("\nreplay: synod sim replay {} --seed {seed}{options}", quote_path(file));
+    }
+    text
+}
+
+/// A heading, and each sentence on a line of its own below it.
+fn listed(heading: &str, sentences: &[String]) -> String {
+    let lines = sentences.iter().map(|sentence| format!("\n  {}", escape::line(sentence)));
+    format!("{heading}{}", lines.collect::<String>())
+}
