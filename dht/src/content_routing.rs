@@ -165,7 +165,7 @@ impl ContentRouting {
                 Record::Chord(_) | Record::Kademlia(_) => obsolete.push(key),
             }
         }
-        let Setup { parts, added, key, round, strategy, timeout } = setup;
+        let Setup { parts, added, defences, key, round, strategy, timeout } = setup;
         let mut routing = Self {
             chord: parts.chord.map(without_disk),
             flood: parts.flood.map(without_disk),
@@ -181,6 +181,7 @@ impl ContentRouting {
             obsolete,
         };
         routing.content.ask_timeout = timeout;
+        routing.kademlia.iter_mut().for_each(|kademlia| kademlia.set_defences(defences));
         routing.set_provider_rules(ProviderRules(key.map(Box::new)));
         routing
     }

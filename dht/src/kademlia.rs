@@ -14,13 +14,18 @@
 //! A node answers requests from the start, but joins only on command. The values that it publishes
 //! are on disk, and are published again after a restart. The routing table and the entries that it
 //! stores for others are not on disk.
+//!
+//! Content routing can give a node [`Defences`] against Sybils that surround a key.
 
 mod answers;
 mod api;
+mod defences;
 mod handover;
 mod lookup;
 mod message;
+mod network_size;
 mod operation;
+mod region;
 mod republish;
 mod routing_table;
 
@@ -33,11 +38,14 @@ use synod_machine::{
 };
 
 pub use self::api::{Command, Event, Params, Timer};
+use self::defences::Defender;
+pub use self::defences::{DIVERGENCE_MAX, Defences, INSPECTIONS_MAX, Inspection};
 pub use self::handover::HANDOVER_ENTRIES_MAX;
 use self::handover::Handover;
 pub use self::lookup::{CANDIDATES_MAX, HOPS_MAX, LOOKUP_REQUESTS_MAX};
 pub use self::message::{Message, NODES_MAX, Record, StoredEntry};
 use self::operation::{LookupPurpose, Operation};
+pub use self::region::REGION_LOOKUPS_MAX;
 use self::republish::Publication;
 pub use self::republish::{PUBLICATIONS_MAX, REPUBLISHING_MAX};
 pub use self::routing_table::{Bucket, BucketContact};
@@ -79,6 +87,8 @@ pub struct Kademlia {
 #[derive(Debug)]
 struct Config {
     alpha: u8,
+    /// `None` without defences.
+    defender: Option<Box<Defender>>,
     expire: Duration,
     publish: Duration,
     republish: Duration,
@@ -215,6 +225,7 @@ impl Kademlia {
             self.table.refresh_all();
             self.refresh(now, out);
             self.republish(now, out);
+            self.sample_network_size(now, out);
         }
     }
 
@@ -445,7 +456,14 @@ impl Protocol for Kademlia {
             handovers: Vec::new(),
             publications,
             keep_timer_at: Time::MAX,
-            config: Box::new(Config { alpha, expire, publish, republish, rng: rng.to_compact() }),
+            config: Box::new(Config {
+                alpha,
+                defender: None,
+                expire,
+                publish,
+                republish,
+                rng: rng.to_compact(),
+            }),
         }
     }
 
@@ -510,9 +528,9 @@ impl Protocol for Kademlia {
         self.table.check(&self.bucket_params);
         self.store.check();
         let operations = self.operations.len();
-        // Besides the requests of the host and the republishing lookups, there may be a join and a
-        // refresh.
-        let operations_max = HOST_REQUESTS_MAX + usize::from(REPUBLISHING_MAX) + 2;
+        // Besides the requests of the host and the republishing lookups, there may be a join, a
+        // refresh and a sample of the network's size.
+        let operations_max = HOST_REQUESTS_MAX + usize::from(REPUBLISHING_MAX) + 3;
         assert!(operations <= operations_max, "too many operations: {operations}");
         // `PENDING_REQUESTS_MAX` prevents only new operations. Those that are running still send
         // requests.

@@ -7,9 +7,9 @@
 //!
 //! Now and then a peer that has joined asks a random known peer for its own successor in Chord. If
 //! the two are on different rings, as after a network partition, the rings merge
-//! (`chord/merge.rs`). It also looks up its neighbours in Kademlia. A new connection causes
-//! neither: lookups open connections themselves, so joining would cost the more, the more peers
-//! join.
+//! (`chord/merge.rs`). It also looks up its neighbours in Kademlia and, if it has defences against
+//! Sybils, a random id. A new connection causes none of this: lookups open connections themselves,
+//! so joining would cost the more, the more peers join.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -201,6 +201,7 @@ impl ContentRouting {
             self.with_kademlia(now, out, |kademlia, out| {
                 kademlia.meet(now, node, out);
                 kademlia.refresh_neighbourhood(now, out);
+                kademlia.sample_network_size(now, out);
             });
             self.publish_if_grown(now, out);
         }

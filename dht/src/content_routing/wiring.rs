@@ -28,6 +28,8 @@ pub struct Wiring {
     pub index: Option<Vec<Node>>,
     /// Whether peers run Kademlia.
     pub kademlia: bool,
+    /// Kademlia's defences against Sybils.
+    pub defences: kademlia::Defences,
     /// Whether peers search at superpeers.
     pub superpeer: bool,
     /// The interval of Chord's maintenance. The others are multiples of it.
@@ -75,6 +77,8 @@ pub struct Setup {
     pub parts: Params,
     /// The added overlays.
     pub added: Vec<added::Params>,
+    /// Kademlia's defences against Sybils.
+    pub defences: kademlia::Defences,
     /// The key with which this peer signs its provider records. With one, it takes only signed
     /// records from others.
     pub key: Option<ProviderKey>,
@@ -95,6 +99,7 @@ impl Default for Wiring {
             flood: false,
             index: None,
             kademlia: false,
+            defences: kademlia::Defences::default(),
             superpeer: false,
             round: ROUND,
             timeout: TIMEOUT,
@@ -148,7 +153,7 @@ impl Wiring {
     ///
     /// If `replicas` is 0 or above [`Quorum::REPLICAS_MAX`].
     pub fn setup(&self, member: &Member) -> Setup {
-        let Self { round, timeout, ttl, .. } = *self;
+        let Self { defences, round, timeout, ttl, .. } = *self;
         let own = member.own;
         let parts = Params {
             begin_after: if member.is_first { Duration::ZERO } else { BEGIN_AFTER_ROUNDS * round },
@@ -183,7 +188,7 @@ impl Wiring {
             }
         };
         let added = self.added.iter().map(added).collect();
-        Setup { parts, added, key: None, round, strategy: Strategy::flood(ttl), timeout }
+        Setup { parts, added, defences, key: None, round, strategy: Strategy::flood(ttl), timeout }
     }
 
     fn chord_params(&self, member: &Member) -> chord::Params {
@@ -193,6 +198,7 @@ impl Wiring {
             repair: usual.repair.min(REPAIR_ROUNDS * self.round).max(2 * self.round),
             replicas: self.replicas,
             round: self.round,
+            successors: usual.successors.max(usize::from(self.replicas).saturating_sub(1)),
             time_out: self.timeout,
             ..usual
         }
@@ -231,7 +237,14 @@ impl Wiring {
 
 impl From<Params> for Setup {
     fn from(parts: Params) -> Self {
-        let strategy = Strategy::flood(TTL);
-        Self { parts, added: Vec::new(), key: None, round: ROUND, strategy, timeout: TIMEOUT }
+        Self {
+            parts,
+            added: Vec::new(),
+            defences: kademlia::Defences::default(),
+            key: None,
+            round: ROUND,
+            strategy: Strategy::flood(TTL),
+            timeout: TIMEOUT,
+        }
     }
 }

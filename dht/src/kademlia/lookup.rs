@@ -67,6 +67,8 @@ pub(super) struct Lookup {
     without_progress: u8,
     /// Whether the lookup has reached [`LOOKUP_REQUESTS_MAX`].
     is_lost: bool,
+    /// Whether the nodes in answers are ignored.
+    is_closed: bool,
     cost: Cost,
 }
 
@@ -86,8 +88,16 @@ impl Lookup {
             pending: 0,
             without_progress: 0,
             is_lost: false,
+            is_closed: false,
             cost: Cost::default(),
         }
+    }
+
+    /// Creates a lookup that queries all of these nodes at once, and no others. They are at most
+    /// [`NODES_MAX`], and sorted by their distance to the target.
+    pub(super) fn among(target: Id, nodes: &[Node]) -> Self {
+        let count = nodes.len() as u8;
+        Self { is_closed: true, ..Self::new(target, nodes, count, count) }
     }
 
     pub(super) const fn target(&self) -> Id {
@@ -108,6 +118,12 @@ impl Lookup {
     /// Adds messages that are not part of the lookup itself to its cost.
     pub(super) const fn add_messages(&mut self, count: u32) {
         self.cost.messages += count;
+    }
+
+    /// Adds the messages and timeouts of another lookup to the cost of this one, which has ended.
+    pub(super) const fn add_cost(&mut self, other: Cost) {
+        self.cost.messages += other.messages;
+        self.cost.timeouts += other.timeouts;
     }
 
     /// Adds a timeout that is not part of the lookup itself to its cost.
@@ -175,7 +191,7 @@ impl Lookup {
             depth = self.candidates[index].depth;
         }
         let closest = self.candidates.first().map(|candidate| candidate.id);
-        if depth < HOPS_MAX {
+        if depth < HOPS_MAX && !self.is_closed {
             self.merge(nodes, depth + 1);
         }
         let is_closer = self.candidates.first().map(|candidate| candidate.id) != closest;

@@ -8,7 +8,8 @@ use synod_machine::{Out, Time};
 
 use super::lookup::{Lookup, Next};
 use super::message::{Message, StoredEntry};
-use super::{Event, Kademlia, RequestKind};
+use super::region::Region;
+use super::{Defences, Event, Kademlia, RequestKind};
 use crate::overlay::store::combine_pages;
 use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node, QueryId, Quorum, Read};
 
@@ -34,6 +35,8 @@ pub(super) enum LookupPurpose {
     Refresh,
     /// Finds the nodes that must store these entries now.
     Republish { entries: Vec<StoredEntry> },
+    /// Finds the nodes closest to a random id, to estimate the network's size.
+    Sample,
     /// The lookup has ended. Waits until the `needed` replicas have confirmed the value; `pending`
     /// have not answered yet.
     Store { query: QueryId, needed: u8, confirmed: u8, pending: u8 },
@@ -45,6 +48,8 @@ pub(super) struct Operation {
     pub(super) id: u32,
     pub(super) purpose: LookupPurpose,
     pub(super) lookup: Lookup,
+    /// The region, if a read or write has gone on into it.
+    region: Option<Box<Region>>,
 }
 
 /// The width of a lookup for provider records or for this node's neighbours.
@@ -61,22 +66,39 @@ impl Kademlia {
         out: &mut Out<Self>,
     ) {
         self.table.postpone_refresh(target, now + self.bucket_params.refresh);
-        self.last_operation = self.last_operation.wrapping_add(1);
-        let id = self.last_operation;
         let width = self.lookup_width(target, &purpose).min(self.bucket_params.k);
         let lookup = Lookup::new(target, nodes, self.config.alpha, width);
-        self.operations.push(Operation { id, purpose, lookup });
+        self.start_operation(now, purpose, lookup, None, out);
+    }
+
+    /// Runs a lookup under a new id, so that it gets no late answers to an earlier one.
+    pub(super) fn start_operation(
+        &mut self,
+        now: Time,
+        purpose: LookupPurpose,
+        lookup: Lookup,
+        region: Option<Box<Region>>,
+        out: &mut Out<Self>,
+    ) {
+        self.last_operation = self.last_operation.wrapping_add(1);
+        let id = self.last_operation;
+        self.operations.push(Operation { id, purpose, lookup, region });
         self.continue_lookup(now, id, out);
     }
 
     /// Returns the number of closest nodes that must have answered before a lookup ends. The paper
     /// has k. A DHT of provider records takes fewer: each node that is asked costs a connection,
-    /// and a record has few replicas.
+    /// and a record has few replicas. The defences against Sybils need all k.
     fn lookup_width(&self, target: Id, purpose: &LookupPurpose) -> u8 {
         match purpose {
             _ if self.store.providers.is_none() => self.bucket_params.k,
+            LookupPurpose::Get { .. } | LookupPurpose::Put { .. }
+                if self.defences() != Defences::default() =>
+            {
+                self.bucket_params.k
+            }
             LookupPurpose::Get { read, .. } => read.quorum.replicas().max(NARROW_WIDTH),
-            LookupPurpose::Lookup { .. } => self.bucket_params.k,
+            LookupPurpose::Lookup { .. } | LookupPurpose::Sample => self.bucket_params.k,
             LookupPurpose::Put { quorum, .. } => quorum.replicas().max(NARROW_WIDTH),
             LookupPurpose::Refresh if target != self.table.neighbourhood() => self.config.alpha,
             LookupPurpose::Join
@@ -119,7 +141,9 @@ impl Kademlia {
             let Some(operation) = self.operation(id) else { return };
             let next = operation.lookup.next();
             let target = operation.lookup.target();
-            let page = if let LookupPurpose::Get { read, .. } = &operation.purpose {
+            let page = if let LookupPurpose::Get { read, .. } = &operation.purpose
+                && !operation.region.as_deref().is_some_and(Region::is_exploring)
+            {
                 Some(read.after)
             } else {
                 None
@@ -158,7 +182,43 @@ impl Kademlia {
     }
 
     fn on_lookup_ended(&mut self, now: Time, id: u32, out: &mut Out<Self>) {
-        let Some(Operation { purpose, lookup, .. }) = self.remove_operation(id) else { return };
+        let Some(Operation { purpose, lookup, region, .. }) = self.remove_operation(id) else {
+            return;
+        };
+        if let Some(region) = region {
+            return self.on_region_lookup_ended(now, purpose, region, &lookup, out);
+        }
+        let is_for_records =
+            matches!(purpose, LookupPurpose::Get { .. } | LookupPurpose::Put { .. });
+        if !is_for_records || lookup_result(&lookup).is_err() {
+            return self.finish_operation(now, purpose, lookup, out);
+        }
+        let Defences { detection, regions } = self.defences();
+        if detection {
+            let closest = self.closest_nodes(&lookup, usize::from(self.bucket_params.k));
+            self.inspect(now, lookup.target(), &closest);
+        }
+        let reached = match &purpose {
+            LookupPurpose::Get { read, replies, .. } if regions && !has_enough(read, replies) => {
+                replies.iter().map(|reply| reply.node).collect()
+            }
+            LookupPurpose::Put { quorum, .. } if regions => {
+                let replicas = self.closest_nodes(&lookup, usize::from(quorum.replicas()));
+                replicas.iter().map(|node| node.id).collect()
+            }
+            _ => return self.finish_operation(now, purpose, lookup, out),
+        };
+        self.enter_region(now, purpose, lookup, reached, out);
+    }
+
+    /// Does what a lookup was for.
+    pub(super) fn finish_operation(
+        &mut self,
+        now: Time,
+        purpose: LookupPurpose,
+        lookup: Lookup,
+        out: &mut Out<Self>,
+    ) {
         let cost = lookup.cost();
         let result = lookup_result(&lookup);
         match purpose {
@@ -191,6 +251,11 @@ impl Kademlia {
                 self.republish_lookups -= 1;
                 self.republish(now, out);
             }
+            LookupPurpose::Sample => {
+                let k = usize::from(self.bucket_params.k);
+                let closest = result.ok().map(|()| self.closest_nodes(&lookup, k));
+                self.on_sampled(now, lookup.target(), closest, out);
+            }
             LookupPurpose::Store { .. } => {
                 unreachable!("a write that stores its value must not run a lookup")
             }
@@ -198,7 +263,7 @@ impl Kademlia {
     }
 
     /// Returns the closest nodes that answered a lookup, including this node if it is one of them.
-    fn closest_nodes(&self, lookup: &Lookup, count: usize) -> Vec<Node> {
+    pub(super) fn closest_nodes(&self, lookup: &Lookup, count: usize) -> Vec<Node> {
         let mut closest: Vec<Node> = lookup.answered().take(count).collect();
         let own = self.node;
         let target = lookup.target();
@@ -215,7 +280,7 @@ impl Kademlia {
         }
         let entries: Vec<StoredEntry> =
             self.stored_entries(now, read.key, read.after).take(ENTRIES_MAX).collect();
-        if ends_early(&read) && !entries.is_empty() {
+        if ends_early(&read) && !entries.is_empty() && !self.defences().detection {
             return out.emit(Event::Got {
                 query,
                 result: without_withdrawals(entries),
@@ -237,7 +302,8 @@ impl Kademlia {
     /// lookup already.
     ///
     /// If one replica is enough, the read ends with the first entries. They are then stored on the
-    /// closest node that answered without them (section 2.3).
+    /// closest node that answered without them (section 2.3). A read that must inspect the closest
+    /// nodes goes on until it has found them.
     pub(super) fn on_reply(
         &mut self,
         now: Time,
@@ -246,16 +312,22 @@ impl Kademlia {
         entries: Vec<StoredEntry>,
         out: &mut Out<Self>,
     ) {
+        let detection = self.defences().detection;
         let Some(operation) = self.operation(id) else { return };
+        let must_inspect = detection && operation.region.is_none();
         let LookupPurpose::Get { query, read, replies } = &mut operation.purpose else { return };
         let query = *query;
-        if !ends_early(read) || entries.is_empty() {
+        if !ends_early(read) || entries.is_empty() || must_inspect {
             replies.push(Reply { node: from.id, entries });
             return;
         }
-        let Some(Operation { lookup, .. }) = self.remove_operation(id) else { return };
+        let Some(Operation { lookup, region, .. }) = self.remove_operation(id) else { return };
         let key = lookup.target();
-        let cost = Cost { hops: lookup.hops_to(from.id), ..lookup.cost() };
+        let mut cost = Cost { hops: lookup.hops_to(from.id), ..lookup.cost() };
+        if let Some(before) = region.as_deref().map(Region::cost) {
+            cost.add(before);
+            cost.hops += before.hops;
+        }
         let closest_without = lookup.answered().find(|node| node.id != from.id);
         if let Some(node) = closest_without {
             entries.iter().for_each(|entry| self.replicate(now, node, key, entry, out));
@@ -322,7 +394,7 @@ impl Kademlia {
         }
         lookup.add_messages(u32::from(pending));
         let purpose = LookupPurpose::Store { query, needed: quorum.needed(), confirmed, pending };
-        self.operations.push(Operation { id, purpose, lookup });
+        self.operations.push(Operation { id, purpose, lookup, region: None });
         self.check_write(id, out);
     }
 
@@ -368,6 +440,11 @@ impl Kademlia {
 /// Whether a read ends with the first entries that it finds.
 const fn ends_early(read: &Read) -> bool {
     read.quorum.needed() == 1 && !read.is_complete
+}
+
+/// Whether a read has found what it would have ended early with.
+fn has_enough(read: &Read, replies: &[Reply]) -> bool {
+    ends_early(read) && replies.iter().any(|reply| !reply.entries.is_empty())
 }
 
 /// Returns an error if a lookup has failed.

@@ -128,7 +128,8 @@ impl Kademlia {
     ///
     /// The lifetime of the entry is halved for each contact that is closer to the key, beyond the
     /// first k. It is "exponentially inversely proportional" to the number of closer nodes (section
-    /// 2.3); the exact rule is libp2p's.
+    /// 2.3); the exact rule is libp2p's. It does not hold within the key's region, where the closer
+    /// nodes may be Sybils.
     pub(super) fn store_entry(
         &mut self,
         now: Time,
@@ -137,8 +138,8 @@ impl Kademlia {
         stored: &StoredEntry,
         out: &mut Out<Self>,
     ) -> bool {
-        let beyond_k =
-            self.table.count_closer(key).saturating_sub(usize::from(self.bucket_params.k));
+        let closer = if self.is_in_region(key) { 0 } else { self.table.count_closer(key) };
+        let beyond_k = closer.saturating_sub(usize::from(self.bucket_params.k));
         let lifetime =
             self.config.expire / 2_u32.saturating_pow(u32::try_from(beyond_k).unwrap_or(u32::MAX));
         let lifetime = lifetime.min(match self.store.providers {

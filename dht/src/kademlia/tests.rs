@@ -3,6 +3,7 @@
 mod contacts;
 mod lookup;
 mod storage;
+mod sybils;
 
 use alloc::format;
 use alloc::string::String;

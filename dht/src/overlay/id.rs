@@ -66,6 +66,11 @@ impl Id {
         Distance(self.0 ^ other.0)
     }
 
+    /// Returns the number of leading bits that this identifier has in common with `other`.
+    pub fn shared_prefix(self, other: Self) -> u32 {
+        (self.0 ^ other.0).leading_zeros() as u32
+    }
+
     /// Returns the 64 most significant bits.
     pub(crate) const fn leading_64_bits(self) -> u64 {
         self.0.as_limbs()[3]
