@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 
 use super::super::defences::divergence;
 use super::*;
+use crate::overlay::Lease;
 
 const NOW: Time = Time::from_secs(1);
 const BOTH: Defences = Defences { detection: true, regions: true };
@@ -147,6 +148,27 @@ fn a_write_reaches_every_node_of_the_region_behind_any_number_of_sybils() {
         let has_value = |node: &Kademlia| node.entries(NOW, id(9)).next().is_some();
         assert!(network.nodes.iter().filter(is_inside).all(has_value), "{sybils} Sybils");
         assert!(!network.nodes.iter().any(|it| it.node.id.bit(0) && has_value(it)));
+    }
+}
+
+#[test]
+fn a_read_asks_even_the_farthest_node_of_the_region() {
+    for (defences, is_found) in [(DETECTION, false), (REGIONS, true), (BOTH, true)] {
+        let mut network = Network::new(100, defences);
+        network.surround(20, 12);
+        let mut honest = Vec::from_iter(0..100);
+        honest.sort_by_key(|&index| network.nodes[index].node.id.xor(id(9)));
+        let is_inside = |index: &&usize| network.nodes[**index].node.id.shared_prefix(id(9)) >= 2;
+        let holder = *honest.iter().rfind(is_inside).expect("the region has honest nodes");
+        let lease = Lease { expires_at: at(100), replicas: 20, sender: PeerId(0) };
+        network.nodes[holder].store.put(id(9), &entry(1, 1, b"value"), lease);
+        // The reader starts at the Sybils, so that it does not pass the holder on its way.
+        let reader = honest[0];
+        network.sample(reader);
+        network.command(reader, lookup(9));
+        let events = network.command(reader, get(1, 20));
+        let [Event::Got { result, .. }] = &events[..] else { panic!("{events:?}") };
+        assert_eq!(result.is_ok(), is_found, "{defences:?}");
     }
 }
 
