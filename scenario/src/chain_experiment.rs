@@ -194,7 +194,9 @@ impl Trial {
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
             starts: Starts::new(plan.graph.peer_count()),
-            dishonest: BTreeMap::new(),
+            dishonest: (plan.overlays.iter().flat_map(|overlays| overlays.sybils()))
+                .map(|sybil| (sybil, Behaviour::Sabotage))
+                .collect(),
             resting: BTreeSet::new(),
             roles: Roles::default(),
             twins: Twins::new(&plan),

@@ -58,7 +58,7 @@ pub use load::{Arrivals, Bundle, ClientsConfig, LoadConfig, RateChange};
 pub use mining::{MiningConfig, Power};
 pub use other_engine::OtherEngine;
 pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};
-pub use overlays::{FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig};
+pub use overlays::{FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig, SybilsConfig};
 pub use peer_selection::{PeerRange, PeerSelection};
 pub use places::PlaceConfig;
 pub use reference::{reference, schema};

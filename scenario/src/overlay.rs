@@ -4,9 +4,10 @@
 //! A scenario's [`OverlayPlan`] says what runs. Its host introduces the peers to each other, sends
 //! the searches, and tells their messages from those of maintenance. [`SearchResults`] has the
 //! figures, each beside its formula. [`compare`] is the scenario by which experiments compare
-//! overlays.
+//! overlays, and [`censorship`] that of an attack by Sybils.
 
 mod attribution;
+pub mod censorship;
 pub mod compare;
 pub(crate) mod content;
 mod host;

@@ -9,8 +9,8 @@ use synod_dht::content_routing::Wiring;
 use synod_dht::gossip::DESCRIPTORS_MAX;
 use synod_dht::overlay::Quorum;
 use synod_dht::search::flood::{Strategy, TTL_MAX};
-use synod_dht::search::{ITEMS_MAX, index, superpeer};
-use synod_machine::{PeerId, Rng, Time};
+use synod_dht::search::{ITEMS_MAX, Item, index, superpeer};
+use synod_machine::{Bytes, PeerId, Rng, Time};
 use synod_sim::model::Span;
 
 use super::{PeerSelection, ScenarioError, StopConfig};
@@ -46,6 +46,14 @@ pub struct OverlaysConfig {
     pub k: u8,
     /// The number of parallel requests of a lookup in Kademlia.
     pub alpha: u8,
+    /// Whether each read and write in Kademlia tests the distances of the `k` closest nodes, and
+    /// raises an alarm if they are probably Sybils (Sridhar et al. 2024).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub detection: bool,
+    /// Whether Kademlia stores a record in the whole region around its key that should hold `k`
+    /// honest nodes, and asks there if the closest nodes have none (Sridhar et al. 2024).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub regions: bool,
     /// The servers of the index, at most eight. They send no searches.
     pub servers: PeerSelection,
     /// The maximum number of leaves of a superpeer.
@@ -109,6 +117,22 @@ pub struct SearchesConfig {
     /// Otherwise they do so one after the other, from this time until two thirds of the way to
     /// `from`.
     pub shared: Span,
+    /// Sybils that try to hide one item. All searches are then for that item. None by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub censorship: Option<SybilsConfig>,
+}
+
+/// Sybils that sabotage searches from their start, and hold no items. With a DHT, their ids are
+/// ground until they are closer to an item's key than those of all honest nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct SybilsConfig {
+    /// The number of Sybils, at most 1,000. They are the last nodes, and leave at least two honest.
+    pub sybils: u32,
+    /// The name of the item. If no item has it, the first one gets it.
+    #[serde(default = "first_item")]
+    pub item: String,
 }
 
 /// What nodes search for.
@@ -127,6 +151,8 @@ pub enum SearchTarget {
 pub(crate) const SEARCHES_MAX: u32 = 10_000_000;
 /// A hundred at each of the maximum number of nodes.
 pub(crate) const COPIES_MAX: usize = 100_000_000;
+/// Fifty times as many as a record has replicas.
+const SYBILS_MAX: u32 = 1_000;
 /// The shortest interval of maintenance, and the shortest timeout.
 const SPAN_MIN: Span = Span::from_millis(1);
 /// The longest: a day, whose multiples do not overflow.
@@ -149,6 +175,8 @@ impl Default for OverlaysConfig {
             fingers_per_round: tables.fingers_per_round,
             k: tables.k,
             alpha: tables.alpha,
+            detection: wiring.defences.detection,
+            regions: wiring.defences.regions,
             servers: PeerSelection::of([PeerId(0)]),
             leaves: wiring.leaves,
             redundancy: wiring.redundancy,
@@ -193,6 +221,17 @@ impl OverlaysConfig {
                 Overlay::Superpeer => wiring.superpeer = true,
             }
         }
+        for (field, is_set) in [("detection", self.detection), ("regions", self.regions)] {
+            if is_set && !wiring.kademlia {
+                return Err(ScenarioError::field(
+                    field,
+                    "false, unless `kinds` has kademlia",
+                    true,
+                ));
+            }
+        }
+        wiring.defences.detection = self.detection;
+        wiring.defences.regions = self.regions;
         wiring.round = self.round.duration();
         wiring.timeout = self.timeout.duration();
         wiring.hop = self.hop.duration();
@@ -273,6 +312,7 @@ impl Default for SearchesConfig {
             popularity: 1.0,
             free_riders: 0.66,
             shared: Span::ZERO,
+            censorship: None,
         }
     }
 }
@@ -325,8 +365,15 @@ impl SearchesConfig {
         if !(0.0..1.0).contains(&self.free_riders) {
             return wrong("free-riders", "a share from 0 to below 1", self.free_riders.to_string());
         }
+        if let Some(censorship) = &self.censorship {
+            if self.target == SearchTarget::Keys {
+                return wrong("target", "items, because `censorship` hides an item", "keys".into());
+            }
+            censorship.check(peers).map_err(|error| error.within("censorship"))?;
+        }
+        let honest = peers - self.censorship.as_ref().map_or(0, |it| it.sybils);
         // Copies go to random nodes, so some get more than the mean.
-        let sharers = (f64::from(peers) * (1.0 - self.free_riders)).max(1.0);
+        let sharers = (f64::from(honest) * (1.0 - self.free_riders)).max(1.0);
         let most = sharers as usize * (ITEMS_MAX / 2);
         if copies > most && items > ITEMS_MAX {
             let expected =
@@ -352,4 +399,25 @@ impl SearchesConfig {
             catalogue,
         }
     }
+}
+
+impl SybilsConfig {
+    fn check(&self, peers: u32) -> Result<(), ScenarioError> {
+        // One honest node has the item, and another searches for it.
+        let most = peers.saturating_sub(2).min(SYBILS_MAX);
+        if self.sybils > most {
+            return Err(ScenarioError::field("sybils", format!("at most {most}"), self.sybils));
+        }
+        Item::new(Bytes::ZERO, &self.item, "", 0).map(drop).map_err(|error| {
+            ScenarioError::field(
+                "item",
+                format!("a valid name ({error})"),
+                format!("{:?}", self.item),
+            )
+        })
+    }
+}
+
+fn first_item() -> String {
+    "item0".to_owned()
 }

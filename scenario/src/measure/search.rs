@@ -34,6 +34,13 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
     let latency = figures.latency.as_ref().ok_or(NONE_FOUND);
     let theory = searches.theory.ok_or("the overlay has no formula");
     let superpeers = searches.superpeers.ok_or("the overlay has no superpeers");
+    let censorship = searches.censorship.ok_or("the scenario has no censorship");
+    let attack =
+        censorship.and_then(|it| (it.sybils > 0).then_some(it).ok_or("there are no Sybils"));
+    let alarms = |count: u64, inspections: u64| match inspections {
+        0 => Err("no node has tested such a key; `overlays.detection` makes Kademlia do so"),
+        _ => Ok(count as f64 / inspections as f64),
+    };
     match metric {
         M::Asked => Ok(figures.asked as f64),
         M::Success => per_search(figures.success),
@@ -59,6 +66,10 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
         M::SuperpeersTheory => Ok(superpeers?.needed),
         M::LeavesMean => Ok(superpeers?.leaves_mean),
         M::LeavesMax => Ok(superpeers?.leaves_max.into()),
+        M::Detection => alarms(attack?.detected, attack?.inspected),
+        M::FalseAlarms => alarms(censorship?.false_alarms, censorship?.clean),
+        M::SybilTries => Ok(censorship?.tries as f64),
+        M::SizeEstimate => censorship?.network_size.ok_or("the nodes have no defences"),
     }
 }
 

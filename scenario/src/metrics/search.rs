@@ -34,6 +34,10 @@ pub enum SearchMetric {
     SearchLatencyP50,
     SearchLatencyP95,
     SearchLatencyP99,
+    Detection,
+    FalseAlarms,
+    SybilTries,
+    SizeEstimate,
 }
 
 impl SearchMetric {
@@ -42,7 +46,16 @@ impl SearchMetric {
 
     /// Whether the section `[search]` of an experiment has this metric.
     pub const fn is_of_comparisons(self) -> bool {
-        !matches!(self, Self::SearchLatencyP50 | Self::SearchLatencyP95 | Self::SearchLatencyP99)
+        !matches!(
+            self,
+            Self::SearchLatencyP50
+                | Self::SearchLatencyP95
+                | Self::SearchLatencyP99
+                | Self::Detection
+                | Self::FalseAlarms
+                | Self::SybilTries
+                | Self::SizeEstimate
+        )
     }
 
     /// Whether the searches of a scenario have this metric. Their latencies have names of their
@@ -231,6 +244,37 @@ impl SearchMetric {
                 unit: Unit::Seconds,
                 better: Better::Less,
                 about: "the time of a search of a scenario, 99th percentile",
+            },
+            Self::Detection => MetricSpec {
+                name: "detection",
+                title: "detection rate",
+                unit: Unit::Share,
+                better: Better::More,
+                about: "the share of searches for a censored item that raise an alarm",
+            },
+            Self::FalseAlarms => MetricSpec {
+                name: "false_alarms",
+                title: "false alarms",
+                unit: Unit::Share,
+                better: Better::Less,
+                about: "the share of tested keys that raise an alarm, of those with no Sybil among \
+                        their closest nodes",
+            },
+            Self::SybilTries => MetricSpec {
+                name: "sybil_tries",
+                title: "tries for the Sybils' ids",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the identities that the attacker tries until all Sybils are closer to the \
+                        key than every honest node",
+            },
+            Self::SizeEstimate => MetricSpec {
+                name: "size_estimate",
+                title: "estimated nodes",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "the mean of the honest nodes' estimates of the network's size, in a scenario \
+                        with a censorship",
             },
         }
     }

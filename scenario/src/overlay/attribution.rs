@@ -7,9 +7,9 @@
 use synod_dht::content_routing::{Message, search_key};
 use synod_dht::search::{flood, index, superpeer};
 use synod_dht::{Id, chord, content, kademlia};
-use synod_machine::{MessageCount, PeerId, Wire};
+use synod_machine::{Bytes, MessageCount, PeerId, Wire};
 
-use super::Overlay;
+use super::{Overlay, OverlayPlan};
 
 /// What a peer sends requests for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +35,8 @@ pub(crate) struct Attribution {
     /// By peer. Empty until the first request.
     open: Vec<Vec<Request>>,
     peers: usize,
+    /// Whether Kademlia explores regions, by lookups of the key with some leading bits flipped.
+    has_regions: bool,
     /// The number of records that were to be published before the first search.
     pub(super) records: u64,
 }
@@ -58,9 +60,10 @@ enum Role {
 }
 
 impl Attribution {
-    pub(super) fn new(modes: &[Overlay], peers: u32) -> Self {
-        let tallies = modes.iter().map(|mode| (*mode, Tally::default())).collect();
-        Self { tallies, open: Vec::new(), peers: peers as usize, records: 0 }
+    pub(super) fn new(plan: &OverlayPlan, peers: u32) -> Self {
+        let has_regions = plan.wiring.defences.regions;
+        let tallies = plan.modes.iter().map(|mode| (*mode, Tally::default())).collect();
+        Self { tallies, open: Vec::new(), peers: peers as usize, has_regions, records: 0 }
     }
 
     pub(super) fn tally(&self, mode: Overlay) -> Option<&Tally> {
@@ -137,8 +140,10 @@ impl Attribution {
             (Purpose::Search(mode), Some(table)) => mode == table,
             (Purpose::Search(mode), None) => mode != Overlay::Flood,
         };
+        let has_regions = self.has_regions && part == Some(Overlay::Kademlia);
+        let is_for = |own: Id| own == key || (has_regions && second_half(own) == second_half(key));
         let mut requests = self.open[from.0 as usize].iter_mut().rev();
-        let request = requests.find(|it| it.is_open && it.key == key && fits(it.purpose))?;
+        let request = requests.find(|it| it.is_open && is_for(it.key) && fits(it.purpose))?;
         request.unanswered.extend(std::iter::repeat_n((part, number), copies));
         Some(request.purpose)
     }
@@ -186,6 +191,10 @@ fn role_of(message: &Message) -> (Option<Overlay>, Role) {
             (Some(Overlay::Superpeer), by_kind(matches!(message, Hit { .. } | Query { .. })))
         }
     }
+}
+
+fn second_half(id: Id) -> Option<[u8; 16]> {
+    Bytes::from(id).0.last_chunk().copied()
 }
 
 fn drop_finished(requests: &mut Vec<Request>) {

@@ -4,6 +4,7 @@
 use synod_dht::search::Item;
 use synod_machine::{Bytes, PeerId, Rng};
 
+use super::censorship::Censorship;
 use crate::config::SearchesConfig;
 
 /// Zipf's law: rank r is drawn with a probability proportional to r^-exponent.
@@ -80,6 +81,15 @@ impl Content {
     pub fn items_of(&self, peer: u32) -> impl Iterator<Item = &Item> {
         self.holdings[peer as usize].iter().map(|rank| &self.things[*rank as usize])
     }
+
+    /// The rank of the item with this name. If there is none, the first item gets the name.
+    fn rank_for(&mut self, name: &str) -> usize {
+        self.things.iter().position(|item| item.name.as_str() == name).unwrap_or_else(|| {
+            let first = &mut self.things[0];
+            *first = Item::new(first.hash, name, "", first.bytes).expect("the name was checked");
+            0
+        })
+    }
 }
 
 /// The content of a scenario.
@@ -89,6 +99,7 @@ pub(crate) struct Catalogue {
     /// By rank: the peers that have the item.
     pub(crate) holders: Vec<Vec<PeerId>>,
     popularity: Zipf,
+    pub(super) censorship: Option<Censorship>,
 }
 
 /// The maximum number of random peers that are tried in order to find a fitting one.
@@ -98,30 +109,38 @@ impl Catalogue {
     pub(crate) fn draw(config: &SearchesConfig, peers: u32, rng: &mut Rng) -> Self {
         let (items, copies) = config.amounts(peers);
         let popularity = Zipf::new(items, config.popularity);
-        let mut content = Content::draw(rng, peers, items, copies, config.free_riders, &popularity);
+        let honest = peers - config.censorship.as_ref().map_or(0, |it| it.sybils);
+        let mut content =
+            Content::draw(rng, honest, items, copies, config.free_riders, &popularity);
+        content.holdings.resize(peers as usize, Vec::new());
         // A word that many items share would be a hot key in the tables.
         for (rank, item) in content.things.iter_mut().enumerate() {
             *item = Item::new(item.hash, &format!("item{rank}"), "", 1_000).expect("a short name");
         }
+        let censorship = config.censorship.as_ref().map(|censorship| Censorship {
+            sybils: honest..peers,
+            item: content.rank_for(&censorship.item),
+        });
         let mut holders = vec![Vec::new(); items];
         for (peer, ranks) in (0..).zip(&content.holdings) {
             ranks.iter().for_each(|rank| holders[*rank as usize].push(PeerId(peer)));
         }
-        Self { content, holders, popularity }
+        Self { content, holders, popularity, censorship }
     }
 
     pub(super) fn has(&self, peer: PeerId, item: &Item) -> bool {
         self.content.items_of(peer.0).any(|own| own == item)
     }
 
-    /// Draws the rank of an item, and a peer that lacks it and can ask for it.
+    /// Draws the rank of an item, and a peer that lacks it and can ask for it. With a
+    /// censorship, it is always the censored item.
     pub(crate) fn draw_search(
         &self,
         rng: &mut Rng,
         can_ask: impl Fn(PeerId) -> bool,
     ) -> Option<(PeerId, usize)> {
         let holdings = &self.content.holdings;
-        let item = self.popularity.draw(rng);
+        let item = self.censorship.as_ref().map_or_else(|| self.popularity.draw(rng), |it| it.item);
         let lacks = |peer: PeerId| !holdings[peer.0 as usize].contains(&(item as u32));
         Some((draw_peer(rng, holdings.len() as u32, |peer| can_ask(peer) && lacks(peer))?, item))
     }

@@ -10,6 +10,7 @@ use synod_peer::Peer;
 use synod_sim::NetOf;
 
 use super::attribution::{Attribution, Purpose};
+use super::censorship::Sybils;
 use super::plan::peer_of;
 use super::searches::Searches;
 use super::{OverlayPlan, node_of};
@@ -26,6 +27,7 @@ pub(crate) struct OverlayHost {
     pub(crate) plan: Arc<OverlayPlan>,
     seed: u64,
     pub(super) nodes: Vec<Node>,
+    pub(super) sybils: Sybils,
     /// The peers that have ever started.
     started: Vec<PeerId>,
     /// By peer: the number of its starts.
@@ -37,14 +39,20 @@ pub(crate) struct OverlayHost {
 
 impl OverlayHost {
     pub(crate) fn new(plan: OverlayPlan, peers: u32, seed: u64) -> Self {
+        let sybils = Sybils::grind(&plan, seed);
+        let node = |peer| match sybils.ground.get(&peer) {
+            Some(ground) => Node { id: ground.id, peer },
+            None => node_of(seed, peer),
+        };
         Self {
             seed,
-            nodes: (0..peers).map(|peer| node_of(seed, PeerId(peer))).collect(),
+            nodes: (0..peers).map(PeerId).map(node).collect(),
+            sybils,
             started: Vec::new(),
             lives: vec![0; peers as usize],
             rng: Rng::new(seed, 0, "strangers"),
             searches: Searches::new(seed),
-            attribution: Attribution::new(&plan.modes, peers),
+            attribution: Attribution::new(&plan, peers),
             plan: Arc::new(plan),
         }
     }
@@ -56,7 +64,8 @@ impl OverlayHost {
     /// The setup of a peer that is about to start.
     pub(crate) fn setup(&self, net: &NetOf<Trial>, peer: PeerId) -> Setup {
         let life = self.lives[peer.0 as usize];
-        self.plan.setup(self.seed, self.node(peer), life.into(), online_count(net) == 0)
+        let own = (self.node(peer), self.sybils.nonce(peer));
+        self.plan.setup(self.seed, own, life.into(), online_count(net) == 0)
     }
 
     pub(crate) fn on_start(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {

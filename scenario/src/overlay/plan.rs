@@ -60,9 +60,15 @@ impl OverlayPlan {
         self.doubling.mul_f64(libm::log2(f64::from(peer.0 + 1)))
     }
 
-    /// The setup of a peer. `start` differs between its starts.
-    pub(super) fn setup(&self, seed: u64, own: Node, start: u64, is_first: bool) -> Setup {
-        let contact = Contact { identity: identity(seed, own.peer), addresses: Vec::new() };
+    /// The setup of a peer. `start` differs between its starts, and `nonce` is that of its identity.
+    pub(super) fn setup(
+        &self,
+        seed: u64,
+        (own, nonce): (Node, u64),
+        start: u64,
+        is_first: bool,
+    ) -> Setup {
+        let contact = Contact { identity: identity(seed, own.peer, nonce), addresses: Vec::new() };
         let mut member = Member::new(own, contact, (seed, u64::from(own.peer.0) | start << 32));
         member.capacity = capacity(seed, own.peer);
         member.is_first = is_first;
@@ -85,7 +91,7 @@ impl Default for Tables {
     /// Those of real nodes.
     fn default() -> Self {
         let own = Node { id: Id::ZERO, peer: PeerId(0) };
-        let contact = Contact { identity: identity(0, own.peer), addresses: Vec::new() };
+        let contact = Contact { identity: identity(0, own.peer, 0), addresses: Vec::new() };
         let mut wiring = Wiring::default();
         wiring.chord = true;
         wiring.kademlia = true;
@@ -114,9 +120,9 @@ impl SearchPlan {
     }
 }
 
-/// The node of a peer. Its id is the hash of its identity, as on real nodes.
+/// The node of an honest peer. Its id is the hash of its identity, as on real nodes.
 pub(crate) fn node_of(seed: u64, peer: PeerId) -> Node {
-    Node { id: identity(seed, peer).id(), peer }
+    Node { id: identity(seed, peer, 0).id(), peer }
 }
 
 /// The peer that a provider record names.
@@ -125,11 +131,13 @@ pub(super) fn peer_of(contact: &Contact) -> PeerId {
     PeerId(u32::from_le_bytes(*number))
 }
 
-/// It begins with the peer's number, which stands for its addresses.
-fn identity(seed: u64, peer: PeerId) -> Identity {
+/// It begins with the peer's number, which stands for its addresses. Only Sybils have a `nonce`
+/// other than 0.
+pub(super) fn identity(seed: u64, peer: PeerId, nonce: u64) -> Identity {
     let mut bytes = [0; 32];
     bytes[..4].copy_from_slice(&peer.0.to_le_bytes());
     bytes[4..12].copy_from_slice(&seed.to_le_bytes());
+    bytes[12..20].copy_from_slice(&nonce.to_le_bytes());
     Identity(Bytes(bytes))
 }
 

@@ -1,8 +1,10 @@
 //! The figures of the searches of a run.
 
 use serde::Serialize;
+use synod_dht::kademlia::Defences;
 use synod_sim::NetOf;
 
+use super::censorship::CensorshipResults;
 use super::compare::Latency;
 use super::host::online_count;
 use super::theory::{SearchTheory, superpeers_needed};
@@ -38,6 +40,9 @@ pub struct SearchResults {
     pub superpeers: Option<Superpeers>,
     /// What the overlay's formulas predict, if it has any.
     pub theory: Option<SearchTheory>,
+    /// The Sybils and the alarms, if the scenario has a censorship.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub censorship: Option<CensorshipResults>,
 }
 
 /// The superpeers of a network.
@@ -95,6 +100,9 @@ impl OverlayHost {
         // The tally also has the searches of oracles and pages.
         let per_search = |count: u64| count as f64 / of_mode().count().max(1) as f64;
         let records = self.attribution.records;
+        let is_defended =
+            only == Some(Overlay::Kademlia) && self.plan.wiring.defences != Defences::default();
+        let has_formula = !is_defended && self.plan.censorship().is_none();
         SearchResults {
             overlay: only.map_or("all", Overlay::name),
             asked: planned.len() as u64,
@@ -108,7 +116,9 @@ impl OverlayHost {
                 .then(|| publishing as f64 / records as f64),
             superpeers: modes.contains(&Overlay::Superpeer).then(|| self.superpeers(net)),
             theory: only
+                .filter(|_| has_formula)
                 .and_then(|mode| SearchTheory::of(&self.plan, mode, &planned, mean_degree(net))),
+            censorship: self.censorship_results(net, modes, &planned),
         }
     }
 }

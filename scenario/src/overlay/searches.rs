@@ -12,7 +12,7 @@ use synod_peer::Behaviour;
 use synod_sim::NetOf;
 
 use super::attribution::Purpose;
-use super::host::{command, online_count};
+use super::host::{command, online_count, routing};
 use super::truth::Ring;
 use super::{Overlay, OverlayHost};
 use crate::Trial;
@@ -59,6 +59,8 @@ pub(crate) struct End {
     pub(crate) hops: u32,
     /// Whether it found another peer with the item, or the node that is responsible for the key.
     pub(crate) is_found: bool,
+    /// Whether it raised an alarm, if it inspected the nodes closest to its key.
+    pub(super) is_alarm: Option<bool>,
     /// The holders or nodes that it found. Kept only for searches that the plan has not asked for.
     pub(crate) peers: Vec<PeerId>,
 }
@@ -175,7 +177,7 @@ impl OverlayHost {
         let own = self.searches.all.get(query.0 as usize).map(|search| search.peer);
         let holders: Vec<PeerId> = hits.iter().map(|hit| hit.holder.peer).collect();
         let is_found = holders.iter().any(|holder| Some(*holder) != own);
-        self.end(net.now(), query, cost, is_found, holders);
+        self.end(net, query, cost, is_found, holders);
     }
 
     pub(super) fn on_looked_up(
@@ -191,7 +193,7 @@ impl OverlayHost {
             ring.responsible(search.mode.table()?, search.key, &|peer| net.is_up(peer))
         });
         let is_found = responsible.is_some() && nodes.first().map(|it| it.peer) == responsible;
-        self.end(net.now(), query, cost, is_found, nodes.iter().map(|it| it.peer).collect());
+        self.end(net, query, cost, is_found, nodes.iter().map(|it| it.peer).collect());
     }
 
     fn begin(&mut self, at: Time, peer: PeerId, mode: Overlay, key: Id) -> QueryId {
@@ -201,10 +203,21 @@ impl OverlayHost {
         QueryId(self.searches.all.len() as u64 - 1)
     }
 
-    fn end(&mut self, now: Time, query: QueryId, cost: Cost, is_found: bool, peers: Vec<PeerId>) {
+    fn end(
+        &mut self,
+        net: &NetOf<Trial>,
+        query: QueryId,
+        cost: Cost,
+        is_found: bool,
+        peers: Vec<PeerId>,
+    ) {
         let Some(search) = self.searches.all.get_mut(query.0 as usize) else { return };
         let peers = if search.setting.is_some() { Vec::new() } else { peers };
-        let end = End { took: now.since(search.at), hops: cost.hops, is_found, peers };
+        let kademlia = routing(net, search.peer).filter(|_| search.mode == Overlay::Kademlia);
+        let is_alarm =
+            kademlia.and_then(|it| Some(it.kademlia()?.inspection(search.key)?.is_alarm));
+        let took = net.now().since(search.at);
+        let end = End { took, hops: cost.hops, is_found, is_alarm, peers };
         self.attribution.close(search.peer, search.key, Purpose::Search(search.mode));
         if search.end.replace(end).is_some() {
             self.searches.violation.get_or_insert(format!("search {} ended twice", query.0));

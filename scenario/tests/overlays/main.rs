@@ -1,6 +1,7 @@
 //! Tests of overlays and searches in whole networks.
 
 mod broadcasts;
+mod censorship;
 mod content_routing;
 mod formulas;
 mod healing;
