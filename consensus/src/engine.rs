@@ -32,7 +32,7 @@ pub use self::about::{About, Faults, HeaderProof, Makers, all, find};
 pub use self::built_in::params_of;
 pub use self::context::Context;
 pub(crate) use self::context::Request;
-pub use self::description::{Description, Mark, VertexFacts, VoteCount};
+pub use self::description::{Description, LogEntryFacts, Mark, VertexFacts, VoteCount};
 pub use self::profile::{BlockRoute, Family, Profile};
 pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::fmt::Display;
 
 use serde::{Deserialize, Serialize};
+use synod_ledger::Height;
 use synod_machine::Bytes;
 
 use super::ValidatorId;
@@ -30,13 +31,16 @@ pub struct Description {
     /// What it has concluded about vertices.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub marks: Vec<Mark>,
+    /// The end of its replicated log.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub log: Vec<LogEntryFacts>,
 }
 
 /// The votes for one thing, against its quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct VoteCount {
-    /// What is counted, in the plural: `prepares for block 3`.
+    /// What is counted, in the plural: `votes for block 3`.
     pub name: String,
     /// The validators that have voted.
     pub voters: Vec<u8>,
@@ -74,6 +78,18 @@ pub struct Mark {
     pub witnesses: Vec<Bytes<8>>,
 }
 
+/// An entry of a replicated log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LogEntryFacts {
+    /// Its place in the log, from 1.
+    pub index: u64,
+    /// The term, or round, in which a leader has made it.
+    pub term: u64,
+    /// Whether this replica knows that it is committed.
+    pub is_committed: bool,
+}
+
 impl Description {
     /// Says what unusual thing the replica has done. The page's story tells it after the names of
     /// such replicas, so use the past tense: `timed out in round 5`.
@@ -97,6 +113,12 @@ impl Description {
         if !voters.is_empty() {
             self.tallies.push(VoteCount { name: name.to_string(), voters, needed });
         }
+    }
+
+    /// Adds the next entry of the log. The page remembers committed entries, so it is enough to
+    /// begin with the last of those.
+    pub fn log_entry(&mut self, index: Height, term: u64, is_committed: bool) {
+        self.log.push(LogEntryFacts { index: index.0, term, is_committed });
     }
 
     /// Adds a vertex. The page remembers those that later descriptions leave out.

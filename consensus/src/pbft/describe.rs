@@ -8,7 +8,7 @@ use synod_ledger::Height;
 
 use super::log::Slot;
 use super::{Agreement, Commit, Message, Order, Proposal, Stage, View};
-use crate::engine::Description;
+use crate::engine::{Description, ValidatorId};
 
 impl<P: Proposal> Agreement<P> {
     pub(super) fn describe(&self, description: &mut Description) {
@@ -46,14 +46,19 @@ impl<P: Proposal> Agreement<P> {
     fn describe_votes(&self, slot: &Slot<P>, description: &mut Description) {
         let Some(order @ &Order { view, height, id, .. }) = slot.order() else { return };
         let quorum = self.rules.validators.quorum();
+        let to_commit = format!("votes to commit block {height}");
+        if let Some((_, certificate)) = &slot.decided {
+            let voters = certificate.votes().iter().map(|(by, _)| ValidatorId(*by));
+            return description.tally(to_commit, voters, quorum);
+        }
         let prepares = slot.prepares.iter().filter(|(_, it)| it.body().0 == *order);
         let commits =
             slot.commits.iter().filter(|(_, it)| *it.body() == Commit { view, height, id });
-        // The pre-prepare stands for the primary's prepare.
-        let name = format_args!("prepares for block {height}");
-        description.tally(name, prepares.map(|(by, _)| *by), quorum - 1);
-        let name = format_args!("commits for block {height}");
-        description.tally(name, commits.map(|(by, _)| *by), quorum);
+        // The primary sends no prepare. Its pre-prepare is its vote.
+        let primary = self.rules.validators.primary(view);
+        let voters = [primary].into_iter().chain(prepares.map(|(by, _)| *by));
+        description.tally(format_args!("votes to prepare block {height}"), voters, quorum);
+        description.tally(to_commit, commits.map(|(by, _)| *by), quorum);
     }
 }
 

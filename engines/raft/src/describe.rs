@@ -3,8 +3,9 @@
 use alloc::format;
 use alloc::string::String;
 
-use synod_consensus::engine::{Description, ValidatorId};
+use synod_consensus::engine::{Block, Description, ValidatorId};
 
+use crate::log::Position;
 use crate::{Message, PRE_VOTE_TERM, Raft, Role};
 
 pub(crate) fn server(it: &Raft, description: &mut Description) {
@@ -30,6 +31,12 @@ pub(crate) fn server(it: &Raft, description: &mut Description) {
     }
     description.value("last entry", format_args!("{} of term {}", last.index, last.term));
     description.value("committed", it.commit);
+    let headers = [&it.log.base].into_iter().chain(it.log.entries.iter().map(Block::shared_header));
+    for Position { term, index } in headers.map(|header| it.log.position(header)) {
+        if index.0 > 0 {
+            description.log_entry(index, term, index <= it.commit);
+        }
+    }
 }
 
 pub(crate) fn message(message: &Message) -> String {
