@@ -11,7 +11,7 @@ use synod_machine::{PeerId, Time};
 use synod_sim::trace::LossCause;
 use synod_sim::{TraceEvent, TraceEventKind};
 
-pub(crate) use self::recording::ZoneChange;
+pub(crate) use self::recording::{CardChange, ZoneChange};
 pub use self::terminal::wrap;
 use crate::words;
 
@@ -29,9 +29,10 @@ pub struct Diagram {
     pub omitted: usize,
     /// Whether the times are numbers from a user's example, and not milliseconds.
     has_plain_times: bool,
-    /// For the live page: the Byzantine nodes, and the zones of an overlay.
+    /// For the live page: the Byzantine nodes, the zones of an overlay, and the nodes' states.
     pub(crate) traitors: Vec<usize>,
     pub(crate) zones: Vec<ZoneChange>,
+    pub(crate) cards: Vec<CardChange>,
 }
 
 /// A row of a diagram.

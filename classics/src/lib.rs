@@ -6,6 +6,7 @@
 //! simulator, and [`examine()`] does so over seeds and sizes.
 
 mod agreement;
+mod card;
 mod classic;
 mod computing;
 pub mod diagram;
@@ -81,6 +82,7 @@ mod prelude {
 
     pub(crate) use synod_machine::Time;
 
+    pub(crate) use crate::card::Card;
     pub(crate) use crate::classic::{Axis, Bound, Classic, Cost, Param, Values};
     pub(crate) use crate::host::{Crash, Reported, Run, simulate, simulate_with};
     pub(crate) use crate::model::{DELAY_MAX, Failures, Links, Model, Timing, Tolerated};

@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 pub use synod_machine::Time;
 use synod_machine::registry::Registry;
 
+pub use crate::card::Card;
 use crate::classic::Values;
 pub use crate::classic::{Classic, Param};
 use crate::host::simulate;

@@ -123,6 +123,12 @@ impl Process for Node {
         cx.send(WARDEN, Message::Leave { day, is_on });
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me != WARDEN {
+            card.value("moves of the switch", self.moves);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let Some(Reported { fact: Fact::Spoke { day }, .. }) = run.facts.last() else {
             return Ok(Seen::stuck("the counter never speaks"));

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use synod_machine::{Bytes, Key, Out, PeerId, Rng, Time};
 
+use crate::card::Card;
 use crate::host::{Event, Node, Packet, Run};
 use crate::setup::Setup;
 
@@ -34,6 +35,10 @@ pub trait Process: Sized + 'static {
     /// A node has crashed, and its last messages have arrived. This is the perfect failure detector
     /// of the fail-stop model. A partition deceives it.
     fn on_down(&mut self, _: Id, _: &mut Context<'_, Self>) {}
+
+    /// Writes its state on its card in lecture mode. A card that stays empty shows the node's last
+    /// line of the story.
+    fn show(&self, _: &mut Card<'_>) {}
 
     /// Checks the claim.
     fn judge(run: &Run<Self>) -> Finding;

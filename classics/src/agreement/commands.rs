@@ -56,6 +56,11 @@ impl Replica {
         cx.say(format!("executes {command:?}: x is {}", x_after(&self.0, cx.setup)));
         cx.report(Fact::Executed(command));
     }
+
+    pub(super) fn show(&self, card: &mut Card<'_>) {
+        card.role("server");
+        card.value("x", x_after(&self.0, card.setup));
+    }
 }
 
 /// Checks that no two servers differ in what they execute first or second, and returns the longest

@@ -236,6 +236,17 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        match self {
+            Self::Process(process) => {
+                card.value("step", process.own.step);
+                card.list("vote", process.own.value);
+                card.list("decided", process.decided);
+            }
+            Self::Scheduler(copy, ..) => card.value("messages held back", copy.buffer.len()),
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         if let Some(Reported { at, by, fact: value }) = run.facts.first() {
             return Err(format!(

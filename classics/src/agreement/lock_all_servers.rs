@@ -113,6 +113,15 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me < CLIENTS {
+            card.role("client");
+            return card.nodes("granted by", &self.granted);
+        }
+        self.replica.show(card);
+        card.nodes("locked by", &self.holder);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let order = check_order(run)?;
         if let Some(undone) = unfinished(run, |node| node >= CLIENTS) {

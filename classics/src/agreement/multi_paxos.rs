@@ -145,6 +145,18 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if let Some(ballot) = self.ballot {
+            let is_leader = self.promises.len() > card.setup.nodes / 2;
+            card.role(format!(
+                "{} in ballot {ballot}",
+                if is_leader { "leader" } else { "candidate" }
+            ));
+        }
+        card.value("promised", self.stable.promised);
+        card.list("accepted", self.stable.log.values().map(|(_, decree)| decree));
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut acceptors: BTreeMap<Self::Fact, BTreeSet<Id>> = BTreeMap::new();
         for report in &run.facts {

@@ -166,6 +166,16 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me < CLIENTS {
+            card.role("client");
+            return card.nodes("tickets from", self.tickets.keys());
+        }
+        self.replica.show(card);
+        card.value("ticket", self.ticket);
+        card.list("stored", self.stored.map(|command| format!("{command:?}")));
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let order = check_order(run)?;
 

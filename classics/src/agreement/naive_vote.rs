@@ -85,6 +85,10 @@ impl Process for Node {
         self.has_decided = true;
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.list("votes", self.votes.values());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let who = |decision| run.facts.iter().find(|it| it.fact == decision).map(|it| it.by);
         if let Some((zero, one)) = who(0).zip(who(1)) {

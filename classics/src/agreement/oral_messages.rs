@@ -99,6 +99,12 @@ impl Process for General {
         cx.report(order);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me != COMMANDER {
+            card.list("heard", self.heard.values().map(|order| order.word()));
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         generals::judge(run, m(&run.setup) + 1)
     }

@@ -192,6 +192,27 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        let ballot = Some(self.stable.ballot).filter(|ballot| *ballot > 0);
+        if card.me < PROPOSERS {
+            card.role("proposer");
+            card.list("ballot", ballot);
+            card.nodes("promises", self.promises.keys());
+            card.list("learnt", &self.learnt);
+        } else if acceptors(card.setup).contains(&card.me) {
+            card.role("acceptor");
+            card.list("promised", ballot);
+            let accepted = self.stable.accepted.iter();
+            card.list(
+                "accepted",
+                accepted.map(|(ballot, value)| format!("{value} in ballot {ballot}")),
+            );
+        } else {
+            card.role("learner");
+            card.list("learnt", &self.learnt);
+        }
+    }
+
     /// The three requirements of section 2.1, and then liveness.
     fn judge(run: &Run<Self>) -> Finding {
         let chosen = chosen(run);

@@ -110,6 +110,16 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == SERIALIZER {
+            card.list("queue", self.queue.iter().map(|request| format!("{:?}", request.command)));
+        } else if is_server(card.me) {
+            self.replica.show(card);
+        } else {
+            card.role("client");
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let order = check_order(run)?;
         if let Some(undone) = unfinished(run, is_server) {

@@ -132,6 +132,12 @@ impl Process for General {
         cx.set((), ROUND);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me != COMMANDER {
+            card.list("signed orders", self.orders.iter().map(|order| order.word()));
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         generals::judge(run, m(&run.setup) + 1)
     }

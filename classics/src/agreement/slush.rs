@@ -99,6 +99,10 @@ impl Process for Node {
         wait(cx);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("colour", self.colour.word());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let colours: BTreeSet<Colour> = run.correct().map(|(_, node)| node.colour).collect();
         if colours.len() > 1 {

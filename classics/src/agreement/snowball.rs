@@ -133,6 +133,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("colour", self.colour.word());
+        card.value("polls", self.rounds);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let decisions: BTreeSet<Colour> = run.facts.iter().map(|report| report.fact).collect();
         ensure(decisions.len() < 2, || "some decide red, and others blue".to_owned())?;

@@ -129,6 +129,16 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        let state = match self.decision {
+            Some(Decision::Abort) => "aborted",
+            Some(Decision::Commit) => "committed",
+            None if self.is_pre_committed => "pre-committed",
+            None => "undecided",
+        };
+        card.value("state", state);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let decision = check_atomicity(run)?;
         if let Some((node, _)) = run.correct().find(|(_, node)| node.decision.is_none()) {

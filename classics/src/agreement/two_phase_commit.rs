@@ -125,6 +125,19 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        let state = match self.state {
+            State::Decided(Decision::Abort) => "aborted",
+            State::Decided(Decision::Commit) => "committed",
+            State::Initial => "initial",
+            State::Prepared => "prepared",
+        };
+        card.value("state", state);
+        if card.me == COORDINATOR {
+            card.nodes("yes from", &self.yes_votes);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let decision = check_atomicity(run)?;
         let blocked = run.correct().filter(|(_, node)| node.state == State::Prepared).count();

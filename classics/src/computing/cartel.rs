@@ -167,6 +167,15 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == METADATA {
+            card.nodes("workloads of", self.workloads.keys());
+        } else {
+            card.value("classes in the model", self.model.0.len());
+            card.value("last mistakes", self.mistakes);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let batches = batches(&run.setup, EDGE);
         let mut isolated = Bayes::default();

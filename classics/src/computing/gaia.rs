@@ -149,6 +149,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("iteration", self.clock);
+        card.value("queued updates", self.queue.len());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let all: Vec<Sample> = (0..run.n).flat_map(|node| samples(&run.setup, node)).collect();
         let mut central = Weights::default();

@@ -206,6 +206,19 @@ impl Process for Node {
         master.schedule(cx);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == MASTER {
+            card.nodes("busy", self.master.running.keys());
+            return card.value("outputs", self.master.outputs.len());
+        }
+        let task = self.task.map(|task| match task {
+            Task::Map(number) => format!("map {number}"),
+            Task::Reduce(number) => format!("reduce {number}"),
+        });
+        card.list("task", task);
+        card.value("files", self.files.len());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let expected = word_counts(text(&run.setup));
         let mut result = None;

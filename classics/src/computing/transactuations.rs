@@ -185,6 +185,12 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if !sensors(card.setup.nodes).any(|sensor| sensor == card.me) {
+            card.value("power", self.power);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut physical: BTreeMap<Id, Power> = fans(run.n).map(|fan| (fan, Power::Off)).collect();
         let mut fresh = 0;

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use synod_machine::Time;
 
 use super::{Diagram, Step, StepKind, millis};
+use crate::card::ShownState;
 use crate::words;
 
 /// The factor on time at which a message of 10 ms takes half a second.
@@ -18,6 +19,14 @@ pub(crate) struct ZoneChange {
     pub(crate) at: Time,
     pub(crate) node: usize,
     pub(crate) zones: Vec<String>,
+}
+
+/// A node shows another state on its card.
+#[derive(Clone, Debug)]
+pub(crate) struct CardChange {
+    pub(crate) at: Time,
+    pub(crate) node: usize,
+    pub(crate) state: ShownState,
 }
 
 impl Diagram {
@@ -32,6 +41,7 @@ impl Diagram {
         records.extend(self.connection_records());
         let zones = self.zones.iter().filter(|change| change.node < self.lanes());
         records.extend(zones.map(ZoneChange::record));
+        records.extend(self.cards.iter().map(CardChange::record));
         records.extend(self.steps.iter().map(|step| self.step_record(step)));
         let end_ms = self.steps.last().map_or(0.0, |step| step.time_ms) + 1.0;
         records.push(json!({ "event": "end", "time_ms": end_ms, "text": "The run is over" }));
@@ -110,6 +120,18 @@ impl Diagram {
             StepKind::Restart => state("running"),
             StepKind::Story => story(self.caption(step)),
         }
+    }
+}
+
+impl CardChange {
+    fn record(&self) -> Value {
+        json!({
+            "event": "engine",
+            "time_ms": millis(self.at),
+            "node": self.node,
+            "role": self.state.role,
+            "values": self.state.values,
+        })
     }
 }
 

@@ -132,6 +132,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.nodes("coordinator", &self.coordinator);
+        card.nodes("crashed", &self.crashed);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut reigning = BTreeSet::new();
         for &Reported { at, by, fact: reigns } in &run.facts {

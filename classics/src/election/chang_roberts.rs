@@ -83,6 +83,10 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("number", self.number);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let seen = ring::judge(run)?;
         if seen.is_stuck || seen.is_idle {

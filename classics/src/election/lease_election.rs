@@ -169,6 +169,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.nodes("lease of", self.lease.as_ref().map(|lease| &lease.holder));
+        card.list("token", self.lease.map(|lease| lease.token));
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         // Who has come to lead, and when.
         let mut leaders: Vec<(Id, Time)> = Vec::new();

@@ -114,6 +114,16 @@ impl Process for Server {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.role(match self.votes.len() {
+            0 => "follower",
+            votes if votes > card.setup.nodes / 2 => "leader",
+            _ => "candidate",
+        });
+        card.value("term", self.stable.term);
+        card.nodes("voted for", &self.stable.voted_for);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut leaders = BTreeMap::new();
         for &Reported { by, fact: term, .. } in &run.facts {

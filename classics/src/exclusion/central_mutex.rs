@@ -77,6 +77,12 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == COORDINATOR {
+            card.nodes("queue", &self.0);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         super::judge(run, Fairness::FirstCome)
     }

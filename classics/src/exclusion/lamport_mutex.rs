@@ -94,6 +94,14 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if self.is_inside {
+            card.role("in the critical section");
+        }
+        card.value("clock", self.clock);
+        card.nodes("queue", self.queue.iter().map(|(_, node)| node));
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         super::judge(run, Fairness::FirstCome)
     }

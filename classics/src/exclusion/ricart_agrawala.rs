@@ -87,6 +87,12 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.list("request", self.our_sequence_number);
+        card.value("replies missing", self.outstanding_reply_count);
+        card.nodes("deferred", &self.reply_deferred);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         super::judge(run, Fairness::FirstCome)
     }

@@ -104,6 +104,10 @@ impl Process for Node {
         self.0.extend(values);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.list("known values", &self.0);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let faults = &run.setup.faults;
         let is_faulty = |node: &Id| {

@@ -101,6 +101,12 @@ impl Process for Node {
         cx.set(from, timeout(cx.setup));
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == MONITOR {
+            card.nodes("suspects", &self.suspected);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let false_alarms =
             run.facts.iter().filter(|alarm| !run.has_crashed(alarm.fact, alarm.at)).count();

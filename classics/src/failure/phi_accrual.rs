@@ -131,6 +131,13 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == MONITOR {
+            card.value("suspects", if self.is_suspecting { "yes" } else { "no" });
+            card.value("intervals measured", self.intervals.len());
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let heard = || {
             run.facts.iter().filter_map(|Reported { fact, .. }| {

@@ -140,6 +140,11 @@ impl Process for Member {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.nodes("probing", &self.target);
+        card.nodes("failed", &self.failed);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         if let Some(Reported { by, fact: accused, .. }) =
             run.facts.iter().find(|report| !run.has_crashed(report.fact, report.at))

@@ -14,7 +14,7 @@ use synod_sim::{
 use super::arrival_order::{ArrivalOrder, HeldMessage};
 use super::node::{AnyProcess, Command, Event, Node};
 use super::{Crash, Packet, Reported};
-use crate::diagram::{Diagram, LANES_MAX, StoryLine, ZoneChange};
+use crate::diagram::{CardChange, Diagram, LANES_MAX, StoryLine, ZoneChange};
 use crate::faults::{Episode, FaultKind, Faults, When};
 use crate::model::Timing;
 use crate::process::Id;
@@ -31,6 +31,7 @@ pub(super) struct Environment {
     arrival_order: ArrivalOrder,
     story: Vec<StoryLine>,
     zones: Vec<ZoneChange>,
+    cards: Vec<CardChange>,
     pub(super) facts: Vec<Reported<Box<dyn Any>>>,
     pub(super) crashes: Vec<Crash>,
 }
@@ -59,6 +60,7 @@ impl Environment {
             arrival_order: ArrivalOrder::new(&setup.faults),
             story: Vec::new(),
             zones: Vec::new(),
+            cards: Vec::new(),
             facts: Vec::new(),
             crashes: Vec::new(),
         };
@@ -75,13 +77,14 @@ impl Environment {
     /// Both are empty unless the run was traced.
     pub(super) fn diagram_and_trace(world: &World<Self>) -> (Diagram, Vec<TraceEvent>) {
         let Some(recorder) = world.recorder() else { return Default::default() };
-        let Self { setup, arrival_order, story, zones, .. } = world.experiment();
+        let Self { setup, arrival_order, story, zones, cards, .. } = world.experiment();
         let mut trace = recorder.events().to_vec();
         arrival_order.correct(&mut trace);
         let names = (0..setup.nodes).map(|node| setup.name(node)).collect();
         let mut diagram = Diagram::new(names, &trace, story, setup.classic.quiet);
         diagram.traitors = (0..setup.nodes).filter(|&node| setup.is_traitor(node)).collect();
         diagram.zones.clone_from(zones);
+        diagram.cards.clone_from(cards);
         (diagram, trace)
     }
 
@@ -239,6 +242,7 @@ impl Experiment for Environment {
             Event::Held { from, message } => self.on_held(net, from, node, message),
             Event::Moment(moment) => self.on_moment(net, node, moment),
             Event::Say(text) => self.add_to_story(net, Some(node), text),
+            Event::Shown(state) => self.cards.push(CardChange { at: net.now(), node, state }),
             Event::Zones(zones) => self.zones.push(ZoneChange { at: net.now(), node, zones }),
         }
     }

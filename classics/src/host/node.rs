@@ -7,6 +7,8 @@ use synod_machine::{Input, Key, Out, Protocol, Rng, Time};
 
 use super::Packet;
 use super::arrival_order::HeldMessage;
+use crate::card::{Card, ShownState};
+use crate::diagram::LANES_MAX;
 use crate::process::{Context, Id, Process};
 use crate::setup::Setup;
 
@@ -49,6 +51,8 @@ pub(crate) enum Event {
     Moment(&'static str),
     /// See [`Context::say`].
     Say(String),
+    /// The node's card has changed. See [`Process::show`].
+    Shown(ShownState),
     /// The first bits of the keys that the node answers for from now on.
     Zones(Vec<String>),
 }
@@ -98,11 +102,13 @@ pub(super) struct TypedProcess<P: Process> {
     state: Option<P>,
     /// The timers that are set, by the numbers that they have in the simulator.
     timers: Vec<Option<P::Timer>>,
+    /// What its card shows, if the run is traced.
+    shown: ShownState,
 }
 
 impl<P: Process> TypedProcess<P> {
-    pub(super) const fn new() -> Self {
-        Self { state: None, timers: Vec::new() }
+    pub(super) fn new() -> Self {
+        Self { state: None, timers: Vec::new(), shown: ShownState::default() }
     }
 }
 
@@ -145,6 +151,14 @@ impl<P: Process> AnyProcess for TypedProcess<P> {
                 }
             }
             Input::Command(Command::Start) | Input::PeerDown(_) | Input::PeerUp(_) => {}
+        }
+        if cx.setup.is_traced && cx.me < LANES_MAX {
+            let mut card = Card { me: cx.me, setup: cx.setup, state: ShownState::default() };
+            process.show(&mut card);
+            if card.state != self.shown {
+                self.shown = card.state.clone();
+                cx.out.emit(Event::Shown(card.state));
+            }
         }
     }
 }

@@ -131,6 +131,14 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == SENDER {
+            card.list("sent", &self.sent);
+        } else {
+            card.list("delivered", &self.delivered);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut sent = BTreeSet::new();
         let mut delivered = BTreeSet::new();

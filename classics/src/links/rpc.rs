@@ -120,6 +120,14 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me == SERVER {
+            card.list("list", &self.list);
+        } else {
+            card.value("calls returned", self.returned);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut list = Vec::new();
         // The length of the list after each call.

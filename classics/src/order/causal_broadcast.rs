@@ -75,6 +75,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.list("vector", &self.delivered);
+        card.value("held back", self.held.len());
+    }
+
     /// The judge uses no vectors: it notes what each sender had delivered.
     fn judge(run: &Run<Self>) -> Finding {
         let mut has = vec![BTreeSet::new(); run.n];

@@ -86,6 +86,12 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me != SERVER {
+            card.value("samples", self.samples.len());
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         readings::judge(run)
     }

@@ -81,6 +81,12 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("clock", self.clock);
+        card.nodes("queue", self.queue.iter().map(|(_, node)| node));
+        card.nodes("delivered", self.delivered.iter().map(|(_, node)| node));
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let order =
             |node: &Self| run.setup.names(node.delivered.iter().map(|(_, sender)| *sender), ", ");

@@ -179,6 +179,10 @@ impl Process for Server {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("keys", self.keys.len());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let keys = keys(&run.setup).len();
         let moved: usize = run.facts.iter().map(|report| report.fact).sum();

@@ -113,6 +113,10 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.list("shares", self.0.keys());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let Some(Reported { fact: Restored { block: restored, used }, .. }) = run.facts.first()
         else {

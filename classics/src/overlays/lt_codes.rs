@@ -166,6 +166,16 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        match self {
+            Self::Receiver(Decoder { blocks, .. }) => {
+                let known = blocks.iter().flatten().count();
+                card.value("blocks decoded", format!("{known} of {}", blocks.len()));
+            }
+            Self::Sender { waiting, .. } => card.nodes("sends to", waiting),
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let file = file(&run.setup);
         let k = file.len();

@@ -111,6 +111,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.nodes("parent", self.parent.iter().filter(|_| self.is_in_tree));
+        card.nodes("children", &self.children);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let subscribers = || run.correct().filter(|(id, _)| is_subscriber(*id));
         if let Some((id, node)) = subscribers().find(|(_, node)| node.events > 1) {

@@ -67,4 +67,8 @@ impl Replica for StateMachine {
     fn replies_needed(setup: &Setup) -> usize {
         replicas(setup).len().div_ceil(2)
     }
+
+    fn show(&self, card: &mut Card<'_>) {
+        super::service::show_store(&self.0, card);
+    }
 }

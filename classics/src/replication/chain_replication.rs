@@ -65,6 +65,16 @@ impl Replica for Link {
     fn on_change(&mut self, alive: &[Id], cx: &mut Cx<'_, Self>) {
         self.mend(alive, cx);
     }
+
+    fn show(&self, card: &mut Card<'_>) {
+        if self.chain.first() == Some(&card.me) {
+            card.role("head");
+        } else if self.chain.last() == Some(&card.me) {
+            card.role("tail");
+        }
+        card.value("writes", self.history.len());
+        card.value("acknowledged", self.acknowledged);
+    }
 }
 
 /// These methods also serve CRAQ, which has further messages.

@@ -86,6 +86,10 @@ impl Replica for Node {
         self.link.mend(alive, cx);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        self.link.show(card);
+    }
+
     fn judge(history: &History, run: &Run<Service<Self>>) -> Finding {
         let sum = |of: fn(&Self) -> usize| {
             run.correct().flat_map(|(_, node)| &node.replica).map(of).sum()

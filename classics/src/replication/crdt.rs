@@ -139,6 +139,10 @@ impl<C: Crdt> Process for Replica<C> {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("value", format!("{:?}", self.state.value()));
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut values = Vec::new();
         for (id, replica) in run.correct() {

@@ -72,6 +72,10 @@ impl Replica for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        super::service::show_store(&self.0, card);
+    }
+
     fn judge(history: &History, _: &Run<Service<Self>>) -> Finding {
         let answers = history.check();
         let text = answers

@@ -100,6 +100,11 @@ impl Replica for Server {
         }
         self.reply(cx);
     }
+
+    fn show(&self, card: &mut Card<'_>) {
+        card.role(if self.alive.first() == Some(&card.me) { "primary" } else { "backup" });
+        super::service::show_store(&self.store, card);
+    }
 }
 
 impl Server {

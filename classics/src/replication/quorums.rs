@@ -139,6 +139,13 @@ impl Replica for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        let stored = self.versions.iter().filter_map(|(key, version)| {
+            version.map(|(number, value)| format!("{key} = {value} (version {number})"))
+        });
+        card.list("store", stored);
+    }
+
     fn judge(history: &History, run: &Run<Service<Self>>) -> Finding {
         let writes: Vec<&Operation> =
             history.operations().iter().filter(|it| it.is_write).collect();

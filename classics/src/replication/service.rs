@@ -63,6 +63,9 @@ pub(super) trait Replica: Sized + 'static {
     /// A replica has crashed, and these are left.
     fn on_change(&mut self, _alive: &[Id], _: &mut Cx<'_, Self>) {}
 
+    /// See [`Process::show`].
+    fn show(&self, card: &mut Card<'_>);
+
     /// How many equal replies a client waits for.
     fn replies_needed(_: &Setup) -> usize {
         1
@@ -261,6 +264,13 @@ impl<R: Replica> Process for Service<R> {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        match &self.replica {
+            Some(replica) => replica.show(card),
+            None => card.list("waits for", self.open.map(|request| format!("{request:?}"))),
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         with_progress(R::judge(&history(run), run), run)
     }
@@ -313,6 +323,10 @@ pub(super) fn history<R: Replica>(run: &Run<Service<R>>) -> History {
     }
     operations.retain(|operation| operation.is_write || operation.end.is_finite());
     History::new(operations)
+}
+
+pub(super) fn show_store(store: &Store, card: &mut Card<'_>) {
+    card.list("store", store.iter().map(|(key, value)| format!("{key} = {value}")));
 }
 
 pub(super) fn shown(value: Option<Value>) -> String {

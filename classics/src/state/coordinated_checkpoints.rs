@@ -192,6 +192,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("last checkpoint", self.tentative);
+        card.value("permanent", self.permanent);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         // The last rollback counts, because it overrides the others.
         let mut permanent = 0;

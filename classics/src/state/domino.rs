@@ -109,6 +109,12 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("sent", self.now.sent);
+        card.value("received", self.now.received);
+        card.value("checkpoints", self.checkpoints.len());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let nodes: Vec<_> = run.correct().collect();
         let lost: usize = run.facts.iter().map(|report| report.fact).sum();

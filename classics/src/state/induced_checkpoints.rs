@@ -120,6 +120,12 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("sent", self.now.sent);
+        card.value("received", self.now.received);
+        card.list("checkpoints", self.checkpoints.keys());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut history = History { checkpoints: vec![Vec::new(); run.n], deliveries: Vec::new() };
         let mut restored = vec![END; run.n];

@@ -93,6 +93,12 @@ impl Process for Node {
         cx.say(format!("logs it, and goes to state {}", self.state));
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("state", self.state);
+        card.value("checkpoint", self.stable.checkpoint);
+        card.value("logged", self.stable.log.len());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let mut states = vec![0; run.n];
         let mut recovered = Vec::new();

@@ -193,6 +193,11 @@ impl Process for Node {
         self.release_output(cx);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("interval", self.log.entries.len());
+        card.value("incarnation", self.log.incarnation);
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         // Each node's intervals that are not undone.
         let mut live: Vec<Vec<Step>> = vec![Vec::new(); run.n];

@@ -177,6 +177,14 @@ impl<M: Money> Process for Bank<M> {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.value("has", format!("{:?}", self.money));
+        card.list("recorded", self.recorded.iter().map(|money| format!("{money:?}")));
+        if self.recorded.is_some() {
+            card.nodes("markers missing", &self.open);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let done = || run.correct().map(|(_, bank)| bank).filter(|bank| bank.open.is_empty());
         if done().count() < run.n {

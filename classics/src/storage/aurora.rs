@@ -166,6 +166,13 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.list("records", &self.log);
+        if card.me == DATABASE {
+            card.value("committed", self.committed);
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let Quorums { copies, read, .. } = Quorums::of(&run.setup);
         let mut committed = 0;

@@ -155,6 +155,11 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        card.list("copies", self.copies.iter().map(|(key, value)| format!("{key} = {value}")));
+        card.value("waiting", self.open.len());
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let [x, y] = [CONSISTENT, AVAILABLE].map(|register| operations(run, register));
         let [x_wrong, y_wrong] = [&x, &y].map(|it| inconsistency(it));

@@ -198,6 +198,15 @@ impl Process for Node {
         self.release(cx);
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me < CLIENTS {
+            card.list("depends on", self.context.iter().map(|version| format!("{version:?}")));
+        } else {
+            card.value("versions", self.versions.len());
+            card.value("held back", self.held.len());
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         if let Answer::No(reason) = history(run).causal() {
             return Err(format!("not causally consistent: {reason}"));

@@ -208,6 +208,15 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if [DATABASE, WRITER].contains(&card.me) {
+            card.value("writes", self.writes);
+        } else {
+            card.list("value", self.value);
+            card.list("lease", self.lease.map(|(token, _)| format!("{token:?}")));
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         let all = |fact: Fact| run.facts.iter().filter(move |it| it.fact == fact);
         let queries = all(Fact::Queried).count();

@@ -179,6 +179,15 @@ impl Process for Node {
         }
     }
 
+    fn show(&self, card: &mut Card<'_>) {
+        if card.me < CLIENTS {
+            card.list("read vector", &self.read_vector);
+            card.list("write vector", &self.write_vector);
+        } else {
+            card.list("board", self.board.values().map(|post| format!("{post:?}")));
+        }
+    }
+
     fn judge(run: &Run<Self>) -> Finding {
         // What each session has read and written, with the guarantee that makes a write follow it.
         let mut sessions: [BTreeSet<(&str, Post)>; CLIENTS] = Default::default();
