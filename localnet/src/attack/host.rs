@@ -113,6 +113,9 @@ impl<'a> Host<'a> {
                 Request::Progress(blocks) => on_progress(AttackProgress::Blocks(*blocks)),
                 Request::Tell(text) => {
                     has_begun = true;
+                    if let Some(journal) = &mut self.journal {
+                        journal.step.split = play.split();
+                    }
                     let entry = TimelineEntry::new(play.elapsed(), text.clone());
                     on_progress(AttackProgress::Event(&entry));
                 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use synod_ledger::Amount;
 use synod_peer::observation::{ShortId, short_id};
-use synod_scenario::attack::script::{Attack, Outcome, Payments};
+use synod_scenario::attack::script::{Attack, Outcome, Payments, Split};
 
 /// The journal's path in a network's directory. Each command that attacks begins it anew.
 pub fn journal_path(dir: &Path) -> PathBuf {
@@ -43,6 +43,9 @@ pub struct AttackStep {
     /// Whether the step happens in a copy of the network, whose blocks the page does not show.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_on_copy: bool,
+    /// With twins: both sides of the partition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split: Option<Split>,
 }
 
 impl AttackStep {
@@ -60,6 +63,7 @@ impl AttackStep {
             text: String::new(),
             is_undone: None,
             is_on_copy,
+            split: None,
         }
     }
 

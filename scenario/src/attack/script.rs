@@ -19,6 +19,7 @@ mod request;
 mod rewards;
 mod selfish_mining;
 pub mod simulated;
+mod split;
 mod stage;
 mod strategy;
 mod twins;
@@ -39,6 +40,7 @@ pub use self::request::{
     Standing, Votes,
 };
 pub use self::rewards::Rewards;
+pub use self::split::{Side, Split};
 use self::strategy::Script;
 pub use self::strategy::{Family, Strategy};
 pub(super) use self::twins::colluders_needed;
@@ -312,12 +314,15 @@ pub struct TimelineEntry {
     pub at_ms: u64,
     /// The description.
     pub what: String,
+    /// With twins: both sides after this event.
+    #[serde(skip)]
+    pub split: Option<Split>,
 }
 
 impl TimelineEntry {
     /// An event at this time after the beginning.
     pub fn new(at: Duration, what: String) -> Self {
-        Self { at_ms: u64::try_from(at.as_millis()).unwrap_or(u64::MAX), what }
+        Self { at_ms: u64::try_from(at.as_millis()).unwrap_or(u64::MAX), what, split: None }
     }
 }
 

@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use super::stage::Stage;
-use super::{Answer, Attack, Ended, Request, Rewards, Script, Timeout, double_spend};
+use super::{Answer, Attack, Ended, Request, Rewards, Script, Split, Timeout, double_spend};
 
 /// One try of an attack, which its backend drives.
 pub struct Play {
@@ -38,6 +38,7 @@ pub(super) struct Mailbox {
     pub(super) request: Option<Request>,
     pub(super) answer: Option<Answer>,
     pub(super) is_called_off: bool,
+    pub(super) split: Option<Split>,
 }
 
 impl Mailbox {
@@ -76,6 +77,11 @@ impl Play {
     /// The time of the last request, as the timeline counts it.
     pub fn elapsed(&self) -> Duration {
         self.mailbox.borrow().elapsed()
+    }
+
+    /// With twins: both sides at the last step.
+    pub fn split(&self) -> Option<Split> {
+        self.mailbox.borrow().split.clone()
     }
 
     /// Makes the attacker give up, as if its time were over.

@@ -11,7 +11,7 @@ use synod_ledger::U256;
 use super::play::Mailbox;
 use super::words::{branch, counted, time};
 use super::{
-    Answer, Attack, Branch, NodeState, Params, PaymentStatus, Payments, Request, Spend,
+    Answer, Attack, Branch, NodeState, Params, PaymentStatus, Payments, Request, Spend, Split,
     TimelineEntry, Timeout,
 };
 use crate::attack::merchant::{DeliveryBook, MerchantEvent, PaymentObservation};
@@ -149,8 +149,15 @@ impl Stage {
 
     pub(super) async fn tell(&mut self, what: impl Into<String>) {
         let what = what.into();
-        self.timeline.push(TimelineEntry::new(self.elapsed(), what.clone()));
+        let split = self.mailbox.borrow().split.clone();
+        self.timeline
+            .push(TimelineEntry { split, ..TimelineEntry::new(self.elapsed(), what.clone()) });
         self.ask(Request::Tell(what)).await;
+    }
+
+    /// Changes the picture of both sides, which goes with the next step that is told.
+    pub(super) fn show(&self, change: impl FnOnce(&mut Split)) {
+        change(self.mailbox.borrow_mut().split.get_or_insert_default());
     }
 
     pub(super) async fn look_at(&self, nodes: &[usize]) -> Vec<NodeState> {

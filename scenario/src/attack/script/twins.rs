@@ -11,7 +11,7 @@ use synod_consensus::engine::Faults;
 use super::stage::{End, Stage};
 use super::words::{counted, time};
 use super::{
-    Attack, Family, Needs, NodeState, Params, Request, Script, Spend, Strategy, Target, Timeout,
+    Attack, Family, Needs, NodeState, Params, Request, Script, Side, Spend, Split, Strategy, Target, Timeout,
     Votes, coins,
 };
 use crate::attack::Model;
@@ -213,6 +213,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let colluders = stage.attack.needs.colluders.clone();
     let far = far_side(&target, &colluders);
     stage.ask(Request::Split(far.clone())).await;
+    stage.show(|split| *split = split_of(&target, &colluders, &far));
     stage.tell(format!("a partition cuts {} off from the merchant", target.list(&far))).await;
     if !colluders.is_empty() {
         let run = if colluders.len() == 1 { "runs" } else { "each run" };
@@ -223,15 +224,18 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     }
     stage.submit(&[stage.merchant], Spend::Payment).await;
     stage.submit(&far[..1], Spend::Rival).await;
+    stage.show(|split| split.has_transactions = true);
     stage.tell("the attacker pays the merchant, and on the other side pays itself instead").await;
     let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
     if is_rival_final && stage.merchant_wait.is_some() {
         stage.ask(Request::Rejoin).await;
+stage.show(|split| split.is_healed = true);
         tell_aftermath(stage, [far[0], stage.merchant]).await;
         return Ok(End::Forked);
     }
     let end = give_up(stage, &far, is_rival_final).await;
     stage.ask(Request::Rejoin).await;
+stage.show(|split| split.is_healed = true);
     stage.tell("the partition heals").await;
     Ok(end)
 }
@@ -283,6 +287,24 @@ async fn give_up(stage: &mut Stage, far: &[usize], is_rival_final: bool) -> End 
     End::Stalled { wait }
 }
 
+/// Both sides, before anything has happened there.
+fn split_of(target: &Target, colluders: &[usize], far: &[usize]) -> Split {
+    let is_near = |peer: &usize| !far.contains(peer) && !colluders.contains(peer);
+    let near = (0..target.validators()).filter(is_near).collect();
+    let side = |honest: Vec<usize>| Side {
+        votes: target.stake_of(&honest) + target.stake_of(colluders),
+        honest,
+        ..Side::default()
+    };
+    Split {
+        sides: [side(near), side(far.to_vec())],
+        twins: colluders.to_vec(),
+        quorum: quorum(target),
+        is_weighted: !target.chain.stakes().are_equal(),
+        ..Split::default()
+    }
+}
+
 /// Waits until the payment is final at the merchant's node, and the conflicting one at `witness`.
 /// Returns whether the latter is.
 async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
@@ -295,6 +317,7 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
         let (payment, rival) = (states[0].payment, states[1].rival);
         if payment.is_final && stage.merchant_wait.is_none() {
             stage.merchant_wait = Some(stage.elapsed());
+            stage.show(|split| split.sides[0].final_height = Some(payment.height));
             let text = format!(
                 "the merchant, at {}, sees {} final in block {}, and delivers",
                 target.names[stage.merchant],
@@ -305,6 +328,7 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
         }
         if rival.is_final && !is_rival_final {
             is_rival_final = true;
+            stage.show(|split| split.sides[1].final_height = Some(rival.height));
             let text = format!(
                 "{} sees a final block {} on its side, in which the same coins go back to the \
                  attacker",
@@ -335,6 +359,11 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     };
     let halted: Vec<usize> =
         states.iter().filter(|it| it.conflict.is_some()).map(|it| it.node).collect();
+    stage.show(|split| {
+        let [far, near] = peers.map(|peer| halted.contains(&peer));
+        split.sides[0].has_halted = near;
+        split.sides[1].has_halted = far;
+    });
     let verbs =
         if halted.len() == 1 { "halts for good, and keeps" } else { "halt for good, and keep" };
     stage
@@ -348,6 +377,7 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
         return;
     }
     stage.culprits = culprits(votes);
+    stage.show(|split| split.culprits.clone_from(&stage.culprits));
     let blame = match &stage.culprits[..] {
         [] if votes.iter().any(|it| target.stake_of(&it.voters) < quorum(&target)) => {
             "no misbehaviour can be proved, because the blocks do not carry all their votes".into()
