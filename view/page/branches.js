@@ -2,13 +2,14 @@
 
 import { balances } from "./attacks.js";
 import { svg, text } from "./dom.js";
+import { RING, ring } from "./ring.js";
 import { arrow } from "./spacetime.js";
 import { clipped, coins, count, percent } from "./words.js";
 
 const HEIGHTS_MAX = 6;
 const HEIGHTS_MIN = 4;
 const ROWS_MAX = 3;
-const BOX = { width: 168, height: 88 };
+const BOX = { width: 156, height: 88 };
 const BALANCES_HEIGHT = 122;
 
 /** A block stays in its row, so that a reorganisation changes only colours. @param {Page["model"]} model @param {Block[]} blocks */
@@ -54,8 +55,12 @@ export function branches(page, scene, [width, height]) {
   const { model, moment } = page;
   const have = balances(page);
   const top = have ? BALANCES_HEIGHT : 0;
+  // A few nodes have room beside the chain, with the blocks that travel between them. A long race needs it all.
+  const isShort = (model.blocks.values.at(-1)?.height ?? 0) < HEIGHTS_MIN;
+  const hasRing = (!have || isShort) && moment.present.length <= RING.nodesMax;
+  const [left, heightsMax] = hasRing ? [RING.width, HEIGHTS_MIN] : [0, HEIGHTS_MAX];
   const known = model.blocks.last(20 * HEIGHTS_MAX, scene.end);
-  const lowest = Math.max(0, Math.max(0, ...known.map((block) => block.height)) - HEIGHTS_MAX + 1);
+  const lowest = Math.max(0, Math.max(0, ...known.map((block) => block.height)) - heightsMax + 1);
   const rows = rowsOf(
     model,
     known.filter((block) => block.height >= lowest),
@@ -63,16 +68,28 @@ export function branches(page, scene, [width, height]) {
   const blocks = known.filter((block) => block.time_ms <= moment.time && (rows.get(block.id) ?? ROWS_MAX) < ROWS_MAX);
   // A short run gets more room for each block.
   const columns = Math.min(
-    HEIGHTS_MAX,
+    heightsMax,
     Math.max(HEIGHTS_MIN, (model.blocks.values.at(-1)?.height ?? 0) + 1, ...known.map((it) => it.height + 1)),
   );
   const rowCount = Math.min(ROWS_MAX, Math.max(1, ...rows.values()) + 1);
   const row = Math.min(200, (height - top - 24) / rowCount);
   const first = top + (height - top - 24 - row * rowCount) / 2 + row / 2 - 16;
   /** @param {Block} block @returns {Point} */
-  const place = (block) => [((block.height - lowest + 0.5) * width) / columns, first + row * (rows.get(block.id) ?? 0)];
+  const place = (block) => [
+    left + ((block.height - lowest + 0.5) * (width - left)) / columns,
+    first + row * (rows.get(block.id) ?? 0),
+  ];
 
   const followed = new Set([...moment.holders.keys()].flatMap((tip) => model.branch(tip, lowest - 1)));
+  // Of equally long branches the first counts as the main one, so that colours do not change while blocks spread.
+  const isEqual = (/** @type {Block} */ it) => it.height === moment.tip?.height && moment.holders.has(it);
+  const main = have ? moment.main : new Set(model.branch(known.find(isEqual) ?? moment.tip, lowest - 1));
+  /** @param {Block} block */
+  const standingOf = (block) => {
+    if (main.has(block)) return "tip";
+    if (!followed.has(block)) return "stale";
+    return model.isSecret(block) && moment.attack ? "secret" : "fork";
+  };
   const edges = blocks.map((block) => {
     const parent = model.blockById.get(block.parent);
     if (!parent || !blocks.includes(parent)) return undefined;
@@ -84,10 +101,8 @@ export function branches(page, scene, [width, height]) {
     });
   });
   const boxes = blocks.map((block) => {
-    const holders =
-      moment.holders.get(block) ?? (block.height === 0 ? moment.present.filter((it) => !moment.tips[it]) : []);
-    const isHidden = model.isSecret(block) && moment.attack !== undefined;
-    const standing = moment.main.has(block) ? "tip" : !followed.has(block) ? "stale" : isHidden ? "secret" : "fork";
+    const holders = moment.holders.get(block) ?? [];
+    const standing = standingOf(block);
     const { payment = "", rival = "", price = 0 } = have?.step ?? {};
     const payee = block.payments.includes(payment) ? "merchant" : block.payments.includes(rival) && "attacker";
     const maker = model.maker(block);
@@ -111,11 +126,15 @@ export function branches(page, scene, [width, height]) {
       who && text([0, BOX.height / 2 + 28], "middle large value", `▲ ${who}`),
     );
   });
-  const key = `blue: the main chain · ${have ? "purple: the secret branch" : "orange: another branch"} · ▲ the nodes that build on a block`;
+  const colours = have
+    ? "blue: the honest nodes' chain · purple: the secret branch"
+    : "blue: the longest chain, or the first of two · orange: another branch";
+  const key = `${hasRing ? "#: a block's number · " : ""}${colours} · ▲ who builds on a block`;
   return [
     ...(have ? purses(page, have, width) : []),
+    ...(hasRing ? ring(page, top + 4, height - 32, standingOf) : []),
     ...edges,
     ...boxes,
-    text([width - 10, height - 2], "end soft", key),
+    text([width - 10, height - 6], "end soft", key),
   ];
 }

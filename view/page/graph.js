@@ -11,12 +11,15 @@ export class Graph {
   #marks = new Map();
   /** @type {Timeline<At & Mark>} */
   commits = new Timeline();
+  /** Whether a vertex has several parents. */
+  isDag = false;
   /** The vertex that each node is locked on. @type {Map<number, Timeline<string>>} */
   #locks = new Map();
 
   /** @param {EngineState} state */
   add({ time_ms, node, vertices = [], marks = [] }) {
     for (const vertex of vertices) {
+      this.isDag ||= vertex.parents.length > 1;
       if (entry(this.byId, vertex.id, () => vertex) === vertex) this.vertices.add(time_ms, vertex);
     }
     for (const mark of marks) {

@@ -1,6 +1,7 @@
 // The picture of a protocol's nodes: a row for each, with its role and votes, and beside them their vertices or messages.
 
 import { svg, text } from "./dom.js";
+import { LOGS_WIDTH, logs } from "./logs.js";
 import { arrow, happenings, inOrder, spaceTime } from "./spacetime.js";
 import { clipped, isMinor } from "./words.js";
 
@@ -9,16 +10,21 @@ const ROUNDS_MAX = 6;
 const MESSAGES_MAX = 24;
 /** With a larger quorum, votes are counted and not drawn. */
 const PIPS_MAX = 5;
-/** The width of the cards of engines, and of a classic's names. */
+/** The width of the cards, and of those beside logs. */
 export const CARD = 470;
-const NAMES = 210;
+const NARROW_CARD = 420;
 const LINE = 23;
+/** The mean width of a letter on a card. */
+const LETTER = 10;
 
 /** A node's role and round. @param {Page["model"]} model @param {EngineState} state */
 export function roleText(model, { role, round, leader }) {
   if (!round) return role;
+  // In a DAG all nodes propose, and the picture marks the leader's vertex.
+  if (model.graph.isDag) return `in ${round.join(" ")}`;
   if (role === "leader") return `leader of ${round.join(" ")}`;
-  return `${role} in ${round.join(" ")}${leader === undefined ? ", no leader" : ` under ${model.name(leader)}`}`;
+  const name = role === "voter" && model.hasLogs ? "follower" : role;
+  return `${name} in ${round.join(" ")}${leader === undefined ? ", no leader" : ` under ${model.name(leader)}`}`;
 }
 
 /** @param {Tally} tally */
@@ -37,33 +43,60 @@ function tallyRow(tally, y) {
   return [...pips, text([pips.length > 0 ? left : 20, y], "", clipped(tallyText(tally), 36))];
 }
 
+/** Joins texts into at most `max` lines. @param {string[]} texts @param {number} letters @param {number} max */
+function inLines(texts, letters, max) {
+  /** @type {string[]} */
+  const lines = [];
+  for (const it of texts) {
+    const joined = `${lines.at(-1)}; ${it}`;
+    if (lines.length > 0 && (joined.length <= letters || lines.length >= max)) lines[lines.length - 1] = joined;
+    else lines.push(it);
+  }
+  return lines.slice(0, max).map((line) => clipped(line, letters));
+}
+
+/** What a card says besides votes. A classic without a state has its last line of the story. @param {Page} page @param {number} node @param {EngineState | undefined} state */
+function notes({ model, moment }, node, state) {
+  if (state?.values?.length) return model.hasLogs ? [] : valueTexts(state);
+  const told = model.told.last(200, moment.time).findLast((it) => it.node === node && typeof it.from !== "number");
+  return told ? [told.label ?? told.text] : [];
+}
+
 /** @param {Page} page @param {number} node @param {number} top @param {Point} size @param {boolean} isMeant */
-function card({ model, moment }, node, top, [width, height], isMeant) {
-  const isDown = moment.states[node] !== "running";
+function card(page, node, top, [width, height], isMeant) {
+  const { model, moment } = page;
+  const isDown = moment.states[node] === "stopped" || (model.hasChain && moment.states[node] !== "running");
   const state = isDown ? undefined : model.nodes[node].engine.at(moment.time);
   const badges = moment.badges(node).filter((badge) => badge !== "leader" || !(state || isDown));
   const trouble = badges.map((badge) => (badge === "stopped" ? "crashed" : badge)).join(", ");
   const room = Math.max(0, Math.floor((height - 34) / LINE));
   const tallies = room > 0 ? (state?.tallies ?? []).slice(-room) : [];
-  const values = state && tallies.length < room ? clipped(valueTexts(state).join("; "), 46) : "";
-  const isStacked = !model.hasChain && room > 0 && trouble !== "";
-  const lines = tallies.length + Number(values !== "") + Number(isStacked);
-  const first = top + (height - LINE * lines) / 2 + 7;
-  const classes = ["card", state?.role === "leader" && "leading", trouble && "troubled", isMeant && "meant"];
+  const texts = isDown ? [] : notes(page, node, state);
+  const letters = Math.floor((width - 30) / LETTER);
+  const values = inLines(texts, letters, room - tallies.length);
+  const name = `${clipped(model.name(node), 12)} `;
+  const alarm = trouble && `${clipped(trouble, 24)} `;
+  // A flat card has its values beside the name.
+  const beside = room === 0 && !model.hasChain ? texts : [];
+  const role = [state && roleText(model, state), ...beside].filter(Boolean).join("; ");
+  const first = top + (height - LINE * (tallies.length + values.length)) / 2 + 7;
+  const isLeading = state?.role === "leader" && !model.graph.isDag;
+  const classes = ["card", isLeading && "leading", trouble && "troubled", isMeant && "meant"];
   return svg(
     "g",
     { class: classes.filter(Boolean).join(" "), "data-node": node },
     svg("rect", { x: 6, y: top, width: width - 12, height, rx: 10 }),
     text(
       [20, first],
-      "large",
-      svg("tspan", { class: "strong" }, `${clipped(model.name(node), 12)} `),
-      !isStacked && trouble && svg("tspan", { class: "alarm strong" }, `${clipped(trouble, 30)} `),
-      state && !trouble && svg("tspan", { class: state.role === "leader" ? "strong" : "" }, roleText(model, state)),
+      "",
+      svg("tspan", { class: "large strong" }, name),
+      alarm && svg("tspan", { class: "alarm strong" }, alarm),
+      svg("tspan", { class: isLeading ? "strong" : "" }, clipped(role, letters - 1 - (name + alarm).length)),
     ),
-    isStacked && text([20, first + LINE + 2], "large alarm strong", clipped(trouble, 14)),
     ...tallies.flatMap((tally, index) => tallyRow(tally, first + LINE * (index + 1) + 2)),
-    values && text([20, first + LINE * lines + 2], "soft", values),
+    ...values.map((line, index) =>
+      text([20, first + LINE * (tallies.length + index + 1) + 2], model.hasChain ? "soft" : "", line),
+    ),
   );
 }
 
@@ -123,6 +156,7 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
     return svg(
       "g",
       { class: classes.filter(Boolean).join(" "), transform: `translate(${x(round)},${y(author)})` },
+      svg("title", {}, `${model.name(author)}, ${model.round} ${round}`),
       svg("circle", { r: radius }),
       labels.includes("certified") && text([0, 7], "middle tick", "✓"),
       ...notes
@@ -134,7 +168,7 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
     text([x(lowest + index), 18], "middle soft", `${model.round} ${lowest + index}`),
   );
   const key = "✓ certified · tinted: ordered by a commit · orange: the reason";
-  return [...rounds, ...edges, ...circles, text([right, bottom - 2], "end soft", key)];
+  return [...rounds, ...edges, ...circles, text([right, bottom - 6], "end soft", key)];
 }
 
 /** The last messages, in their order. @param {Page} page @param {Scene} scene @param {import("./spacetime.js").Frame} frame */
@@ -143,22 +177,26 @@ function lastMessages({ model, moment }, { line, end }, frame) {
   const among = model.messages.all
     .last(40 * MESSAGES_MAX, end)
     .filter((it) => nodes.includes(it.from) && nodes.includes(it.to));
-  const messages = among.filter((it) => !isMinor(it)).slice(model.hasChain ? -MESSAGES_MAX : -MESSAGES_MAX / 2);
+  // Beside logs there is room for one exchange, and heartbeats would hide it.
+  const isShown = (/** @type {Message} */ it) => !isMinor(it) && !(model.hasLogs && it.kind.startsWith("heartbeat"));
+  const last = among.filter(isShown).slice(model.hasChain ? -MESSAGES_MAX : -MESSAGES_MAX / 2);
+  const arrivals = [...new Set(last.map((it) => it.arrived))];
+  const messages = model.hasLogs ? last.filter((it) => arrivals.slice(-2).includes(it.arrived)) : last;
   const from = Math.min(end, ...messages.map((it) => it.sent), ...model.told.last(4, end).map((it) => it.time_ms));
   const events = happenings(model, nodes, Math.max(from - 1e-6, model.hasChain ? model.start : -1), end).slice(
     -MESSAGES_MAX,
   );
   const times = [...messages.flatMap((it) => [it.sent, it.arrived]), ...events.map((it) => it.time)];
   const { x } = inOrder(times, box[0] + 50, box[2] - 50);
-  const last = messages.at(-1);
+  const newest = messages.at(-1);
   /** What the step is about stands out: its message, or else the last kind. @param {Message} it */
   const opacity = (it) => {
     if (line?.message) return it === line.message ? 1 : 0.45;
-    return !model.hasChain || (it.kind === last?.kind && it.text === last.text) ? 1 : 0.45;
+    return !model.hasChain || (it.kind === newest?.kind && it.text === newest.text) ? 1 : 0.45;
   };
   const arrived = messages.filter((it) => it.arrived <= moment.time);
-  const happened = events.filter((it) => it.time <= moment.time);
-  const axis = text([box[2], box[3] - 2], "end soft", "time, in order and not to scale →");
+  const happened = events.filter((it) => it.time <= moment.time && !(model.hasLogs && it.kind === "tip"));
+  const axis = text([box[2], box[3] - 6], "end soft", "time, in order and not to scale →");
   return [
     ...spaceTime(model, { ...frame, x, box: [box[0], box[1], box[2], box[3] - 22] }, arrived, happened, opacity),
     axis,
@@ -173,16 +211,20 @@ export function lanes(page, scene, [width, height]) {
   const nodes = [...new Set([...choice.nodes, ...all])].slice(0, ROWS_MAX).sort((one, other) => one - other);
   const row = Math.min(150, (height - 50) / nodes.length);
   const y = (/** @type {number} */ node) => 26 + row * (nodes.indexOf(node) + 0.5);
-  const left = model.hasChain ? CARD : NAMES;
+  const left = model.hasLogs && width > CARD ? NARROW_CARD : CARD;
   const meant = scene.line?.nodes ?? choice.nodes;
   const cards = nodes.map((node) => card(page, node, y(node) - row / 2 + 3, [left, row - 6], meant.includes(node)));
-  const more = nodes.length < all.length && text([20, height - 2], "soft", `${nodes.length} of ${all.length} nodes`);
+  const more = nodes.length < all.length && text([20, height - 6], "soft", `${nodes.length} of ${all.length} nodes`);
   if (width <= left) return [...cards, more];
   /** @type {import("./spacetime.js").Frame} */
   const frame = { nodes, x: Number, y, box: [left, 0, width - 10, height], size: 19 };
   const hasGraph = model.graph.vertices.times.length > 0;
   const isFramed = scene.line && nodes.some((node) => meant.includes(node));
-  const note = more || (isFramed && text([20, height - 2], "soft", "thick frame: named in the sentence"));
+  const note = more || (isFramed && text([20, height - 6], "soft", "thick frame: named in the sentence"));
+  if (model.hasLogs) {
+    const messages = lastMessages(page, scene, { ...frame, box: [left + LOGS_WIDTH, 0, width - 10, height] });
+    return [...cards, note, ...logs(page, scene, frame, row), ...messages];
+  }
   return [...cards, note, ...(hasGraph ? graph(page, scene, frame, row) : lastMessages(page, scene, frame))];
 }
 

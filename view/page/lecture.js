@@ -1,7 +1,9 @@
-// Lecture mode: one large picture, and one sentence for each step of the story, at which time stands still.
+// Lecture mode: one large picture, and one sentence for each step of the story, at which time stands still. A lesson
+// has a written text in place of the story.
 
 import { fill, html, part, say } from "./dom.js";
 import { onKey } from "./keys.js";
+import { marked, narrate, summary } from "./narration.js";
 import { isOverlayOnly, picture } from "./picture.js";
 import { sentence } from "./story.js";
 import { count, engineName } from "./words.js";
@@ -42,15 +44,23 @@ export function lecture(page, story) {
   /** @type {Line[]} */
   let steps = [];
   let known = -1;
+  let narration = model.header.lesson?.text;
   /** The way from the last step to this one. */
   let move = { from: 0, began: -Infinity };
 
   const refresh = () => {
-    if (known === story.count) return;
+    // A text needs the whole run.
+    if (known === story.count || (narration && !model.hasEnded)) return;
     known = story.count;
     const from = model.header.lesson?.from_ms ?? Math.min(model.start, model.end);
     const lines = story.steps.between(from - BEFORE_MS, Infinity).filter((line) => !line.isRedundant?.());
     steps = [opening(model, Math.max(0, from - BEFORE_MS)), ...lines];
+    try {
+      if (narration) steps = narrate(model, narration, steps);
+    } catch (error) {
+      narration = undefined;
+      say("refusal", `The lesson's text does not fit its run, so the sentences are generated. ${error}`);
+    }
   };
   /** A run that goes on may yet have the next step. */
   const last = () => steps.length + Number(page.command !== undefined && !model.hasEnded);
@@ -109,6 +119,7 @@ export function lecture(page, story) {
       refresh();
       const index = Math.min(page.choice.step, last()) - 1;
       const [line, next] = [steps[index], steps[index + 1]];
+      if (steps.length === 0) return false;
       if (!line) {
         Object.assign(clock, { isPlaying: true, follows: true });
         scene = { end: clock.time };
@@ -125,11 +136,16 @@ export function lecture(page, story) {
     update() {
       const { line } = scene;
       const step = Math.min(page.choice.step, last());
-      say("sentence", line ? sentence(model, line) : "The run goes on until something happens…");
+      if (steps.length === 0) return;
+      const words = line ? sentence(model, line) : "The run goes on until something happens…";
+      const question = step === 1 && narration && html("strong", {}, narration.question, " ");
+      fill("sentence", [step, words], () => [html("span", {}, question, ...(narration ? marked(words) : [words]))]);
       const isOpen = !model.hasEnded && (page.command || model.header.is_simulated);
       say("step", `Step ${step} of ${steps.length}${isOpen ? " so far" : ""}, at ${model.stamp(clock.time)}`);
       part("slide").ariaBusy = String(clock.time < scene.end);
-      fill("slide", [step, clock.time, known, model.end], () => [picture(page, scene, line?.search)]);
+      fill("slide", [step, clock.time, known, model.end], () => [
+        narration && step === steps.length ? summary(narration) : picture(page, scene, line?.search),
+      ]);
     },
   };
 }

@@ -23,6 +23,7 @@ export class Model {
   /** @type {Timeline<AttackStep>} */ attacks = new Timeline();
   /** @type {Map<string, Block>} */ blockById = new Map();
   /** @type {Timeline<Block>} */ blocks = new Timeline();
+  /** The committed entries of replicated logs, by index. @type {Map<number, LogEntry>} */ committed = new Map();
   /** The first block on each parent. @type {Map<string, Block>} */ firstChild = new Map();
   graph = new Graph();
   messages = new Messages();
@@ -42,7 +43,10 @@ export class Model {
   /** The time up to which a live source has told everything. */
   present = 0;
   hasEnded = false;
+  hasLogs = false;
   hasZones = false;
+  /** The number of bits with which ids are shown. It only grows, so that a node keeps its id. */
+  idBits = 0;
 
   /** @param {Header} header */
   constructor(header) {
@@ -62,7 +66,7 @@ export class Model {
     if (["connection", "fault", "partition", "state", "watch"].includes(record.event)) this.topology.add(time, null);
     // Messages to a crashed node would keep a long pause from being skipped.
     const isLost = record.event === "story" && record.from !== undefined;
-    if (!this.hasChain && !isLost) this.moves.add(time, null);
+    if (!this.hasChain && !isLost && record.event !== "engine") this.moves.add(time, null);
     switch (record.event) {
       case "attack":
         return this.attacks.add(time, record);
@@ -82,6 +86,8 @@ export class Model {
         return;
       case "engine":
         this.graph.add(record);
+        this.hasLogs ||= record.log !== undefined;
+        for (const it of record.log ?? []) if (it.is_committed) entry(this.committed, it.index, () => it);
         return node.engine.add(time, record);
       case "fault":
         return node.fault.add(time, record);
@@ -141,9 +147,11 @@ export class Model {
     return entry(this.payments, id, () => ({ id, accepted: [], submissions: [], blocks: [] }));
   }
 
-  /** @param {number} node @param {number} time */
+  /** A simulated node begins on the genesis, and has no record of that. @param {number} node @param {number} time */
   tip(node, time) {
-    return this.blockById.get(this.nodes[node].tip.at(time) ?? "");
+    const [id, first] = [this.nodes[node].tip.at(time), this.blocks.values[0]];
+    if (id !== undefined) return this.blockById.get(id);
+    return this.header.is_simulated && first?.height === 0 ? first : undefined;
   }
 
   /** A block and its ancestors above a height, as far as they are known. @param {Block | undefined} tip @param {number} height */

@@ -2,7 +2,8 @@
 
 import { commitText } from "./lanes.js";
 import { routeOf } from "./route.js";
-import { classOf } from "./words.js";
+import { hasWaves, queriesOf } from "./waves.js";
+import { classOf, count } from "./words.js";
 
 /** Messages that change the view are looked for this long before a new leader. */
 const CHANGE_MS_MAX = 30_000;
@@ -21,8 +22,16 @@ export function tellEngine(story, state) {
   const isComplete = (/** @type {Tally} */ it) => it.voters.length >= it.needed;
   for (const { name, needed } of tallies.filter(isComplete)) {
     if (last?.tallies?.some((it) => it.name === name && isComplete(it))) continue;
-    const text = (/** @type {string} */ who) => `${who} collected ${needed} ${name}: a quorum.`;
+    // Not every tally counts a quorum.
+    const text = (/** @type {string} */ who) => `${who} collected ${needed} ${name}, which is enough.`;
     story.join(state, `tally ${name}`, text, { level: "detail" });
+  }
+  for (const { index, term } of state.log ?? []) {
+    const old = last?.log?.find((it) => it.index === index);
+    if (old?.term === term || index < (last?.log?.[0]?.index ?? 0)) continue;
+    const what = `entry ${index} of ${model.round} ${term}`;
+    const verb = old ? `replaced an entry of ${model.round} ${old.term} by` : "appended";
+    story.join(state, `${verb} ${what}`, (who) => `${who} ${verb} ${what}.`, { level: "detail" });
   }
   for (const { id, round, author, parents } of vertices) {
     if (model.graph.byId.has(id)) continue;
@@ -74,36 +83,56 @@ function firstViewChange(model, time) {
     ?.sent;
 }
 
-/** Tells a lookup hop by hop. Its record comes when it is over. @param {Story} story @param {Search} search */
+/** Tells a search hop by hop. Its record comes when it is over. @param {Story} story @param {Search} search */
 export function tellHops(story, search) {
   const { model } = story;
+  if (hasWaves(model, search.mode)) return tellWaves(story, search);
   if (!search.key || search.path.length === 0 || search.mode === "flood") return;
-  const { ids, hops, owner } = routeOf(model, search);
+  const route = routeOf(model, search);
   const hasIds = search.mode === "chord" || search.mode.startsWith("kademlia");
-  const name = (/** @type {number} */ node) => model.name(node) + (hasIds ? ` (${ids.of(node)})` : "");
   const began = model.searchesBegun.last(20, search.time_ms).findLast(({ mode }) => mode === search.mode);
-  /** @param {number} time @param {number} count @param {string} text */
-  const tell = (time, count, text) =>
-    story.tell({ time, nodes: [], text: () => text, level: "detail", search, hops: count });
-  const key = hasIds ? `, whose key is ${ids.key}` : "";
-  tell(began?.time_ms ?? search.time_ms, 0, `${name(search.node)} looks for “${search.words}”${key}.`);
-  for (const [index, { from, to, time, via }] of hops.entries()) {
-    const hop = `Hop ${index + 1}: `;
-    if (to === owner) {
-      const lies = via === "successor" ? `${name(from)} sees that its successor ` : "";
-      tell(
-        time,
-        index + 1,
-        `${hop}${lies}${name(to)} is the first node from the key ${ids.key} on, so that one stores it.`,
-      );
-    } else if (via.startsWith("finger")) {
-      tell(
-        time,
-        index + 1,
-        `${hop}of the fingers of ${name(from)}, ${via.slice(7)} to ${name(to)} comes closest to the key ${ids.key} without passing it.`,
-      );
-    } else {
-      tell(time, index + 1, `${hop}${name(from)} asks ${name(to)}${via && ` (${via})`}.`);
-    }
+  /**
+   * Later searches may make the ids longer, so the text is made when it is read.
+   * @param {number} time @param {Partial<Line>} rest
+   * @param {(name: (node: number) => string, route: ReturnType<routeOf>) => string} words
+   */
+  const tell = (time, rest, words) => {
+    const text = () => {
+      const route = routeOf(model, search);
+      return words((node) => model.name(node) + (hasIds ? ` (${route.ids.of(node)})` : ""), route);
+    };
+    story.tell({ time, nodes: [], text, level: "detail", search, ...rest });
+  };
+  const start = began?.time_ms ?? search.time_ms;
+  tell(start, { hops: 0 }, (name, { ids }) => {
+    return `${name(search.node)} looks for “${search.words}”${hasIds ? `, whose key is ${ids.key}` : ""}.`;
+  });
+  if (route.hops[0]?.via.startsWith("finger"))
+    tell(start, { hops: 0, chooser: search.node }, (name) => `${name(search.node)} begins with its own fingers.`);
+  for (const [index, { from, to, time, via }] of route.hops.entries()) {
+    const chooser = via.startsWith("finger") ? from : undefined;
+    tell(time, { hops: index + 1, chooser }, (name, { ids, hops, owner }) => {
+      const [hop, { via }] = [`Hop ${index + 1}: `, hops[index]];
+      if (to === owner) {
+        const lies = via === "successor" ? `${name(from)} sees that its successor ` : "";
+        return `${hop}${lies}${name(to)} is the first node from the key ${ids.key} on, so it keeps the record of who has the file.`;
+      }
+      if (chooser === undefined) return `${hop}${name(from)} asks ${name(to)}${via && ` (${via})`}.`;
+      return `${hop}of the fingers of ${name(from)}, ${via.slice(7)} to ${name(to)} comes closest to the key ${ids.key} without passing it.`;
+    });
+  }
+}
+
+/** Two such searches run at the same time, so each is told in one piece, when it is over. @param {Story} story @param {Search} search */
+function tellWaves(story, search) {
+  /** @param {number} hops @param {string} text */
+  const tell = (hops, text) =>
+    story.tell({ time: search.time_ms, nodes: [], text: () => text, level: "detail", search, hops });
+  tell(0, `${story.model.name(search.node)} looks for “${search.words}” by ${search.mode}.`);
+  const queries = queriesOf(search);
+  for (let hop = 1; queries.some((it) => it.hop === hop); hop++) {
+    const all = queries.filter((it) => it.hop === hop);
+    const reached = count(all.filter((it) => !it.isDuplicate).length, "new node");
+    tell(hop, `Hop ${hop} by ${search.mode}: ${count(all.length, "message")}, and ${reached}.`);
   }
 }

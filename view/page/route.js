@@ -31,8 +31,9 @@ export class Ids {
       );
     const suffice = () =>
       new Set([...all].map((id) => this.#shown(id))).size === all.size && choosers.every(hasRightFingers);
-    this.bits = BITS.min;
+    this.bits = Math.max(BITS.min, model.idBits);
     while (this.bits < BITS.max && !suffice()) this.bits++;
+    if (key !== undefined) model.idBits = this.bits;
   }
 
   /** @param {bigint} id */
@@ -52,6 +53,11 @@ export class Ids {
   /** Kademlia's distance from a node to the key. @param {number} node */
   distance(node) {
     return this.of(node) ^ this.key;
+  }
+
+  /** Chord's distance from a node to the key. @param {number} node */
+  toKey(node) {
+    return (this.key - this.of(node) + 2 ** this.bits) % 2 ** this.bits;
   }
 
   /** The greatest power of two by which `to` can be a finger of `from`. @param {number} from @param {number} to */

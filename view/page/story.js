@@ -55,7 +55,7 @@ export class Story {
     const isAttacker = model.header.nodes[record.node]?.role === "attacker";
     switch (record.event) {
       case "attack":
-        return tell(`${capitalised(record.text)}.`, { nodes: model.attackers(record), tone: "loud" });
+        return tell(`${capitalised(record.text)}.`, { nodes: model.attackers(record), tone: "loud", attack: record });
       case "behaviour":
         return this.join(record, record.name, (who) => `${who}: behaviour “${record.name}”.`, { tone: "loud" });
       case "block":
@@ -94,8 +94,9 @@ export class Story {
       case "search": {
         tellHops(this, record);
         const cost = `${messagesOf(record)} in ${duration(record.latency_ms)}`;
-        const result =
-          record.holders.length > 0 ? `found at ${model.names([...new Set(record.holders)], 2)}` : "nothing found";
+        const others = [...new Set(record.holders)].filter((holder) => holder !== record.node);
+        const own = record.holders.length > 0 ? "only it has the file itself" : "nothing found";
+        const result = others.length > 0 ? `found at ${model.names(others, 2)}` : own;
         const text = `${model.name(record.node)} searched for “${record.words}” by ${record.mode}: ${result}, with ${cost}.`;
         return tell(text, { nodes: [record.node], search: record });
       }

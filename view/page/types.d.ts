@@ -24,8 +24,17 @@ interface Header {
   strategies?: [string, string][];
   scenario?: string;
   theory: number[][];
-  /** In a tour: when the lesson begins, and the names and titles of all lessons. */
-  lesson?: { from_ms: number; tour: [string, string][] };
+  /** In a tour: when the lesson begins, the names and titles of all lessons, and its written text. */
+  lesson?: { from_ms: number; tour: [string, string][]; text?: Narration };
+}
+
+/** See view/src/narration.rs. */
+interface Narration {
+  question: string;
+  remember: string[];
+  command: string;
+  command_hint: string;
+  steps: { event?: string; after_ms?: number; text: string; shows: string[] }[];
 }
 
 type Seal =
@@ -85,7 +94,13 @@ interface Mark {
   witnesses?: string[];
 }
 
-/** What a node's engine tells about itself. Vertices and marks come once, all else holds until the next record. */
+interface LogEntry {
+  index: number;
+  term: number;
+  is_committed: boolean;
+}
+
+/** What a node's engine, or a classic's process, tells about itself. Vertices and marks come once, all else holds until the next record. */
 interface EngineState extends At {
   role: string;
   round?: [string, number];
@@ -95,6 +110,7 @@ interface EngineState extends At {
   tallies?: Tally[];
   vertices?: Vertex[];
   marks?: Mark[];
+  log?: LogEntry[];
 }
 
 /** A line of a classic's story. `label` lacks the node's name. With `from`, it tells of a lost message. */
@@ -119,6 +135,25 @@ interface AttackStep {
   text: string;
   is_undone?: boolean;
   is_on_copy?: boolean;
+  split?: Split;
+}
+
+/** The two sides of an attack with twins. The merchant's comes first. */
+interface Split {
+  sides: Side[];
+  twins: number[];
+  quorum: number;
+  is_weighted: boolean;
+  has_transactions: boolean;
+  is_healed: boolean;
+  culprits: number[];
+}
+
+interface Side {
+  honest: number[];
+  votes: number;
+  final_height: number | null;
+  has_halted: boolean;
 }
 
 interface Searching extends At {
@@ -246,11 +281,14 @@ interface Line {
   /** Whether another line says the same. */
   isRedundant?: () => boolean;
   /** What the picture points out. */
+  attack?: AttackStep;
   mark?: Mark;
   message?: Message;
   search?: Search;
   /** The number of the search's hops so far. */
   hops?: number;
+  /** The node whose fingers are shown. */
+  chooser?: number;
 }
 
 /** What a picture shows: a step of a lecture, or else the present. */

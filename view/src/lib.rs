@@ -8,6 +8,7 @@
 mod command;
 mod error;
 mod feed;
+mod narration;
 mod page;
 mod paths;
 mod real;
@@ -18,6 +19,7 @@ mod sim;
 
 pub use error::ViewError;
 pub use feed::Feed;
+pub use narration::Narration;
 pub use page::export;
 pub use real::RealNetwork;
 pub use server::{Server, Source};

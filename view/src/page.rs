@@ -10,7 +10,7 @@ use crate::Feed;
 const INDEX: &str = include_str!("../page/index.html");
 
 /// The page's own modules. The last one starts the page.
-const MODULES: [(&str, &str); 31] = [
+const MODULES: [(&str, &str); 36] = [
     ("attacks.js", include_str!("../page/attacks.js")),
     ("branches.js", include_str!("../page/branches.js")),
     ("chain.js", include_str!("../page/chain.js")),
@@ -23,23 +23,28 @@ const MODULES: [(&str, &str); 31] = [
     ("lanes.js", include_str!("../page/lanes.js")),
     ("layout.js", include_str!("../page/layout.js")),
     ("lecture.js", include_str!("../page/lecture.js")),
+    ("logs.js", include_str!("../page/logs.js")),
     ("lookup.js", include_str!("../page/lookup.js")),
     ("messages.js", include_str!("../page/messages.js")),
     ("model.js", include_str!("../page/model.js")),
     ("moment.js", include_str!("../page/moment.js")),
+    ("narration.js", include_str!("../page/narration.js")),
     ("network.js", include_str!("../page/network.js")),
     ("node.js", include_str!("../page/node.js")),
     ("payments.js", include_str!("../page/payments.js")),
     ("picture.js", include_str!("../page/picture.js")),
     ("protocol-story.js", include_str!("../page/protocol-story.js")),
+    ("ring.js", include_str!("../page/ring.js")),
     ("route.js", include_str!("../page/route.js")),
     ("search.js", include_str!("../page/search.js")),
     ("session.js", include_str!("../page/session.js")),
     ("spacetime.js", include_str!("../page/spacetime.js")),
+    ("split.js", include_str!("../page/split.js")),
     ("spread.js", include_str!("../page/spread.js")),
     ("story.js", include_str!("../page/story.js")),
     ("time.js", include_str!("../page/time.js")),
     ("timeline.js", include_str!("../page/timeline.js")),
+    ("waves.js", include_str!("../page/waves.js")),
     ("words.js", include_str!("../page/words.js")),
     ("main.js", include_str!("../page/main.js")),
 ];

@@ -196,6 +196,5 @@ fn header(network: &Network) -> Header {
             .chain()
             .map_or_else(|_| Vec::new(), |chain| strategies(&Target::new(chain, Vec::new(), 0))),
         theory: success_by_theory(),
-        lesson: None,
     }
 }

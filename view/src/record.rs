@@ -11,6 +11,7 @@ use synod_scenario::attack::script::{Attack, Params, Strategy, Target};
 use synod_scenario::attack::theory;
 use synod_scenario::private_mining::{DuelParams, Wait};
 
+use crate::Narration;
 use crate::paths::Hop;
 
 /// The version of the records' format. Raise it when older pages would misunderstand them.
@@ -46,18 +47,18 @@ pub(crate) struct Header {
     pub(crate) strategies: Vec<(&'static str, &'static str)>,
     /// See [`success_by_theory`].
     pub(crate) theory: Vec<Vec<f64>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) lesson: Option<LessonFacts>,
 }
 
-/// What the [`Header`] of a lesson says about it. The records of a tour are those of its lessons,
-/// one after the other.
+/// The field `lesson`, which a tour adds to the header of each lesson. The records of a tour are
+/// those of its lessons, one after the other.
 #[derive(Debug, Serialize)]
-pub(crate) struct LessonFacts {
+pub(crate) struct LessonFacts<'a> {
     /// The time at which it begins. The network forms before.
     pub(crate) from_ms: f64,
     /// The names and titles of all lessons of the tour.
-    pub(crate) tour: Vec<(String, String)>,
+    pub(crate) tour: &'a [(&'a str, &'a str)],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) text: Option<&'a Narration>,
 }
 
 /// A node in the [`Header`].

@@ -27,7 +27,7 @@ pub use self::live::LiveRun;
 use self::moves::MoveWatch;
 use self::searches::SearchWatch;
 use self::tables::TableWatch;
-use crate::record::{FORMAT, Header, LessonFacts, NodeFacts, Note, strategies, success_by_theory};
+use crate::record::{FORMAT, Header, NodeFacts, Note, strategies, success_by_theory};
 use crate::{Feed, ViewError};
 
 /// The maximum number of nodes of a simulation that is shown.
@@ -104,20 +104,19 @@ struct State {
 impl Recorder {
     /// Prepares to record the run of a scenario's plan.
     pub fn new(scenario: &Scenario, plan: &ScenarioPlan) -> Result<Self, ViewError> {
-        Self::of_lesson(scenario, plan, None)
+        Self::with_details_from(scenario, plan, 0.0)
     }
 
-    fn of_lesson(
+    fn with_details_from(
         scenario: &Scenario,
         plan: &ScenarioPlan,
-        lesson: Option<LessonFacts>,
+        details_from_ms: f64,
     ) -> Result<Self, ViewError> {
-        let details_from_ms = lesson.as_ref().map_or(0.0, |lesson| lesson.from_ms);
         let peers = scenario.peers as usize;
         if peers > PEERS_MAX {
             return Err(ViewError::TooManyPeers { expected: PEERS_MAX, got: peers });
         }
-        let feed = Feed::new(&Header { lesson, ..header(scenario, plan) });
+        let feed = Feed::new(&header(scenario, plan));
         feed.observe(Observed {
             time_ms: 0.0,
             node: 0,
@@ -357,6 +356,5 @@ fn header(scenario: &Scenario, plan: &ScenarioPlan) -> Header {
         behaviours: behaviours(),
         strategies: strategies(&Target::new(plan.chain.clone(), Vec::new(), 0)),
         theory: success_by_theory(),
-        lesson: None,
     }
 }

@@ -36,6 +36,25 @@ impl Attack {
         tries: u64,
     ) -> Result<Self, String> {
         let strategy = Strategy::named(strategy).ok_or("there is no such strategy")?;
+        let mut params = Params::of(&plan.chain);
+        params.share = share;
+        params.confirmations = confirmations;
+        Self::with_params(plan, strategy, params, tries)
+    }
+
+    /// One try by so many validators.
+    pub(super) fn twins(plan: &ScenarioPlan, colluders: usize) -> Result<Self, String> {
+        let mut params = Params::of(&plan.chain);
+        params.colluders = Some(colluders);
+        Self::with_params(plan, Strategy::TWINS, params, 1)
+    }
+
+    fn with_params(
+        plan: &ScenarioPlan,
+        strategy: &'static Strategy,
+        mut params: Params,
+        tries: u64,
+    ) -> Result<Self, String> {
         let peers = (0..plan.power.len()).take_while(|peer| plan.is_full(super::peer(*peer)));
         let mut target = Target::new(plan.chain.clone(), peers.map(name).collect(), MERCHANT);
         if target.names.len() < 2 {
@@ -49,15 +68,12 @@ impl Attack {
             let scenario = copy.insert(scenario.map_err(|error| error.to_string())?);
             target = simulated::target(scenario, MERCHANT).map_err(|error| error.to_string())?;
         }
-        let mut params = Params::of(&plan.chain);
-        params.share = share;
-        params.confirmations = confirmations;
         params.limit = params.limit.max(plan.chain.block_time() * BLOCKS_MAX);
         let mut script = Script::new(strategy, target, params)?;
         let mut attackers = Vec::new();
         if script.needs.makes_blocks {
             (attackers, script.params.share) =
-                with_share(&plan.power, script.target.names.len(), share)?;
+                with_share(&plan.power, script.target.names.len(), script.params.share)?;
         }
         let step = AttackStep::of(&script, &attackers, copy.is_some());
         Ok(Self { script, attackers, copy, step, tries_left: tries, current: None })
@@ -113,9 +129,13 @@ impl Attack {
             return vec![self.step.ending(Outcome::Undelivered)];
         };
         self.step.set_payments(ended.payments);
-        let texts = ended.timeline.into_iter().map(|entry| entry.what);
-        let steps = texts.map(|text| self.step.telling(text));
-        steps.chain([self.step.ending(ended.outcome)]).collect()
+        let mut steps = Vec::new();
+        for entry in ended.timeline {
+            self.step.split = entry.split;
+            steps.push(self.step.telling(entry.what));
+        }
+        steps.push(self.step.ending(ended.outcome));
+        steps
     }
 }
 

@@ -160,6 +160,18 @@ impl Simulation {
         }
     }
 
+    /// Begins the attack that `new` makes for the run's plan.
+    pub(super) fn attack(
+        &mut self,
+        new: impl FnOnce(&ScenarioPlan) -> Result<Attack, String>,
+    ) -> Result<(), String> {
+        if self.attack.is_some() {
+            return Err("an attack is running".to_owned());
+        }
+        self.attack = Some(new(self.world.experiment().scenario_plan())?);
+        Ok(())
+    }
+
     pub(super) const fn is_attacked(&self) -> bool {
         self.attack.is_some()
     }
@@ -211,17 +223,8 @@ impl Simulation {
         let peers: Vec<PeerId> = command.nodes().iter().copied().map(super::peer).collect();
         let (trial, net) = self.world.parts_mut();
         match command {
-            Command::Attack { .. } if self.attack.is_some() => {
-                return Err("an attack is running".to_owned());
-            }
             Command::Attack { strategy, share, confirmations, tries } => {
-                self.attack = Some(Attack::new(
-                    trial.scenario_plan(),
-                    strategy,
-                    *share,
-                    *confirmations,
-                    *tries,
-                )?);
+                self.attack(|plan| Attack::new(plan, strategy, *share, *confirmations, *tries))?;
             }
             Command::Link { cut: true, .. }
                 if net.neighbours(peers[0]).all(|other| other != peers[1]) =>

@@ -12,6 +12,7 @@ use synod_localnet::files;
 use synod_localnet::settings::Consensus;
 use synod_scenario::attack::script::simulated::FINALITY_WAIT_MIN;
 use synod_scenario::attack::script::{Attack, Family, Params, Strategy, Target};
+use synod_view::Source;
 
 use self::report::Narrator;
 use super::simulation::SimulationArgs;
@@ -19,6 +20,7 @@ use super::{JOULES_PER_HASH, RolesArgs, page, require_script, share, strategies}
 use crate::cli::choices;
 use crate::cli::context::{Context, program};
 use crate::cli::signals::wait_for_signal;
+use crate::cli::view::{self, PageArgs};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::Shell;
@@ -30,6 +32,7 @@ use crate::units;
 Example:
   synod attack double-spend                  # the default attack on the network's engine
   synod attack double-spend --colluders 1    # too few validators: the defence holds
+  synod attack double-spend --view           # watch both branches in the browser
   synod attack double-spend --strategy majority --share 0.6 --confirmations 2
   synod attack double-spend --strategy race --confirmations 0 --runs 20 --html report.html
   synod attack double-spend --sim --consensus pbft --nodes 7
@@ -140,6 +143,11 @@ pub(in crate::cli) struct DoubleSpendArgs {
     simulation: SimulationArgs,
     #[command(flatten)]
     roles: RolesArgs,
+    /// Show the attack on the live page, and go on serving that until Ctrl-C
+    #[arg(long, conflicts_with = "sim", help_heading = "Live page")]
+    view: bool,
+    #[command(flatten, next_help_heading = "Live page")]
+    page: PageArgs,
 }
 
 /// The maximum number of attacks on a whole network. More would take hours and need more coins than
@@ -150,6 +158,9 @@ const SIMULATED_TIME_MAX: Duration = Duration::from_secs(86_400);
 
 pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
     let shell = context.shell;
+    if args.page.is_given() && !args.view {
+        return Err(CommandError::usage("--port and --no-open need --view"));
+    }
     if args.sim {
         return simulated::run(shell, &args);
     }
@@ -159,12 +170,23 @@ pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit
     let options = args.options()?;
     let network = args.roles.target(context).await?;
     let attack = args.attack(network.target()?)?;
-    let mut narrator = Narrator::new(shell, options.tries);
-    let mut show = |progress: AttackProgress<'_>| narrator.show(progress);
-    let stop = wait_for_signal();
-    let report = attack::double_spend(network, &program()?, attack, options, stop, &mut show).await;
-    drop(narrator);
-    args.finish(shell, &report?)
+    let attacked = async {
+        let mut narrator = Narrator::new(shell, options.tries);
+        let mut show = |progress: AttackProgress<'_>| narrator.show(progress);
+        let stop = wait_for_signal();
+        let report =
+            attack::double_spend(network, &program()?, attack, options, stop, &mut show).await;
+        drop(narrator);
+        args.finish(shell, &report?)
+    };
+    if !args.view {
+        return attacked.await;
+    }
+    let source = view::real_network(context)?;
+    // The records must not wait for a browser.
+    let _reader = source.feed().reader();
+    let page = view::show(shell, Source::Network(source), &args.page, None);
+    tokio::try_join!(page, attacked).map(|((), exit)| exit)
 }
 
 impl DoubleSpendArgs {

@@ -11,8 +11,8 @@ use synod_consensus::engine::Faults;
 use super::stage::{End, Stage};
 use super::words::{counted, time};
 use super::{
-    Attack, Family, Needs, NodeState, Params, Request, Script, Side, Spend, Split, Strategy, Target, Timeout,
-    Votes, coins,
+    Attack, Family, Needs, NodeState, Params, Request, Script, Side, Spend, Split, Strategy,
+    Target, Timeout, Votes, coins,
 };
 use crate::attack::Model;
 
@@ -229,13 +229,13 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
     if is_rival_final && stage.merchant_wait.is_some() {
         stage.ask(Request::Rejoin).await;
-stage.show(|split| split.is_healed = true);
+        stage.show(|split| split.is_healed = true);
         tell_aftermath(stage, [far[0], stage.merchant]).await;
         return Ok(End::Forked);
     }
     let end = give_up(stage, &far, is_rival_final).await;
     stage.ask(Request::Rejoin).await;
-stage.show(|split| split.is_healed = true);
+    stage.show(|split| split.is_healed = true);
     stage.tell("the partition heals").await;
     Ok(end)
 }
