@@ -112,6 +112,10 @@ pub const HOSTILE_PEERS: Preset = Preset {
     small: &[],
 };
 
+/// The success of searches for an item against the number of Sybils next to its key.
+pub const CENSORSHIP: Preset =
+    Preset { name: "censorship", text: include_str!("../presets/censorship.toml"), small: &[] };
+
 /// The cost of gossip protocols.
 pub const GOSSIP: Preset = Preset {
     name: "gossip",
@@ -229,9 +233,10 @@ pub const GOSSIPSUB_LARGE: Preset = Preset {
 };
 
 /// The built-in experiments that need no added engine.
-pub const ALL: [Preset; 18] = [
+pub const ALL: [Preset; 19] = [
     ADVERSARIES,
     BITCOIN,
+    CENSORSHIP,
     CONSENSUS,
     CONSENSUS_REAL,
     DOUBLE_SPEND,

@@ -124,8 +124,12 @@ pub(crate) fn describe(scenario: &Scenario) -> Option<String> {
         [only] => format!(" in {only}"),
         several => format!(" in {} by turns, measured together", words::list(several, "and")),
     };
+    let item = match &searches.censorship {
+        Some(_) => " for one item, whose Sybils have joined before it is published",
+        None => "",
+    };
     Some(format!(
-        "{} searches{overlays}, from {} on; all of them count",
+        "{} searches{overlays}{item}, from {} on; all of them count",
         searches.count, searches.from
     ))
 }

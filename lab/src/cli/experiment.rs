@@ -171,6 +171,9 @@ enum Comparison {
     Bitcoin,
     /// Bullshark's latency against load, beside what its authors measured on AWS
     BullsharkAws,
+    /// The success, detection and cost of searches for an item against the number of Sybils next to
+    /// its key
+    Censorship,
     /// The cost of each consensus engine
     #[value(help = consensus_help())]
     Consensus,
@@ -310,6 +313,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
         (Comparison::Adversaries, false) => presets::ADVERSARIES,
         (Comparison::Bitcoin, false) => presets::BITCOIN,
         (Comparison::BullsharkAws, false) => presets::BULLSHARK_AWS,
+        (Comparison::Censorship, false) => presets::CENSORSHIP,
         (Comparison::Consensus, false) => presets::CONSENSUS,
         (Comparison::Consensus, true) => presets::CONSENSUS_REAL,
         (Comparison::Dissemination, false) => presets::DISSEMINATION,

@@ -1,10 +1,12 @@
 //! Formats the results of the searches of simulated runs.
 
 use synod_scenario::overlay::SearchResults;
+use synod_scenario::overlay::censorship::CensorshipResults;
 
 use crate::shell::{Shell, render};
 
-/// A row for each seed and overlay, with a line for the superpeers. `None` without searches.
+/// A row for each seed and overlay, with lines for superpeers and Sybils. `None` without
+/// searches.
 pub(super) fn table<'a>(
     shell: Shell,
     all: impl Iterator<Item = (u64, &'a SearchResults)>,
@@ -40,8 +42,28 @@ pub(super) fn table<'a>(
                 superpeers.count, superpeers.leaves_mean, superpeers.leaves_max, superpeers.needed
             )
         }));
+        if let Some(censorship) = results.censorship {
+            let run = if has_seeds { format!(", seed {seed}") } else { String::new() };
+            notes.push(format!("In {}{run}: {}", results.overlay, describe(censorship)));
+        }
     }
     Some(format!("{}\n{}", render(&table), notes.join("\n")))
+}
+
+fn describe(results: CensorshipResults) -> String {
+    let CensorshipResults { sybils, closest, tries, inspected, detected, clean, .. } = results;
+    let mut text = match tries {
+        0 => format!("{sybils} of the nodes sabotage searches."),
+        _ => format!("{closest} of {sybils} Sybils are closest to the key, after {tries} tries."),
+    };
+    if inspected > 0 {
+        text += &format!(
+            "\n{detected} of {inspected} searches raised an alarm, and {} of {clean} tests of keys \
+             without Sybils.",
+            results.false_alarms
+        );
+    }
+    text
 }
 
 fn beside(figure: Option<f64>, theory: Option<f64>, decimals: usize) -> String {
