@@ -3,8 +3,11 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use synod_machine::Rng;
+
 use crate::host::Outcome;
 use crate::model::Model;
+use crate::process::Id;
 use crate::setup::{List, Mistake, Setup};
 
 /// The description of a classic protocol.
@@ -34,9 +37,14 @@ pub struct Classic {
     pub broken_by: &'static str,
     /// The options of that case.
     pub(crate) broken: &'static str,
+    /// The options that make the claim hold in that case. Empty if only other faults do.
+    pub cure: &'static str,
     /// The options of the run that is shown by default.
     pub(crate) shown: &'static str,
     pub(crate) model: Model,
+    /// Draws faults of the model that put a bound on the parameters to the test, as options. Random
+    /// faults seldom meet such a case, so a share of the seeds has these instead.
+    pub(crate) worst_faults: Option<fn(&Setup, &mut Rng) -> String>,
     /// The options of all runs.
     pub(crate) always: &'static str,
     /// Whether the claim is about the one schedule that `always` fixes. Seeds then draw no faults.
@@ -51,6 +59,8 @@ pub struct Classic {
     pub(crate) check: fn(&Setup) -> Result<(), Mistake>,
     /// The names of the first nodes. The others are called by their number.
     pub(crate) roles: &'static [&'static str],
+    /// The name of a node, if the parameters give it one. They may not have been checked yet.
+    pub(crate) name_of: fn(&Setup, Id) -> Option<String>,
     pub(crate) nodes: usize,
     pub(crate) sizes: RangeInclusive<usize>,
     /// A run ends when nothing is left to do, but at this time at the latest.
@@ -75,8 +85,10 @@ impl Classic {
         params: &[],
         broken_by: "",
         broken: "",
+        cure: "",
         shown: "",
         model: Model::ASYNCHRONOUS,
+        worst_faults: None,
         always: "",
         has_one_schedule: false,
         is_clock: false,
@@ -84,6 +96,7 @@ impl Classic {
         excluded: |_| None,
         check: |_| Ok(()),
         roles: &[],
+        name_of: |_, _| None,
         nodes: 4,
         sizes: 2..=100,
         until: Duration::from_secs(120),

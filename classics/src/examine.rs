@@ -26,7 +26,8 @@ pub struct Effort {
     /// Whether the seeds repeat the setup's faults even if the user has not chosen them. Otherwise
     /// each draws faults from the model.
     pub keeps_faults: bool,
-    /// Whether the claim must fail. The run that is shown is then the first in which it does.
+    /// Whether the claim must fail, unless the user has cured the case that breaks it. The run that
+    /// is shown is then the first in which it does.
     pub must_fail: bool,
 }
 
@@ -37,7 +38,8 @@ pub type MustStop<'a> = &'a (dyn Fn() -> bool + Sync);
 /// further seed is run, and the report has the seeds and the whole tables of costs so far.
 ///
 /// The seeds keep the size and the parameters that the user has chosen, and draw their faults
-/// unless the user has chosen those, too. Costs are measured only if nothing is chosen.
+/// unless the user has chosen those, too. Costs are measured only if nothing is chosen. If the
+/// claim fails with the user's choices, the run that is shown is one in which it does.
 pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report {
     let classic = setup.classic;
     let wanted_seeds = if setup.chosen == Chosen::Events { 0 } else { effort.seeds };
@@ -46,10 +48,7 @@ pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report
         if classic.promises_progress { any_violation } else { safety_violation };
     let seeds = runs.sweep(violation);
 
-    let shown = match runs.failures(violation).next() {
-        Some((failing, _)) if effort.must_fail => failing,
-        Some(_) | None => setup.clone(),
-    };
+    let shown = runs.to_show(violation, effort.must_fail);
     let outcome = shown.show();
 
     let measures_costs = runs.has_random_faults && setup.chosen == Chosen::Nothing;
@@ -57,17 +56,21 @@ pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report
     let costs = costs::measure_all(classic, claimed_costs, effort.jobs, must_stop);
 
     let lacks_seeds = seeds.runs < wanted_seeds && seeds.cut_off == 0;
-    let interrupted = lacks_seeds || costs.len() < claimed_costs.len();
     let shown_fails = violation(&outcome.finding).is_some();
+    let fails = shown_fails || seeds.failed > 0;
+    let lacks_failure = effort.must_fail && !fails && !lacks_seeds;
+    let cured = lacks_failure && runs.is_cured(violation, must_stop);
+    let is_undecided = lacks_failure && !cured && must_stop();
+    let interrupted = lacks_seeds || costs.len() < claimed_costs.len() || is_undecided;
     let fails_within_model = (shown_fails && shown.is_covered())
         || runs.failures(violation).any(|(failing, _)| failing.is_covered());
     let verdict = if fails_within_model || !costs.iter().all(CostTable::holds) {
         Verdict::Fails
-    } else if shown_fails || seeds.failed > 0 {
+    } else if fails {
         if effort.must_fail { Verdict::FailsAsItMust } else { Verdict::FailsAsItMay }
     } else if interrupted {
         Verdict::Interrupted
-    } else if effort.must_fail {
+    } else if effort.must_fail && !cured {
         Verdict::DoesNotFail
     } else if runs.is_tried(&outcome.finding) {
         Verdict::Holds
@@ -97,6 +100,7 @@ pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report
         seeds,
         costs,
         verdict,
+        cured,
         interrupted,
         diagram: outcome.diagram,
     }
@@ -141,6 +145,44 @@ impl<'a> SeedRuns<'a> {
             let seen = violation(finding)?;
             Some((self.setup_of(index), seen))
         })
+    }
+
+    /// The run to show: the setup's own, unless it hides a failure that is asked for, or that the
+    /// user's choices cause. A violation of safety says more than a run that is stuck.
+    fn to_show(&self, violation: Violation, must_fail: bool) -> Setup {
+        let own = self.setup;
+        let first = |violation| self.failures(violation).next().map(|(failing, _)| failing);
+        let failing = first(violation);
+        let other = if must_fail {
+            failing
+        } else if failing.is_none() || own.chosen == Chosen::Nothing || own.is_seed_chosen {
+            None
+        } else {
+            let finding = (own.classic.run)(own).finding;
+            match (safety_violation(&finding), violation(&finding)) {
+                (Some(_), _) => None,
+                (None, Some(_)) => first(safety_violation),
+                (None, None) => first(safety_violation).or(failing),
+            }
+        };
+        other.unwrap_or_else(|| own.clone())
+    }
+
+    /// Whether it is due to the user that none of these runs of the broken case has failed. It is
+    /// if the claim covers the case only with the user's changes, or if the same seeds fail without
+    /// them.
+    fn is_cured(&self, violation: Violation, must_stop: MustStop<'_>) -> bool {
+        let Setup { classic, seed, .. } = *self.setup;
+        let Ok(broken) = Setup::new(classic, seed, true, &[]) else { return false };
+        if !self.setup.differs_from(&broken) {
+            return false;
+        }
+        let fails = |index: usize| {
+            let setup = Setup { seed: seed.wrapping_add(index as u64), ..broken.clone() };
+            violation(&(classic.run)(&setup).finding).is_some()
+        };
+        (self.setup.is_covered() && !broken.is_covered())
+            || (0..self.findings.len().max(1)).take_while(|_| !must_stop()).any(fails)
     }
 
     /// Counts the runs, of which those with this violation have failed.

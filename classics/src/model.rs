@@ -6,6 +6,7 @@ mod exclusions;
 
 use std::time::Duration;
 
+pub(crate) use self::draw::two_sides;
 use crate::classic::Classic;
 use crate::process::ms;
 
@@ -42,6 +43,9 @@ pub(crate) enum Timing {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Links {
+    /// As `Reliable`, but a node that may fail may also be cut off. Only a classic's worst faults
+    /// do that.
+    Cut,
     /// They may lose and reorder messages, or be cut.
     Lossy,
     /// Reliable, and first in, first out.
@@ -127,6 +131,7 @@ impl Model {
             Timing::Synchronous => "delays of 2 to 20 ms, and clocks that keep time",
         };
         let links = match self.links {
+            Links::Cut => "links may reorder, and lose nothing unless they are cut",
             Links::Lossy => "links may lose and reorder messages, or be cut",
             Links::Ordered => "links lose nothing and keep order",
             Links::Reliable => "links lose nothing, but may reorder",

@@ -37,6 +37,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     quiet: &["visit", "leave"],
     broken: "--nodes 5 --set switch=on",
     broken_by: "the switch is on at first, so the counter counts one too many",
+    cure: "--set switch=off",
     costs: &[Cost {
         figure: "days",
         formula: "p(p − 1) + p(1 + 1/2 + … + 1/(p − 1)), for p = n − 1 prisoners",

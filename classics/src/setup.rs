@@ -17,7 +17,7 @@ pub(crate) use self::list::{List, Mistake};
 #[cfg(test)]
 pub(crate) use self::parse::split;
 use self::parse::{OptionKind, RunOption};
-use crate::classic::Classic;
+use crate::classic::{Classic, Values};
 use crate::faults::{Episode, Faults};
 use crate::host::Outcome;
 use crate::order::clocks::Subject;
@@ -30,6 +30,8 @@ pub struct Setup {
     pub classic: &'static Classic,
     /// The seed of all random choices.
     pub seed: u64,
+    /// Whether the user has asked for this seed, which is then shown even if only others fail.
+    pub is_seed_chosen: bool,
     /// For the classics of clocks: the run that they stamp instead of their own.
     pub subject: Option<Arc<Subject>>,
     pub(crate) nodes: usize,
@@ -79,6 +81,8 @@ impl SetupError {
 const DRAWS_MAX: usize = 50;
 /// A random size is one of so many smallest sizes of the classic.
 const RANDOM_SIZES: u64 = 6;
+/// One of so many seeds has the worst faults of its classic, if that has any.
+const SEEDS_PER_WORST: u64 = 4;
 
 impl Setup {
     /// A run without faults.
@@ -86,6 +90,7 @@ impl Setup {
         let setup = Self {
             classic,
             seed,
+            is_seed_chosen: false,
             subject: None,
             nodes: classic.nodes,
             params: BTreeMap::new(),
@@ -170,6 +175,12 @@ impl Setup {
         if classic.has_one_schedule {
             return setup;
         }
+        if let Some(draw) = classic.worst_faults
+            && seed.is_multiple_of(SEEDS_PER_WORST)
+        {
+            let options = draw(&setup, &mut rng);
+            return setup.with_options(&options);
+        }
         let is_covered_without_faults = setup.is_covered();
         for _ in 0..DRAWS_MAX {
             setup.faults = classic.model.draw(setup.nodes, classic, &mut rng);
@@ -188,6 +199,11 @@ impl Setup {
         }
         let calm = Self { faults: Self::calm(self.classic, self.seed).faults, ..self.clone() };
         calm.is_covered() && !self.is_covered()
+    }
+
+    /// Whether the two differ in more than their seeds.
+    pub(crate) fn differs_from(&self, other: &Self) -> bool {
+        self.nodes != other.nodes || self.params != other.params || self.faults != other.faults
     }
 
     /// Runs it, and draws what happens.
@@ -223,7 +239,10 @@ impl Setup {
 
     /// The name of a node.
     pub(crate) fn name(&self, node: Id) -> String {
-        self.classic.roles.get(node).map_or_else(|| format!("p{node}"), |role| (*role).to_owned())
+        match self.classic.roles.get(node) {
+            Some(role) => (*role).to_owned(),
+            None => (self.classic.name_of)(self, node).unwrap_or_else(|| format!("p{node}")),
+        }
     }
 
     pub(crate) fn names(&self, nodes: impl IntoIterator<Item = Id>, separator: &str) -> String {
@@ -238,6 +257,17 @@ impl Setup {
     /// Whether a parameter has been set to this word.
     pub fn is(&self, param: &str, word: &str) -> bool {
         self.params.get(param).is_some_and(|value| value == word)
+    }
+
+    /// The choice for the word that a parameter has, in the order of its words. If it has none of
+    /// the first `N`, the seeds take turns, and seed 1 gets the first.
+    pub(crate) fn choice<T: Copy, const N: usize>(&self, param: &str, choices: [T; N]) -> T {
+        let Some(Values::Words(words)) = self.classic.param(param).map(|param| &param.values)
+        else {
+            panic!("`{param}` must be a parameter with words");
+        };
+        let chosen = words[..N].iter().position(|word| self.is(param, word));
+        choices[chosen.unwrap_or((self.seed.wrapping_sub(1) % N as u64) as usize)]
     }
 
     pub(crate) fn is_traitor(&self, node: Id) -> bool {

@@ -24,6 +24,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     progress: PROGRESS,
     model: Model { failures: Failures::Stop(Tolerated::One), ..Model::SYNCHRONOUS },
     excluded: |setup| (lag(setup) < TURN).then_some("clients that overlap"),
+    worst_faults: Some(|_, _| "--delay 2ms..20ms".to_owned()),
     params: &[
         X,
         ADD,

@@ -19,7 +19,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     safety: "all that decide, decide as the majority has voted",
     progress: "all decide",
     model: Model::SYNCHRONOUS,
-    excluded: |setup| (deadline(setup) <= setup.faults.delay.max).then_some("so early a deadline"),
+    excluded: |setup| (deadline(setup) <= DELAY_MAX).then_some("so early a deadline"),
     params: &[
         Param {
             name: "votes",
@@ -37,6 +37,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     moments: &["mid-broadcast"],
     broken: "--pause last@0ms+15ms",
     broken_by: "one node is slow, and its vote misses the deadline of some",
+    cure: "--set deadline=40",
     costs: &[Cost { formula: "n(n − 1)", theory: |n| n * (n - 1.0), ..Cost::EXACT }],
     run: simulate::<Node>,
     ..Classic::USUAL

@@ -21,6 +21,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--byzantine last",
     broken: "--nodes 3 --byzantine p2",
     broken_by: "one traitor among three generals, so n = 3m",
+    cure: "--nodes 4",
     costs: &[Cost {
         formula: "(n − 1) + (n − 1)(n − 2) + …, with m + 1 terms",
         theory: |n| {
@@ -90,9 +91,16 @@ impl Process for General {
                 .for_each(|path| tell(self.value(&path), [path, vec![cx.me]].concat(), cx));
             return cx.set(round + 1, ROUND);
         }
-        let order = self.majority(&[COMMANDER], cx);
+        let tally = self.tally(&[COMMANDER], cx);
+        let order = tally.order();
         cx.say(if cx.is_traitor() {
             "is a traitor".into()
+        } else if tally.attacks == tally.retreats {
+            format!(
+                "has a tie, {0} to {0}, and obeys the default, {1}",
+                tally.attacks,
+                order.word()
+            )
         } else {
             format!("takes the majority, and obeys {}", order.word())
         });
@@ -115,15 +123,27 @@ impl General {
         self.heard.get(path).copied().unwrap_or(Order::Retreat)
     }
 
-    /// Step 3: the majority of what this lieutenant has heard itself, and of what it concludes that
-    /// the others have heard.
-    fn majority(&self, path: &[Id], cx: &Context<'_, Self>) -> Order {
+    /// Step 3: counts what this lieutenant has heard itself, and what it concludes that the others
+    /// have heard.
+    fn tally(&self, path: &[Id], cx: &Context<'_, Self>) -> Tally {
         let mut values = vec![self.value(path)];
         if path.len() <= m(cx.setup) {
-            values.extend(longer(path, cx).iter().map(|path| self.majority(path, cx)));
+            values.extend(longer(path, cx).iter().map(|path| self.tally(path, cx).order()));
         }
         let attacks = values.iter().filter(|value| **value == Order::Attack).count();
-        if 2 * attacks > values.len() { Order::Attack } else { Order::Retreat }
+        Tally { attacks, retreats: values.len() - attacks }
+    }
+}
+
+struct Tally {
+    attacks: usize,
+    retreats: usize,
+}
+
+impl Tally {
+    /// The paper's `majority`, which is retreat if there is none.
+    const fn order(&self) -> Order {
+        if self.attacks > self.retreats { Order::Attack } else { Order::Retreat }
     }
 }
 

@@ -36,6 +36,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--byzantine commander,last",
     broken: "--byzantine commander,p3 --set m=1",
     broken_by: "two traitors, but only two rounds",
+    cure: "--set m=2",
     costs: &[Cost {
         formula: "(n − 1)², with a loyal commander",
         theory: |n| (n - 1.0).powi(2),

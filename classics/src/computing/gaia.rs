@@ -56,6 +56,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     quiet: &["clock", "later-barrier", "later-updates"],
     broken: "--nodes 3 --set barrier=off --set bandwidth=100",
     broken_by: "slow links have no barrier, so all mend the same error, and the sum overshoots",
+    cure: "--set barrier=on",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

@@ -52,6 +52,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken: "--nodes 3 --set duplicates=kept --set maps=2 --set text=a,rose,is,a,red,rose \
              --pause p1@20ms+150ms",
     broken_by: "a backup task counts twice, because the master keeps both results",
+    cure: "--set duplicates=ignored",
     costs: &[Cost {
         figure: "files fetched",
         formula: "M × R, with R = 2",

@@ -60,6 +60,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--partition fan-1@1ms+100ms --crash sensor-1@900ms+300ms",
     broken: "--set trust=fans --partition fan-1@1ms+100ms",
     broken_by: "a command is lost unnoticed, so the app believes that the fan is on",
+    cure: "--set trust=nobody",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

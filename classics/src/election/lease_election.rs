@@ -32,9 +32,10 @@ pub(crate) const CLASSIC: Classic = Classic {
             pauses.filter_map(|pause| pause.lasts).sum()
         };
         let longest = (1..setup.nodes).map(paused).max().unwrap_or_default();
-        let is_late = longest + setup.faults.delay.max > margin(setup);
+        let is_late = (longest + setup.faults.delay.max).max(MARGIN) > margin(setup);
         (is_late && !setup.is("fencing", "on")).then_some("pauses and delays beyond the margin")
     },
+    worst_faults: Some(|setup, _| late_write(setup)),
     params: &[
         Param {
             name: "term",
@@ -61,10 +62,11 @@ pub(crate) const CLASSIC: Classic = Classic {
     nodes: 3,
     sizes: 3..=100,
     until: ms(4_500),
-    moments: &["after-check"],
+    moments: &["after-check", "after-late-check"],
     shown: "--partition p1@500ms+2900ms",
     broken: "--pause p1@after-check+3500ms",
     broken_by: "the leader pauses between its check and its write, for longer than its lease",
+    cure: "--set fencing=on",
     run: simulate::<Node>,
     ..Classic::USUAL
 };
@@ -235,6 +237,9 @@ impl Node {
         let Some(Lease { token, ends, .. }) = self.lease else { return };
         if cx.now + margin(cx.setup) < ends {
             cx.moment("after-check");
+            if ends <= cx.now + term(cx.setup) / 2 {
+                cx.moment("after-late-check");
+            }
             cx.set(Timer::Write { token }, ms(0));
         } else {
             cx.say(format!("stops writing: its lease is good only until {}", clock(ends)));
@@ -243,14 +248,33 @@ impl Node {
     }
 }
 
+/// The worst faults, as options: the leader's renewals are lost, and it pauses after its last
+/// check. If the margin is too small, an earlier pause puts that check at the margin's very edge.
+fn late_write(setup: &Setup) -> String {
+    let term_ms = term(setup).as_millis();
+    let cut =
+        |lasts_ms| format!("--partition p1@{}ms+{lasts_ms}ms --delay 2ms..250ms", term_ms / 6);
+    if margin(setup) >= MARGIN {
+        return cut(term_ms) + " --pause p1@after-late-check+1s";
+    }
+    let check_ms = (term_ms - margin(setup).as_millis()).saturating_sub(1);
+    format!(
+        "{} --pause p1@{}ms+1s --pause p1@after-late-check+1s",
+        cut((check_ms + 10).saturating_sub(term_ms / 6)),
+        check_ms.saturating_sub(1_000)
+    )
+}
+
 fn term(setup: &Setup) -> Duration {
     ms(setup.number("term").unwrap_or(3_000) as u64)
 }
 
-/// By default, the longest pause and the longest delay of the model.
 fn margin(setup: &Setup) -> Duration {
-    ms(setup.number("margin").unwrap_or(1_250) as u64)
+    setup.number("margin").map_or(MARGIN, |millis| ms(millis as u64))
 }
+
+/// The longest pause and the longest delay of the model.
+const MARGIN: Duration = ms(1_250);
 
 fn clock(time: Time) -> String {
     span(time.since(Time::ZERO))

@@ -28,6 +28,8 @@ pub struct Report {
     pub costs: Vec<CostTable>,
     /// The result of it all.
     pub verdict: Verdict,
+    /// Whether the case that must fail does not, because of what the user has changed in it.
+    pub cured: bool,
     /// Whether seeds or costs are missing, because the caller stopped the runs.
     pub interrupted: bool,
     /// The run that is shown.
@@ -50,7 +52,7 @@ pub enum Verdict {
     /// The claim fails within its model: the program or the claim is wrong.
     #[serde(rename = "FAILS")]
     Fails,
-    /// The claim holds in the case that is meant to break it.
+    /// The claim holds in the case that is meant to break it, and the user has not cured that.
     #[serde(rename = "DOES NOT FAIL")]
     DoesNotFail,
     /// The runs were stopped, and those so far decide nothing.

@@ -9,6 +9,7 @@
 //!
 //! This is the paper's "common algorithm", on which it then improves.
 
+use crate::model::DELAY_MIN;
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -25,7 +26,10 @@ pub(crate) const CLASSIC: Classic = Classic {
         fault_window: ms(2_000),
         ..Model::SYNCHRONOUS
     },
-    excluded: |setup| (timeout(setup) <= INTERVAL + DELAY_MAX).then_some("such a short timeout"),
+    excluded: |setup| {
+        (timeout(setup) <= INTERVAL + DELAY_MAX - DELAY_MIN).then_some("such a short timeout")
+    },
+    worst_faults: Some(|_, _| "--delay 2ms..20ms".to_owned()),
     params: &[Param {
         name: "timeout",
         about: "in milliseconds; 150",

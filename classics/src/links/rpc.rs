@@ -51,6 +51,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--partition p1@after-execution+20ms",
     broken: "--partition p1@after-execution+20ms --set results=forgotten",
     broken_by: "a result is lost and the server has not stored it, so the retry appends again",
+    cure: "--set results=stored",
     costs: &[Cost {
         figure: "messages a call",
         formula: "2, as the result acknowledges the call",

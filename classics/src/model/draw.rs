@@ -2,6 +2,7 @@
 //! gives, so it must stay.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use synod_machine::Rng;
 
@@ -9,6 +10,7 @@ use super::{DELAY_MAX, DELAY_MIN, Failures, Links, Model};
 use crate::classic::Classic;
 use crate::faults::{Delay, Episode, Faults, When};
 use crate::process::{Id, ms};
+use crate::setup::Setup;
 
 impl Model {
     /// Random faults that the model allows.
@@ -75,6 +77,28 @@ impl Model {
             End::Random => Some(ms(1 + rng.below(length_ms_max))),
         };
         Episode { nodes, begins, lasts }
+    }
+}
+
+/// The worst faults for quorums, as options: so many of the replicas take the writes while the
+/// others are cut off, and at some time the first pause and the others return.
+pub(crate) fn two_sides(
+    setup: &Setup,
+    replicas: Range<Id>,
+    writers: usize,
+    change: Duration,
+    rng: &mut Rng,
+) -> String {
+    let mut replicas: Vec<Id> = replicas.collect();
+    rng.shuffle(&mut replicas);
+    let (first, others) = replicas.split_at(writers);
+    let [first, others] = [first, others].map(|side| setup.names(side.iter().copied(), ","));
+    let change_ms = change.as_millis();
+    let pause = format!("--pause {first}@{change_ms}ms+500ms");
+    if others.is_empty() {
+        pause
+    } else {
+        format!("--partition {others}@0ms+{change_ms}ms {pause}")
     }
 }
 

@@ -53,8 +53,12 @@ impl Model {
         if self.links == Links::Lossy {
             return None;
         }
-        if !faults.partitions.is_empty() {
+        let mut cut_off = faults.partitions.iter().flat_map(|partition| &partition.nodes);
+        if self.links != Links::Cut && !faults.partitions.is_empty() {
             return Some("partitions");
+        }
+        if cut_off.any(|&node| node < self.spared) {
+            return Some("a fault of this node");
         }
         if faults.loss > 0.0 || !faults.omitters.is_empty() {
             return Some("lost messages");

@@ -43,6 +43,7 @@ pub(super) const CLOCKS: Classic = Classic {
     sizes: 2..=LANES_MAX,
     broken: "--set telephone=on",
     broken_by: "a telephone call, which carries no clock (the anomalous behaviour of Lamport 1978)",
+    cure: "--set telephone=off",
     ..Classic::USUAL
 };
 

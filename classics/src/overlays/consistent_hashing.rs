@@ -51,6 +51,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     sizes: 3..=64,
     broken: "--set placement=modulo",
     broken_by: "keys are placed by their hash modulo the number of servers",
+    cure: "--set placement=circle",
     costs: &[
         Cost {
             figure: "share of keys that move",

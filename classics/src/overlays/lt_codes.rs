@@ -61,6 +61,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--set k=6 --loss 20%",
     broken: "--set k=64 --set degrees=uniform",
     broken_by: "all degrees are equally likely, so few symbols have a low one",
+    cure: "--set degrees=soliton",
     costs: &[Cost {
         figure: "symbols",
         formula: "kβ, which is k + O(√k · ln²(k/δ))",

@@ -27,6 +27,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--byzantine 1",
     broken: "--byzantine 2",
     broken_by: "two of three replicas are Byzantine, and outvote the third",
+    cure: "--nodes 9",
     run: simulate::<Service<StateMachine>>,
     ..LINEARIZABLE
 };

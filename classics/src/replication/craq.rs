@@ -29,6 +29,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     moments: &["before-passing-on"],
     broken: "--set dirty=answer --pause p4@10ms+200ms",
     broken_by: "replicas answer with dirty versions, which others do not have yet",
+    cure: "--set dirty=ask",
     run: simulate::<Service<Node>>,
     ..LINEARIZABLE
 };

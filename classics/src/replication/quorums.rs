@@ -26,6 +26,10 @@ pub(crate) const CLASSIC: Classic = Classic {
     excluded: |setup| {
         (size("r", setup) + size("w", setup) <= replicas(setup).len()).then_some("R + W ≤ N")
     },
+    worst_faults: Some(|setup, rng| {
+        let change = ms(50 + rng.below(250));
+        crate::model::two_sides(setup, CLIENTS..setup.nodes, size("w", setup), change, rng)
+    }),
     check: |setup| {
         let n = replicas(setup).len();
         ["r", "w"].into_iter().try_for_each(|quorum| {
@@ -38,6 +42,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     quiet: &["query", "version", "store", "stored"],
     broken: "--set r=1 --set w=1 --partition p5@1ms+1s",
     broken_by: "R + W ≤ N, so a read can miss all replicas that have the last write",
+    cure: "--set r=2 --set w=2",
     run: simulate::<Service<Node>>,
     ..LINEARIZABLE
 };

@@ -37,6 +37,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     ],
     broken: "--set repair=background --set r=1 --set w=3 --partition p5@1ms+1s",
     broken_by: "a read returns although its repair has not arrived",
+    cure: "--set repair=blocking --set r=2 --set w=2",
     run: |setup| {
         simulate_with::<Service<Node>>(setup, |run| with_progress(linearizable(&history(run)), run))
     },

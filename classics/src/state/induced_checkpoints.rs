@@ -39,6 +39,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--delay 10ms --crash p1@55ms+50ms --set basic=100",
     broken: "--delay 10ms --crash p1@55ms+50ms --set basic=100 --set forced=after-delivery",
     broken_by: "forced checkpoints are taken after the delivery, so they have the orphan in them",
+    cure: "--set forced=before-delivery",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

@@ -27,6 +27,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--crash p1@60ms+20ms",
     broken: "--crash p1@60ms+20ms --set steps=timed",
     broken_by: "the steps depend on the clock, which the log does not have",
+    cure: "--set steps=deterministic",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

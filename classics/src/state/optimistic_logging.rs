@@ -55,6 +55,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--delay 10ms --crash p0@25ms+10ms",
     broken: "--delay 10ms --crash p0@25ms+10ms --set output=early",
     broken_by: "output does not wait for the logs",
+    cure: "--set output=stable",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

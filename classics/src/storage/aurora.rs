@@ -10,6 +10,7 @@
 //! has no gap, and the database commits what a write quorum has. A quorum is read only in recovery,
 //! which the standby plays here. Gossip between storage nodes, and their repair, are left out.
 
+use crate::model::two_sides;
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -21,6 +22,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     safety: "a read finds all that was committed before it",
     progress: "writes commit without two nodes, and reads end without three",
     model: Model {
+        links: Links::Cut,
         failures: Failures::Stop(Tolerated::Three),
         spared: FIRST_COPY,
         ..Model::ASYNCHRONOUS
@@ -29,6 +31,11 @@ pub(crate) const CLASSIC: Classic = Classic {
         let Quorums { copies, write, read } = Quorums::of(setup);
         ((copies, write, read) != (6, 4, 3)).then_some("other quorums")
     },
+    worst_faults: Some(|setup, rng| {
+        let Quorums { copies, write, .. } = Quorums::of(setup);
+        let before_the_read = INTERVAL * RECORDS as u32 - ms(10);
+        two_sides(setup, FIRST_COPY..FIRST_COPY + copies, write, before_the_read, rng)
+    }),
     check: |setup| {
         let Quorums { copies, write, read } = Quorums::of(setup);
         [("w", write), ("r", read)].into_iter().try_for_each(|(param, quorum)| {
@@ -59,6 +66,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--crash c1,c2@40ms --crash a1@100ms",
     broken: "--set copies=3 --crash c1,c2@40ms --crash a1@100ms",
     broken_by: "quorums are 2 of 3, and a zone and a node leave one copy, which may be behind",
+    cure: "--set copies=6",
     run: simulate::<Node>,
     ..Classic::USUAL
 };
@@ -185,14 +193,18 @@ impl Process for Node {
                 Fact::Found(lsn) => found = Some(lsn),
             }
         }
-        let lost: BTreeSet<Id> = run.crashes().iter().map(|crash| crash.node).collect();
+        // Nothing fills the gap in the log of a node that was cut off, so it counts as lost.
+        let cut_off = run.setup.faults.partitions.iter().flat_map(|it| it.nodes.iter().copied());
+        let lost: BTreeSet<Id> = run.crashes().iter().map(|it| it.node).chain(cut_off).collect();
         let without = if lost.is_empty() {
             "with all nodes".to_owned()
         } else {
             format!("without {}", run.setup.names(lost.iter().copied(), ", "))
         };
         let Some(found) = found else {
-            return Ok(Seen::stuck(format!("{without}, no read gets {read} of {copies} answers")));
+            let text = format!("{without}, no read gets {read} of {copies} answers");
+            let is_excused = lost.len() > 3 && !run.setup.faults.partitions.is_empty();
+            return Ok(if is_excused { Seen::idle(text) } else { Seen::stuck(text) });
         };
         ensure(found >= due, || {
             format!("record {due} was committed, but a later read finds the log only up to {found}")

@@ -54,6 +54,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken: "--set demand=both --set ops=write:p0,read:p1,write:p0,read:p1 \
              --partition p1@100ms+forever",
     broken_by: "both are demanded, but a node that is cut off must either wait or guess",
+    cure: "--set demand=either",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

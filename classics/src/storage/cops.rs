@@ -50,6 +50,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken: "--set checks=off --set alice=put:photo,put:album --set bob=get:album,get:photo \
              --set lag=0 --delay 10ms --pause east-1@after-put+135ms",
     broken_by: "dependencies are not checked, so the album appears before its photo",
+    cure: "--set checks=on",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

@@ -52,6 +52,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--delay 10ms --pause p3@before-set+150ms",
     broken: "--set tokens=off --delay 10ms --pause p3@before-set+150ms",
     broken_by: "there are no tokens, so all readers ask the database, and the slowest sets last",
+    cure: "--set tokens=on",
     costs: &[
         Cost {
             figure: "queries with leases",

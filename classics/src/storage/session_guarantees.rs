@@ -60,6 +60,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken: "--set without=all --set alice=write:p2,read:p3,write:p3 \
              --set bob=read:p2,read:p3,write:p3",
     broken_by: "clients change servers without their vectors",
+    cure: "--set without=none",
     run: simulate::<Node>,
     ..Classic::USUAL
 };

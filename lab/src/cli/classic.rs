@@ -34,6 +34,8 @@ Example:
   synod classic two-phase-commit --crash coordinator@after-votes+10s
   synod classic chang-roberts --set order=3,7,1,9  # your own example; or --example FILE
   synod classic oral-messages --break            # the case in which it must fail
+  synod classic lease-election --break --set fencing=on  # that case with its cure
+  synod classic chord --set ids=0,1,3 --set lookups=3:1  # the ring from your slide
   synod classic vector-clocks --of pow-small     # clocks on another run
   synod classic --all --break
   synod classic --history history.csv
@@ -48,10 +50,12 @@ pub(super) struct ClassicArgs {
     /// Run all protocols, and print the claim and the result of each
     #[arg(long)]
     all: bool,
-    /// Run the case in which the claim must fail, with the first seed at which it does
+    /// Run the case in which the claim must fail, with the first seed at which it does; further
+    /// options change that case, and may cure it
     #[arg(long = "break", requires = "protocols")]
     is_broken: bool,
-    /// The seed of the run that is shown, and the first of the others [default: 1]
+    /// The seed of the run that is shown, and the first of the others [default: 1; if your
+    /// options make the claim fail, a seed at which it does is shown]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// The number of seeds over which the claim is checked [default: 1000]
@@ -201,6 +205,7 @@ async fn one(
     }
     [svg, plot, record].into_iter().flatten().try_for_each(|path| check_writable(path))?;
     let spinner = shell.spinner(&format!("running {} seeds", effort.seeds));
+    let own_options = setup.options();
     let report = examined(setup, effort);
     spinner.finish_and_clear();
     let report = report?;
@@ -224,7 +229,8 @@ async fn one(
     let mut value = json!(report);
     value["nodes"] = json!(diagram.names);
     value["steps"] = json!(diagram.steps);
-    shell.result(&value, || print::run(classic, &report, &diagram, &command, effort));
+    let is_other_run = !args.is_broken && report.options != own_options;
+    shell.result(&value, || print::run(classic, &report, &diagram, &command, effort, is_other_run));
     if *view && !report.interrupted {
         show(shell, Source::Recording(recording::read(&recorded())?), &args.page, None).await?;
     }
@@ -330,10 +336,15 @@ impl ClassicArgs {
         let options = self.run.options();
         let Some(path) = &self.run.example else {
             let setup = Setup::new(classic, self.seed.unwrap_or(SEED), self.is_broken, &options);
-            return setup.map_err(CommandError::usage);
+            let mut setup = setup.map_err(CommandError::usage)?;
+            setup.is_seed_chosen = self.seed.is_some();
+            return Ok(setup);
         };
         let setup = Example::parse(classic, &files::read(path)?).and_then(|example| {
-            example.setup(self.seed.or(example.seed).unwrap_or(SEED), self.is_broken, &options)
+            let seed = self.seed.or(example.seed);
+            let mut setup = example.setup(seed.unwrap_or(SEED), self.is_broken, &options)?;
+            setup.is_seed_chosen = seed.is_some();
+            Ok(setup)
         });
         setup.map_err(|error| match error {
             ExampleError::Option(error) => CommandError::usage(error),

@@ -24,11 +24,12 @@ pub(super) fn list_json() -> Value {
     let describe = |subject: &str, classic: &Classic| {
         let params: Vec<Value> =
             classic.params.iter().map(|it| json!({ "name": it.name, "about": it.about })).collect();
-        let Classic { name, source, file, claim, moments, broken_by, .. } = classic;
+        let Classic { name, source, file, claim, moments, broken_by, cure, .. } = classic;
         json!({
             "name": name, "subject": subject, "source": source, "file": file, "claim": claim,
             "assumes": classic.assumptions(),
             "moments": moments, "params": params, "broken_by": broken_by,
+            "cure": Some(cure).filter(|cure| !cure.is_empty()),
         })
     };
     let all = by_subject().flat_map(|(subject, classics)| {
@@ -37,13 +38,15 @@ pub(super) fn list_json() -> Value {
     json!({ "classics": all.collect::<Vec<_>>() })
 }
 
-/// One run, with all that was claimed and seen.
+/// One run, with all that was claimed and seen. `is_other_run` says that it is a failing seed in
+/// place of the run that the options describe.
 pub(super) fn run(
     classic: &Classic,
     report: &Report,
     diagram: &Diagram,
     command: &str,
     effort: Effort,
+    is_other_run: bool,
 ) -> String {
     let line = |label: &str, text: &str| labelled(label, LABEL, text);
     let source = format!("{}; {}", classic.source, classic.file);
@@ -52,7 +55,11 @@ pub(super) fn run(
     lines.push(line("Assumes", &classic.assumptions()));
     lines.extend(effort.must_fail.then(|| line("Break", classic.broken_by)));
     // A command stays on one line, so that it can be copied.
-    lines.extend([format!("{:LABEL$}{command}", "Run"), String::new()]);
+    lines.push(format!("{:LABEL$}{command}", "Run"));
+    lines.extend(
+        is_other_run.then(|| line("", "This is a seed that fails; --seed N draws another.")),
+    );
+    lines.push(String::new());
     lines.push(drawing(diagram, "A message is drawn when it arrives."));
     lines.extend([String::new(), line("Seen", &report.seen)]);
     lines.extend(findings(report));
@@ -70,6 +77,10 @@ pub(super) fn run(
     tries.extend(
         (!effort.must_fail && classic.can_break())
             .then(|| format!("--break ({})", classic.broken_by)),
+    );
+    tries.extend(
+        (report.verdict == Verdict::FailsAsItMust && !classic.cure.is_empty())
+            .then(|| format!("--break {} (the cure)", classic.cure)),
     );
     lines.extend(
         tries
@@ -133,6 +144,7 @@ fn remark(report: &Report) -> String {
     let only_stops =
         is(&report.safety, PartVerdict::Holds) && is(&report.progress, PartVerdict::Fails);
     let mut remarks = Vec::new();
+    remarks.extend(report.cured.then(|| "your options cure the broken case".to_owned()));
     let all_stop = report.progress.as_ref().is_some_and(|it| it.failed == report.seeds.runs);
     let which = if all_stop { "only stops" } else { "some runs only stop" };
     remarks.extend(only_stops.then(|| format!("it stays safe, and {which}")));
