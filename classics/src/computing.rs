@@ -1,12 +1,18 @@
 //! Computing on many machines, in data centres and at the edge.
 
 mod cartel;
+mod collectives;
 mod gaia;
 mod map_reduce;
 mod transactuations;
 
-pub(crate) const ALL: &[&crate::Classic] =
-    &[&map_reduce::CLASSIC, &transactuations::CLASSIC, &gaia::CLASSIC, &cartel::CLASSIC];
+pub(crate) const ALL: &[&crate::Classic] = &[
+    &collectives::CLASSIC,
+    &map_reduce::CLASSIC,
+    &transactuations::CLASSIC,
+    &gaia::CLASSIC,
+    &cartel::CLASSIC,
+];
 
 #[cfg(test)]
 mod tests {

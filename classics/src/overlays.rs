@@ -2,6 +2,7 @@
 //! search protocols that a program can add.
 
 mod can;
+mod chord;
 mod consistent_hashing;
 mod erasure_coding;
 mod hash_table;
@@ -18,6 +19,7 @@ pub use self::pastry::Pastry;
 pub use self::tapestry::Tapestry;
 
 pub(crate) const ALL: &[&crate::Classic] = &[
+    &chord::CLASSIC,
     &can::CLASSIC,
     &pastry::CLASSIC,
     &tapestry::CLASSIC,

@@ -2,6 +2,7 @@
 
 mod aurora;
 mod cap;
+mod concurrency_control;
 mod cops;
 mod memcache_leases;
 mod script;
@@ -13,6 +14,7 @@ pub(crate) const ALL: &[&crate::Classic] = &[
     &session_guarantees::CLASSIC,
     &cops::CLASSIC,
     &memcache_leases::CLASSIC,
+    &concurrency_control::CLASSIC,
     &spanner::CLASSIC,
     &aurora::CLASSIC,
 ];

@@ -3,6 +3,7 @@
 
 use super::*;
 
+mod bounds;
 mod examples;
 mod verdicts;
 
@@ -66,15 +67,17 @@ fn every_classic_bears_every_fault() {
     for (classic, options, seed) in all().flat_map(|it| {
         faults.iter().flat_map(move |options| (0..10).map(move |seed| (it, options, seed)))
     }) {
-        let calm = Setup::calm(classic, seed);
-        let nodes = classic.sizes.start().to_string();
+        let is_small = seed % 2 == 0 || classic.nodes > 10;
+        let nodes = if is_small { *classic.sizes.start() } else { classic.nodes };
+        let calm = Setup { nodes, ..Setup::calm(classic, seed) };
+        let nodes = nodes.to_string();
         let values = options
             .iter()
             .map(|(_, value)| value.replace("FIRST", &calm.name(0)).replace("p1", &calm.name(1)));
         let values: Vec<String> = values.collect();
         let mut options: Vec<(&str, &str)> =
             options.iter().zip(&values).map(|((name, _), value)| (*name, value.as_str())).collect();
-        options.extend((seed % 2 == 0 || classic.nodes > 10).then_some(("nodes", nodes.as_str())));
+        options.extend(is_small.then_some(("nodes", nodes.as_str())));
         match Setup::new(classic, seed, false, &options) {
             Ok(setup) if seed == 0 => {
                 assert!(setup.show().diagram.shortened(20).svg("").ends_with("</svg>\n"))

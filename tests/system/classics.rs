@@ -63,6 +63,32 @@ fn every_broken_case_fails_and_its_options_repeat_that() {
     all("--all --break --seeds 300").iter().for_each(assert_fails_again);
 }
 
+#[test]
+fn a_broken_case_names_its_cure_and_holds_with_it() {
+    let run = |line: &str| {
+        let output = classic(Path::new("."), &format!("{line} --seeds 5"));
+        (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+    };
+    let (code, text) = run("lease-election --break");
+    assert!(code == Some(0) && text.contains("--break --set fencing=on (the cure)"), "{text}");
+    let (code, text) = run("lease-election --break --set fencing=on");
+    assert!(code == Some(0) && text.contains("Verdict  holds; your options cure"), "{text}");
+    // None of these seeds fails, and the user has changed nothing.
+    let (code, text) = run("raft-election --break --seed 2");
+    assert!(code == Some(5) && text.contains("Verdict  DOES NOT FAIL"), "{text}");
+}
+
+#[test]
+fn parameters_that_fail_are_drawn_with_a_seed_that_fails_unless_one_is_asked_for() {
+    let line = "aurora --set w=3 --set r=3 --seeds 20";
+    let report = value(line);
+    assert_eq!(report["options"], report["safety"]["first_failure"][0]);
+    assert_eq!(report["seen"], report["safety"]["first_failure"][1]);
+    let asked = value(&format!("{line} --seed 1"));
+    assert_eq!(asked["verdict"], "fails, as it may");
+    assert!(asked["options"].as_str().is_some_and(|it| it.starts_with("--seed 1 ")), "{asked}");
+}
+
 fn assert_fails_again(report: &Value) {
     assert_eq!(report["verdict"], "fails as it must", "{report}");
     let [name, options] = ["name", "options"].map(|field| report[field].as_str().expect("a text"));
@@ -151,6 +177,17 @@ fn the_examples_of_the_manual_run_and_their_options_repeat_them() {
         ("quorums --set operations=alice:write:x:1,bob:read:x", "none of 1 read is stale"),
         ("fault-models --set values=3,1,4", "all correct nodes decide 1"),
         ("consistent-hashing --set servers=60,10,80 --set keys=5,42,77", "1 of 3 keys move"),
+        ("chord --set ids=0,1,3 --set bits=3 --set lookups=3:1", "n3 finds key 1 at n1, in 1 hop"),
+        ("collectives --set values=3,1,4,1", "the all-reduce ends with 9, after 2 rounds"),
+        (
+            "concurrency-control --set method=none \
+             --set operations=alice:r:x,bob:w:x,bob:c,alice:w:x",
+            "no serial order fits",
+        ),
+        (
+            "spanner --set clocks=150,-80 --set operations=write:p2:p3,read:p3,read-at:450:p2",
+            "t2 sees the write of t1 at p3; t3 sees nothing at p2",
+        ),
         ("prisoners --nodes 4 --set visits=p2,counter,p3,counter", "speaks on day 4"),
         (
             "paxos --arrivals bob:p2:accept,bob:p3:accept,\
@@ -219,7 +256,7 @@ fn wrong_command_lines_are_refused() {
         ("raft", "similar are raft-election"),
         ("paxos --crash p9", "expected nodes among alice, bob, p2 … p5"),
         ("raft", "`synod up --consensus raft` runs it"),
-        ("chord", "`synod compare search --only mode=chord` in the simulator"),
+        ("kademlia", "`synod compare search --only mode=kademlia` in the simulator"),
         ("pbft", "`synod up --consensus pbft` runs it"),
         ("gossip", "`synod compare gossip`"),
         ("Gnutella", "`synod up --search flood`"),

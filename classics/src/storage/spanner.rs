@@ -1,31 +1,45 @@
-//! Spanner's commit wait (Corbett et al., "Spanner: Google's Globally-Distributed Database", 2012,
-//! sections 3 and 4.1.2).
+//! Spanner's timestamps (Corbett et al., "Spanner: Google's Globally-Distributed Database", 2012,
+//! sections 3, 4.1 and 4.2).
 //!
 //! TrueTime gives a server no instant, but an interval of 2ε in which the true time lies. A leader
 //! stamps a transaction with the interval's latest time, which is not in the past. It then keeps
 //! the commit secret until the interval's earliest time is beyond the stamp, which then is in the
 //! past. Whatever begins after that, at any leader, gets a later stamp.
 //!
-//! Alice and Bob take turns, and tell each other outside the database. Each transaction has one
-//! leader; locks, Paxos and two-phase commit are left out. The paper's ε is 1 to 7 ms. Here it is
-//! larger, so that the clocks differ by more than the messages take.
+//! A write to two groups uses two-phase commit, and has one stamp at both. A read takes no locks:
+//! it has a timestamp, and each group answers with its version of that time, as soon as no write
+//! can still get an earlier one.
+//!
+//! Alice and Bob take turns, and tell each other outside the database. A group is its leader, and
+//! has one key. Writes read nothing, so locks are left out, and so is Paxos. The paper's ε is 1 to
+//! 7 ms. Here it is larger, so that the clocks differ by more than the messages take.
 
 use synod_machine::Rng;
 
+use super::script;
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
     name: "spanner",
-    source: "Corbett et al. 2012, section 4.1.2",
+    source: "Corbett et al. 2012, sections 4.1 and 4.2",
     file: file!(),
-    claim: "if no clock is off by more than ε, a transaction that begins after another has \
-            committed gets a later timestamp",
+    claim: "if no clock is off by more than ε, whatever begins after a commit gets a later \
+            timestamp, in any group, and a read sees exactly the writes up to its timestamp",
     promises_progress: false,
     model: Model { spared: CLIENTS, fault_window: ms(2_000), ..Model::HARSH },
     excluded: |setup| {
-        let is_beyond = error_max_ms(setup) > epsilon_ms(setup) || setup.faults.drift > 0.0;
+        let epsilon_us = 1_000 * epsilon_ms(setup) as i64;
+        let is_off = |leader| error_us(leader, setup).abs() > epsilon_us;
+        let is_beyond = (CLIENTS..setup.nodes).any(is_off) || setup.faults.drift > 0.0;
         (is_beyond.then_some("an error beyond ε"))
             .or(setup.is("commit-wait", "off").then_some("commits without the wait"))
+    },
+    // The faster the news of a commit travels, the smaller the error that shows.
+    worst_faults: Some(|_, _| "--delay 0.5ms".to_owned()),
+    check: |setup| {
+        let is_twice = !clocks(setup)?.is_empty() && setup.number("error").is_some();
+        setup.require("clocks", !is_twice, || "either `clocks` or `error`".into())?;
+        operations(setup).map(drop)
     },
     roles: &["alice", "bob"],
     sizes: 4..=50,
@@ -33,18 +47,30 @@ pub(crate) const CLASSIC: Classic = Classic {
         Param {
             name: "epsilon",
             about: "the error that TrueTime admits, in milliseconds; 200",
-            values: Values::Numbers(0..=1_000),
+            values: Values::Numbers(0..=ERROR_MS_MAX),
         },
         Param {
             name: "error",
             about: "the milliseconds by which p2's clock is ahead and p3's behind; epsilon",
-            values: Values::Numbers(0..=1_000),
+            values: Values::Numbers(0..=ERROR_MS_MAX),
+        },
+        Param {
+            name: "clocks",
+            about: "the milliseconds by which each leader's clock is ahead, such as 150,-80",
+            values: Values::List(List { size: |items| Some(CLIENTS + items.len()), ..List::USUAL }),
+        },
+        Param {
+            name: "operations",
+            about: "what alice and bob do in turn, at one or two leaders, such as \
+                    write:p2:p3,read:p3:p2,read-at:500:p2",
+            values: Values::List(List::USUAL),
         },
         Param { name: "commit-wait", about: "on, or off", values: Values::Words(&["on", "off"]) },
     ],
     broken: "--set commit-wait=off",
     broken_by: "there is no commit wait, so a leader with a slow clock stamps the next transaction \
                 earlier; --set error=400, which is beyond ε, does that despite the wait",
+    cure: "--set commit-wait=on",
     costs: &[Cost {
         figure: "commit wait in ms",
         formula: "2ε",
@@ -59,9 +85,9 @@ pub(crate) const CLASSIC: Classic = Classic {
 };
 
 const CLIENTS: usize = 2;
-const TRANSACTIONS: usize = 4;
-/// A client gives its transaction up after this time.
-const PATIENCE: Duration = ms(3_000);
+const ERROR_MS_MAX: usize = 1_000;
+/// A client gives its transaction up after this time plus 4ε, which is the longest commit wait.
+const PATIENCE: Duration = ms(2_200);
 
 /// A transaction, by its number from 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,35 +103,74 @@ struct Interval {
     latest: Timestamp,
 }
 
+#[derive(Clone, Copy)]
+struct Operation {
+    kind: Kind,
+    /// The leader that the client asks, and that chooses the timestamp.
+    first: Id,
+    second: Option<Id>,
+}
+
+#[derive(Clone, Copy)]
+enum Kind {
+    /// A read-only transaction, or with a timestamp a snapshot read.
+    Read(Option<Timestamp>),
+    Write,
+}
+
+/// What a leader has on its disk.
+#[derive(Clone, Debug, Default)]
+struct Group {
+    versions: BTreeSet<(Timestamp, Tx)>,
+    /// The writes of other coordinators, each with the least timestamp that it can get.
+    prepared: BTreeMap<Tx, Timestamp>,
+}
+
+#[derive(Default)]
 struct Node {
-    /// How far a leader's clock is ahead of the true time. It does not know that.
-    error_us: i64,
-    /// A leader's transactions in their commit wait, with their clients.
-    waiting: BTreeMap<Tx, (Id, Timestamp)>,
-    /// The transaction that a client waits for.
-    open: Option<Tx>,
+    group: Group,
+    /// A leader's writes in their commit wait, and the reads that it cannot answer yet.
+    waiting: BTreeMap<Tx, Timestamp>,
+    reads: BTreeMap<Tx, Timestamp>,
+    /// The transaction that a client waits for, and the number of answers that it still needs.
+    open: Option<(Tx, usize)>,
+    last_read: Option<Version>,
 }
 
 #[derive(Clone, Debug)]
 enum Message {
     Commit(Tx),
+    Prepare(Tx),
+    Prepared(Tx, Timestamp),
     Committed(Tx, Timestamp),
+    Read(Tx),
+    ReadAt(Tx, Timestamp),
+    Value(Tx, Version),
     YourTurn(Tx),
 }
+
+/// The write that a read sees, if there is one.
+#[derive(Clone, Copy, PartialEq)]
+struct Version(Option<Tx>);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Timer {
     Begin,
     CommitWait(Tx),
     GiveUp,
+    /// The leader's clock has passed the timestamp of this read.
+    SafeTime(Tx),
 }
 
 #[derive(Clone, Copy, PartialEq)]
 enum Step {
     Begun,
-    Stamped,
-    Released,
+    Stamped(Timestamp),
+    /// The commit wait is over.
+    Released(Timestamp),
+    /// The client has learnt of the commit.
     Committed(Timestamp),
+    Read(Timestamp, Version),
 }
 
 impl Process for Node {
@@ -117,25 +182,41 @@ impl Process for Node {
         if cx.me == 0 {
             cx.set(Timer::Begin, ms(400));
         }
-        let most = 1_000 * error_max_ms(cx.setup) as i64;
-        let error_us = match cx.me {
-            2 => most,
-            3 => -most,
-            me => {
-                Rng::new(cx.setup.seed, me as u64, "error").below(2 * most as u64 + 1) as i64 - most
-            }
-        };
-        Self { error_us, waiting: BTreeMap::new(), open: None }
+        Self { group: cx.saved().unwrap_or_default(), ..Self::default() }
     }
 
     fn on_message(&mut self, from: Id, message: Message, cx: &mut Context<'_, Self>) {
         match message {
-            Message::Commit(tx) => self.on_commit(from, tx, cx),
-            Message::Committed(tx, stamp) => {
+            Message::Commit(tx) => match tx.operation(cx.setup).second {
+                Some(participant) => cx.send(participant, Message::Prepare(tx)),
+                None => self.stamp(tx, None, cx),
+            },
+            Message::Prepare(tx) => {
+                let stamp = true_time(cx).latest;
+                self.group.prepared.insert(tx, stamp);
+                cx.save(self.group.clone());
+                cx.send(from, Message::Prepared(tx, stamp));
+            }
+            Message::Prepared(tx, stamp) => self.stamp(tx, Some(stamp), cx),
+            Message::Committed(tx, stamp) if cx.me < CLIENTS => {
                 cx.report((tx, Step::Committed(stamp)));
-                if self.open == Some(tx) {
-                    self.pass_turn(cx);
-                }
+                self.on_answer(tx, cx);
+            }
+            Message::Committed(tx, stamp) => self.apply(tx, stamp, cx),
+            Message::Read(tx) => {
+                // Section 4.2.2: the latest time is after every commit that anybody knows of.
+                let Interval { earliest, latest } = true_time(cx);
+                cx.say(format!(
+                    "reads [{earliest:?}, {latest:?}], and stamps {tx:?} with {latest:?}"
+                ));
+                cx.report((tx, Step::Stamped(latest)));
+                cx.send_to(tx.operation(cx.setup).second, Message::ReadAt(tx, latest));
+                self.read(tx, latest, cx);
+            }
+            Message::ReadAt(tx, stamp) => self.read(tx, stamp, cx),
+            Message::Value(tx, version) => {
+                self.last_read = Some(version);
+                self.on_answer(tx, cx);
             }
             Message::YourTurn(tx) => self.begin(tx, cx),
         }
@@ -145,95 +226,260 @@ impl Process for Node {
         match timer {
             Timer::Begin => self.begin(Tx(1), cx),
             Timer::CommitWait(tx) => {
-                let Some((client, stamp)) = self.waiting.remove(&tx) else { return };
-                let Interval { earliest, latest } = self.true_time(cx);
+                let Some(stamp) = self.waiting.remove(&tx) else { return };
+                let Interval { earliest, latest } = true_time(cx);
                 cx.say(format!("reads [{earliest:?}, {latest:?}], so {stamp:?} has passed"));
-                cx.report((tx, Step::Released));
-                cx.send(client, Message::Committed(tx, stamp));
+                self.release(tx, stamp, cx);
             }
             Timer::GiveUp => {
                 cx.say("gives up");
                 self.pass_turn(cx);
             }
+            Timer::SafeTime(_) => self.answer_reads(cx),
         }
+    }
+
+    fn show(&self, card: &mut Card<'_>) {
+        let listed = |(tx, stamp): (&Tx, &Timestamp)| format!("{tx:?} at {stamp:?}");
+        if card.me < CLIENTS {
+            card.list("waits for", self.open.map(|(tx, _)| format!("{tx:?}")));
+            return card.list("has read", self.last_read.map(|it| format!("{it:?}")));
+        }
+        card.list("commit wait", self.waiting.iter().map(listed));
+        card.list("prepared", self.group.prepared.iter().map(listed));
+        card.list("has", self.group.versions.iter().map(|(stamp, tx)| listed((tx, stamp))));
     }
 
     fn judge(run: &Run<Self>) -> Finding {
         let when = |tx, step| run.facts.iter().find(|it| it.fact == (tx, step)).map(|it| it.at);
-        let committed = run.facts.iter().filter_map(|it| match it.fact {
-            (tx, Step::Committed(stamp)) => Some((tx, stamp, it.at)),
-            (_, Step::Begun | Step::Stamped | Step::Released) => None,
-        });
-        let committed: Vec<(Tx, Timestamp, Time)> = committed.collect();
-        let wait = |tx| Some(when(tx, Step::Released)?.since(when(tx, Step::Stamped)?));
-        let mut saved_by_wait = 0;
-        for &(first, first_stamp, ended) in &committed {
-            let later = committed.iter().filter(|(tx, ..)| when(*tx, Step::Begun) >= Some(ended));
-            for &(second, second_stamp, _) in later {
-                ensure(first_stamp < second_stamp, || {
-                    format!(
-                        "{second:?} begins after {first:?} has committed, but its timestamp \
-                         {second_stamp:?} is not after {first_stamp:?}"
-                    )
-                })?;
-                let wait_us = wait(first).unwrap_or_default().as_micros() as i64;
-                saved_by_wait += usize::from(second_stamp.0 - first_stamp.0 <= wait_us);
+        let mut stamped = Vec::new();
+        let mut committed = Vec::new();
+        for &Reported { at, fact: (tx, step), .. } in &run.facts {
+            match step {
+                Step::Stamped(stamp) => stamped.push((tx, stamp)),
+                Step::Committed(stamp) => committed.push((tx, stamp, at)),
+                Step::Begun | Step::Read(..) | Step::Released(_) => {}
             }
         }
-        let longest = committed.iter().filter_map(|(tx, ..)| wait(*tx)).max().unwrap_or_default();
-        let text = format!(
+        let mut saved_by_wait = 0;
+        let mut longest = Duration::ZERO;
+        for &(first, first_stamp, ended) in &committed {
+            let times = [Step::Stamped, Step::Released].map(|step| when(first, step(first_stamp)));
+            let wait = times[0].zip(times[1]).map_or(Duration::ZERO, |(from, to)| to.since(from));
+            longest = longest.max(wait);
+            for (second, stamp) in
+                stamped.iter().filter(|it| when(it.0, Step::Begun) >= Some(ended))
+            {
+                ensure(first_stamp < *stamp, || {
+                    format!(
+                        "{second:?} begins after {first:?} has committed, but its timestamp \
+                         {stamp:?} is not after {first_stamp:?}"
+                    )
+                })?;
+                saved_by_wait += usize::from(stamp.0 - first_stamp.0 <= wait.as_micros() as i64);
+            }
+        }
+        let mut text = format!(
             "the timestamps of {} follow their real order; {} would not without commit waits of \
              up to {}",
-            count(committed.len(), "transaction"),
+            count(stamped.len(), "transaction"),
             count(saved_by_wait, "pair"),
             span(longest)
         );
-        let seen = if saved_by_wait == 0 { Seen::idle(text) } else { Seen::new(text) };
+        let reads = checked_reads(run)?;
+        reads.iter().for_each(|read| text += &format!("; {read}"));
+        let is_idle = saved_by_wait == 0 && reads.is_empty();
+        let seen = if is_idle { Seen::idle(text) } else { Seen::new(text) };
         Ok(seen.with("commit wait in ms", longest.as_secs_f64() * 1e3))
     }
 }
 
-impl Node {
-    fn true_time(&self, cx: &Context<'_, Self>) -> Interval {
-        let clock = (cx.now.0 / 1_000) as i64 + self.error_us;
-        let epsilon = 1_000 * epsilon_ms(cx.setup) as i64;
-        Interval { earliest: Timestamp(clock - epsilon), latest: Timestamp(clock + epsilon) }
+/// The reads in words. Each must see the last write to its group up to its timestamp, among all
+/// that ever commit.
+fn checked_reads(run: &Run<Node>) -> Result<Vec<String>, String> {
+    let mut reads = Vec::new();
+    for &Reported { by, fact: (tx, step), .. } in &run.facts {
+        let Step::Read(time, seen) = step else { continue };
+        let writes = run.facts.iter().filter_map(|Reported { fact: (write, step), .. }| {
+            let Step::Released(stamp) = *step else { return None };
+            let is_due = stamp <= time && write.operation(&run.setup).leaders().any(|it| it == by);
+            is_due.then_some((stamp, *write))
+        });
+        let due = Version(writes.max().map(|(_, write)| write));
+        let text = format!("{tx:?} sees {seen:?} at {}", run.name(by));
+        ensure(seen == due, || format!("{text}, but the last write up to {time:?} is {due:?}"))?;
+        reads.push(text);
     }
+    Ok(reads)
+}
 
-    fn on_commit(&mut self, client: Id, tx: Tx, cx: &mut Context<'_, Self>) {
-        // The rule "Start": the stamp is no less than `TT.now().latest`.
-        let Interval { earliest, latest: stamp } = self.true_time(cx);
-        cx.say(format!("reads [{earliest:?}, {stamp:?}], and stamps {tx:?} with {stamp:?}"));
-        cx.report((tx, Step::Stamped));
+impl Node {
+    /// The rule "Start": the stamp is no less than `TT.now().latest`, nor than a participant's.
+    fn stamp(&mut self, tx: Tx, prepared: Option<Timestamp>, cx: &mut Context<'_, Self>) {
+        let Interval { earliest, latest } = true_time(cx);
+        let stamp = prepared.map_or(latest, |prepared| prepared.max(latest));
+        cx.say(format!("reads [{earliest:?}, {latest:?}], and stamps {tx:?} with {stamp:?}"));
+        cx.report((tx, Step::Stamped(stamp)));
         if cx.setup.is("commit-wait", "off") {
-            return cx.send(client, Message::Committed(tx, stamp));
+            return self.release(tx, stamp, cx);
         }
         // The rule "Commit Wait": nobody sees the commit until `TT.after(stamp)`.
-        self.waiting.insert(tx, (client, stamp));
-        cx.set(Timer::CommitWait(tx), Duration::from_micros(stamp.0.abs_diff(earliest.0) + 1));
+        self.waiting.insert(tx, stamp);
+        cx.set(Timer::CommitWait(tx), earliest.until_after(stamp));
+    }
+
+    fn release(&mut self, tx: Tx, stamp: Timestamp, cx: &mut Context<'_, Self>) {
+        cx.report((tx, Step::Released(stamp)));
+        self.apply(tx, stamp, cx);
+        let participant = tx.operation(cx.setup).second;
+        cx.send_to([tx.client()].into_iter().chain(participant), Message::Committed(tx, stamp));
+    }
+
+    fn apply(&mut self, tx: Tx, stamp: Timestamp, cx: &mut Context<'_, Self>) {
+        self.group.prepared.remove(&tx);
+        self.group.versions.insert((stamp, tx));
+        cx.save(self.group.clone());
+        self.answer_reads(cx);
+    }
+
+    fn read(&mut self, tx: Tx, stamp: Timestamp, cx: &mut Context<'_, Self>) {
+        self.reads.insert(tx, stamp);
+        cx.set(Timer::SafeTime(tx), true_time(cx).latest.until_after(stamp));
+    }
+
+    /// Section 4.1.3: answers the reads before the safe time, below which no write can be stamped.
+    fn answer_reads(&mut self, cx: &mut Context<'_, Self>) {
+        let undecided = self.waiting.values().chain(self.group.prepared.values());
+        let safe = undecided.copied().fold(true_time(cx).latest, Timestamp::min);
+        for (tx, time) in self.reads.clone().into_iter().filter(|(_, time)| *time < safe) {
+            self.reads.remove(&tx);
+            let last = self.group.versions.iter().rfind(|(stamp, _)| *stamp <= time);
+            let version = Version(last.map(|(_, write)| *write));
+            cx.say(format!("knows all writes up to {time:?}, so {tx:?} sees {version:?}"));
+            cx.report((tx, Step::Read(time, version)));
+            cx.send(tx.client(), Message::Value(tx, version));
+        }
     }
 
     fn begin(&mut self, tx: Tx, cx: &mut Context<'_, Self>) {
-        self.open = Some(tx);
+        let operation = tx.operation(cx.setup);
+        let leaders = cx.setup.names(operation.leaders(), " and ");
         cx.report((tx, Step::Begun));
-        cx.send(CLIENTS + (tx.0 - 1) % (cx.n - CLIENTS), Message::Commit(tx));
-        cx.set(Timer::GiveUp, PATIENCE);
+        match operation.kind {
+            Kind::Read(None) => cx.send(operation.first, Message::Read(tx)),
+            Kind::Read(Some(time)) => cx.send_to(operation.leaders(), Message::ReadAt(tx, time)),
+            Kind::Write => cx.send(operation.first, Message::Commit(tx)),
+        }
+        let (verb, answers) = match operation.kind {
+            Kind::Read(_) => ("reads", operation.leaders().count()),
+            Kind::Write => ("writes", 1),
+        };
+        cx.say(format!("begins {tx:?}, which {verb} at {leaders}"));
+        self.open = Some((tx, answers));
+        cx.set(Timer::GiveUp, PATIENCE + ms(4 * epsilon_ms(cx.setup) as u64));
+    }
+
+    fn on_answer(&mut self, answered: Tx, cx: &mut Context<'_, Self>) {
+        match self.open {
+            Some((tx, 1)) if tx == answered => self.pass_turn(cx),
+            Some((tx, missing)) if tx == answered => self.open = Some((tx, missing - 1)),
+            Some(_) | None => {}
+        }
     }
 
     fn pass_turn(&mut self, cx: &mut Context<'_, Self>) {
         cx.cancel(Timer::GiveUp);
-        if let Some(Tx(number)) = self.open.take().filter(|tx| tx.0 < TRANSACTIONS) {
+        let last = operations(cx.setup).expect("the list was checked").len();
+        if let Some((Tx(number), _)) = self.open.take().filter(|(tx, _)| tx.0 < last) {
             cx.send(1 - cx.me, Message::YourTurn(Tx(number + 1)));
         }
     }
 }
 
-fn epsilon_ms(setup: &Setup) -> usize {
-    setup.number("epsilon").unwrap_or(200)
+impl Tx {
+    const fn client(self) -> Id {
+        (self.0 - 1) % CLIENTS
+    }
+
+    fn operation(self, setup: &Setup) -> Operation {
+        operations(setup).expect("the list was checked")[self.0 - 1]
+    }
 }
 
-fn error_max_ms(setup: &Setup) -> usize {
-    setup.number("error").unwrap_or(epsilon_ms(setup))
+impl Operation {
+    fn leaders(self) -> impl Iterator<Item = Id> {
+        [self.first].into_iter().chain(self.second)
+    }
+}
+
+impl Timestamp {
+    /// The time until a clock that shows this is beyond another timestamp.
+    fn until_after(self, later: Self) -> Duration {
+        Duration::from_micros((later.0 - self.0).max(0) as u64 + 1)
+    }
+}
+
+fn true_time(cx: &Context<'_, Node>) -> Interval {
+    let clock = (cx.now.0 / 1_000) as i64 + error_us(cx.me, cx.setup);
+    let epsilon = 1_000 * epsilon_ms(cx.setup) as i64;
+    Interval { earliest: Timestamp(clock - epsilon), latest: Timestamp(clock + epsilon) }
+}
+
+/// How far a leader's clock is ahead of the true time. It does not know that.
+fn error_us(leader: Id, setup: &Setup) -> i64 {
+    let most = 1_000 * setup.number("error").unwrap_or(epsilon_ms(setup)) as i64;
+    match clocks(setup).expect("the list was checked").get(leader - CLIENTS) {
+        Some(ahead_ms) => 1_000 * ahead_ms,
+        None if leader == 2 => most,
+        None if leader == 3 => -most,
+        None => {
+            Rng::new(setup.seed, leader as u64, "error").below(2 * most as u64 + 1) as i64 - most
+        }
+    }
+}
+
+fn clocks(setup: &Setup) -> Result<Vec<i64>, Mistake> {
+    setup.items("clocks", |item| {
+        let ahead_ms =
+            item.parse().ok().filter(|it: &i64| it.unsigned_abs() <= ERROR_MS_MAX as u64);
+        ahead_ms.ok_or_else(|| format!("a whole number from -{ERROR_MS_MAX} to {ERROR_MS_MAX}"))
+    })
+}
+
+/// The user's operations, or else two writes, one to two groups, and a read of those two.
+fn operations(setup: &Setup) -> Result<Vec<Operation>, Mistake> {
+    let listed = script::operations("operations", setup, |item| {
+        let parts: Vec<&str> = item.split(':').collect();
+        let (kind, names) = match parts[..] {
+            ["write", ref names @ ..] => (Kind::Write, names),
+            ["read", ref names @ ..] => (Kind::Read(None), names),
+            ["read-at", time, ref names @ ..] => {
+                let time = Timestamp(1_000 * list::number(time, 100_000)? as i64);
+                (Kind::Read(Some(time)), names)
+            }
+            _ => return Err("write:LEADERS, read:LEADERS or read-at:MILLISECONDS:LEADERS".into()),
+        };
+        let leader = |name: &&str| setup.node(name).ok().filter(|node| *node >= CLIENTS);
+        match names.iter().map(leader).collect::<Vec<_>>()[..] {
+            [Some(first)] => Ok(Operation { kind, first, second: None }),
+            [Some(first), Some(second)] if first != second => {
+                Ok(Operation { kind, first, second: Some(second) })
+            }
+            _ => Err(format!("one or two of the leaders p2 to p{}", setup.nodes - 1)),
+        }
+    })?;
+    let [a, b, c, d] = [0, 1, 2, 3].map(|turn| CLIENTS + turn % (setup.nodes - CLIENTS));
+    let usual = vec![
+        Operation { kind: Kind::Write, first: a, second: None },
+        Operation { kind: Kind::Write, first: b, second: None },
+        Operation { kind: Kind::Write, first: c, second: Some(d) },
+        Operation { kind: Kind::Read(None), first: d, second: Some(c) },
+    ];
+    Ok(if listed.is_empty() { usual } else { listed })
+}
+
+fn epsilon_ms(setup: &Setup) -> usize {
+    setup.number("epsilon").unwrap_or(200)
 }
 
 impl std::fmt::Debug for Tx {
@@ -245,5 +491,14 @@ impl std::fmt::Debug for Tx {
 impl std::fmt::Debug for Timestamp {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:.1}", self.0 as f64 / 1e3)
+    }
+}
+
+impl std::fmt::Debug for Version {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.0 {
+            Some(write) => write!(f, "the write of {write:?}"),
+            None => f.write_str("nothing"),
+        }
     }
 }

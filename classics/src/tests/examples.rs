@@ -62,6 +62,56 @@ fn a_traitor_cannot_tell_a_lie_that_needs_a_loyal_signature() {
 }
 
 #[test]
+fn a_tie_among_three_generals_is_no_majority() {
+    let story = story("oral-messages", "--nodes 3 --set order=attack --set lies=p2:p1:retreat");
+    assert!(story.contains(&"p1 has a tie, 1 to 1, and obeys the default, retreat".to_owned()));
+}
+
+#[test]
+fn chord_has_the_fingers_and_the_lookup_of_its_paper() {
+    let story = story("chord", "");
+    assert_eq!(story[1], "n8 has the fingers 9→n14 10→n14 12→n14 16→n21 24→n32 40→n42");
+    let lookup = [
+        "n8 looks up key 54",
+        "find(key 54)",
+        "closest-preceding(n51)",
+        "find(key 54)",
+        "successor(n56)",
+        "n8 finds key 54 at n56",
+    ];
+    assert_eq!(story[10..], lookup);
+}
+
+#[test]
+fn snapshot_isolation_prevents_a_lost_update_but_not_write_skew() {
+    let seen = |options: &str| report("concurrency-control", options, 0).seen;
+    let update = "--set operations=alice:read:x,bob:read:x,alice:write:x,bob:write:x";
+    assert_eq!(
+        seen(&format!("{update} --set method=none")),
+        "a cycle: bob reads x without alice's write, and alice reads x without bob's write, so no \
+         serial order fits"
+    );
+    assert!(seen(&format!("{update} --set method=snapshot")).ends_with("0 waits and 1 abort"));
+    assert!(seen("--set method=snapshot").starts_with("write skew: "));
+}
+
+#[test]
+fn without_the_commit_wait_a_read_misses_an_earlier_commit() {
+    let operations = "--set operations=write:p2:p3,read:p3:p2";
+    let sees = |wait: &str, version: &str| {
+        let story = story("spanner", &format!("{operations} --set commit-wait={wait}"));
+        story.iter().filter(|line| line.ends_with(&format!("t2 sees {version}"))).count()
+    };
+    assert_eq!([sees("on", "the write of t1"), sees("off", "nothing")], [2, 2]);
+}
+
+/// The captions of the run with these options, as the command draws it.
+fn story(name: &str, options: &str) -> Vec<String> {
+    let diagram = report(name, options, 0).diagram.shortened(100);
+    diagram.steps.iter().map(|step| diagram.caption(step)).collect()
+}
+
+#[test]
 fn parameters_that_contradict_the_size_or_each_other_are_refused() {
     for (name, options, expected) in [
         ("quorums", "--set r=9", "`--set r=9`: expected at most the N = 3 replicas"),
@@ -76,6 +126,15 @@ fn parameters_that_contradict_the_size_or_each_other_are_refused() {
         ("chang-roberts", "--set order=", "a list of 1 to 256 items"),
         ("chang-roberts", &format!("--set order={}", "1,".repeat(257)), "a list of 1 to 256 items"),
         ("chang-roberts", "--set order=1,$x", "`$x` is wrong; expected items of up to 48"),
+        ("chord", "--set ids=1,5,1", "`1` is wrong; expected another id"),
+        ("chord", "--set ids=1,8 --set bits=3", "expected a whole number from 0 to 7"),
+        ("chord", "--nodes 9 --set bits=3", "more bits for these 9 nodes"),
+        ("chord", "--set lookups=8:64", "from 0 to 63 as the key, or more `bits`"),
+        ("chord", "--set lookups=9:5", "expected nodes among n1 … n56"),
+        ("causal-logging", "--set route=p1,p1", "none twice in a row"),
+        ("concurrency-control", "--set operations=bob:c,bob:r:x", "nothing of bob after"),
+        ("spanner", "--set clocks=1,2 --set error=3", "either `clocks` or `error`"),
+        ("spanner", "--set operations=write:alice", "one or two of the leaders p2 to p3"),
         ("fault-models", "--set values=1,2", "a list for 3 to 100 nodes, not 2"),
         ("two-phase-commit", "--set votes=yes,maybe", "`maybe` is wrong; expected yes or no"),
         ("oral-messages", "--set lies=p3:commander:attack", "another lieutenant"),
