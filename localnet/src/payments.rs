@@ -10,6 +10,7 @@ use synod_experiment::duration::format_duration;
 use synod_ledger::{
     Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, Output, PaymentBuilder, Tx, TxId,
 };
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{CoinInfo, TransactionInfo, TransactionStatus};
 
 use crate::error::LocalnetError;
@@ -306,6 +307,14 @@ async fn wait_at(
                     "{} of {} confirmations after {timeout}",
                     info.confirmations, wait.confirmations
                 )
+            }
+            Err(ClientError::Api(error)) if error.is(ErrorCode::NoOverlay) => {
+                let reason = format!(
+                    "{} has accepted it, but is a light client without a DHT, and cannot look it \
+                     up; wait at a full node, or start the network with `--dht kademlia`",
+                    peer.name
+                );
+                return Err(LocalnetError::UnknownResult { id, reason });
             }
             // The node may be restarting, or not have heard of the transaction yet.
             Err(error) => peer.error(error).to_string(),

@@ -196,6 +196,20 @@ async fn a_light_peer_of_a_pbft_chain_knows_that_a_payment_is_final() {
     check_fetched_block(&net, LIGHT, read.height.expect("a confirmed payment")).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wait_at_a_light_peer_without_a_dht_fails_at_once() {
+    let net = Net::up(2, |settings| settings.light = 1).await;
+    let file = net.folder.path().join("signed.tx");
+    let file = file.to_str().expect("a UTF-8 path");
+    let sign = ["tx", "sign", "--from", "alice", "--to", "bob", "--amount", "1", "--out", file];
+    net.synod_json(&sign);
+    let output =
+        net.synod(&["tx", "submit", file, "--peer", "peer2", "--wait", "1", "--timeout", "1m"]);
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(text.contains("peer2 has accepted it, but is a light client without a DHT"), "{text}");
+    assert_eq!(output.status.code(), Some(9));
+}
+
 /// Neither validators nor peers of a proof-of-stake chain can be light, and a network needs a full
 /// peer.
 #[tokio::test(flavor = "multi_thread")]

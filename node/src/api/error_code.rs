@@ -9,6 +9,8 @@ pub enum ErrorCode {
     AlreadySigned,
     /// The node has halted and takes no transactions.
     Halted,
+    /// The node takes part in no overlay. A light client then cannot look anything up.
+    NoOverlay,
     /// No transaction waits for the validators.
     NoPayments,
     /// The node has deleted the old block.
@@ -48,6 +50,7 @@ impl ErrorCode {
         match self {
             Self::AlreadySigned => "already_signed",
             Self::Halted => "halted",
+            Self::NoOverlay => "no_overlay",
             Self::NoPayments => "no_payments",
             Self::Pruned => "pruned",
             Self::Stopping => "stopping",
@@ -64,9 +67,10 @@ impl ErrorCode {
         }
     }
 
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::AlreadySigned,
         Self::Halted,
+        Self::NoOverlay,
         Self::NoPayments,
         Self::Pruned,
         Self::Stopping,

@@ -13,6 +13,7 @@ use synod_ledger::{Block, BlockId, TxId, merkle};
 use synod_machine::{Bytes, Wire, wire};
 use tokio::time::timeout;
 
+use super::client::ErrorCode;
 use super::error::Failure;
 use super::types::{ProofInfo, TransactionInfo, TransactionStatus};
 use super::{Api, lookup};
@@ -103,7 +104,7 @@ async fn search<T: Wire + Send + 'static>(
         let message = format!(
             "this node stores headers only and takes part in no overlay in which to find {what}"
         );
-        let failure = Failure::new(StatusCode::CONFLICT, "no_overlay", message);
+        let failure = Failure::new(StatusCode::CONFLICT, ErrorCode::NoOverlay.name(), message);
         return Err(
             failure.hint("start the network with `synod up --dht kademlia`, or ask a full node")
         );

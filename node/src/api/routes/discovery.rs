@@ -13,6 +13,7 @@ use synod_dht::search::{Item, Name, Question, TextError};
 use synod_machine::Bytes;
 use tokio::time::timeout;
 
+use crate::api::client::ErrorCode;
 use crate::api::error::{BODY_TOO_LARGE, Failure};
 use crate::api::extract::{Body, PathParam, QueryParams, RawBody};
 use crate::api::types::{
@@ -386,7 +387,8 @@ fn micros(time: Duration) -> u64 {
 }
 
 fn no_overlay() -> Failure {
-    Failure::new(StatusCode::CONFLICT, "no_overlay", "this node takes part in no overlay")
+    let code = ErrorCode::NoOverlay.name();
+    Failure::new(StatusCode::CONFLICT, code, "this node takes part in no overlay")
         .hint("start the network with `synod up --dht chord --search all`")
 }
 
