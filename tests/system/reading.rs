@@ -47,6 +47,17 @@ async fn a_network_without_a_quorum_says_how_many_validators_are_connected() {
     .await;
 }
 
+/// Validators decide a block seconds before they announce it to each other.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_peers_of_a_validator_are_listed_with_their_heights() {
+    let net = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
+    net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1"]);
+    let height = net.wait_same_tip(1).await.height.0;
+    let peers = net.synod_json(&["peers"]);
+    let heights = peers.as_array().expect("a list").iter().map(|peer| peer["height"].as_u64());
+    assert_eq!(Vec::from_iter(heights), [Some(height); 3], "{peers:#}");
+}
+
 fn status_text(net: &Net) -> String {
     String::from_utf8_lossy(&net.synod(&["status"]).stdout).into_owned()
 }

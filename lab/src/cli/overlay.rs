@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use comfy_table::Cell;
+use futures::future::join_all;
 use serde_json::json;
 use synod_experiment::escape;
 use synod_localnet::network::Network;
@@ -19,7 +20,13 @@ use crate::shell::{render, write_remark};
 
 /// `synod peers`.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  synod peers --peer peer3\n  synod peers --peer peer3 --table")]
+#[command(after_help = "\
+Example:
+  synod peers --peer peer3
+  synod peers --peer peer3 --table
+
+The nodes of this network are asked for their heights. Of any other peer, the height is the last one
+that it has told the node, and may be old.")]
 pub(super) struct PeersArgs {
     /// Show the node's overlay routing tables instead of its connections
     #[arg(long)]
@@ -70,7 +77,11 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
         context.shell.result(&overlays, || table_text(context, &overlays, &names));
         return Ok(());
     }
-    let peers = peer.client.peers().await.map_err(|error| peer.error(error))?;
+    let mut peers = peer.client.peers().await.map_err(|error| peer.error(error))?;
+    // A node given by its address can be queried without a network directory.
+    if let Ok(network) = context.network() {
+        join_all(peers.iter_mut().map(|peer| update_height(&network, peer))).await;
+    }
     let names = peer_names(context);
     context.shell.result(&peers, || {
         let header = ["PEER", "ADDRESS", "DIRECTION", "#HEIGHT", "#RTT MS", "#SENT", "#RECEIVED"];
@@ -91,6 +102,16 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
         layout::table(context.shell, &header, &rows, &["DIRECTION", "RTT MS", "ADDRESS"])
     });
     Ok(())
+}
+
+/// Asks a node of the network for its height. Its peers cannot tell: it announces its tip seconds
+/// late and not to all, and validators decide blocks without sending them.
+async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
+    if let Some(index) = network.peers().iter().position(|entry| entry.peer_id == peer.peer_id)
+        && let Ok(reached) = network.reach(index).await
+    {
+        peer.height = Some(reached.status.height);
+    }
 }
 
 /// The nodes' names by peer id. Empty if there is no network directory.

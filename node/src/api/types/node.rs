@@ -293,7 +293,7 @@ pub struct ConnectedPeer {
     pub address: String,
     /// Which side opened the connection.
     pub direction: Direction,
-    /// The height that the peer announced last.
+    /// The height that the peer announced last. The peer may be well ahead of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub height: Option<Height>,
