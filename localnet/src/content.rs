@@ -25,6 +25,9 @@ pub struct SearchResult {
     /// Why it failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
+    /// Whether the search suspects Sybils next to its key; `None` if it has not tested that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alarm: Option<bool>,
     /// The length of the path to the answer; unknown for libp2p's Kademlia.
     pub hops: Option<u32>,
     /// The number of messages that all nodes sent for the search. For libp2p's Kademlia, the number
@@ -101,7 +104,7 @@ pub async fn search(
     let before = search_traffic(mode, all).await;
     let answer = peer.client.find(request).await.map_err(|error| peer.error(error))?;
     let after = settled_traffic(mode, all).await;
-    let FindAnswer { hits, failure, cost, latency_us } = answer;
+    let FindAnswer { hits, failure, alarm, cost, latency_us } = answer;
     // libp2p's Kademlia reports neither hops nor bytes.
     let is_libp2p = mode == FindMode::Kademlia;
     let is_counted = !is_libp2p && !all.is_empty();
@@ -109,6 +112,7 @@ pub async fn search(
         mode,
         found: failure.is_none(),
         failure,
+        alarm,
         hops: (!is_libp2p).then_some(cost.hops),
         messages: match is_counted {
             true => after.messages.saturating_sub(before.messages),

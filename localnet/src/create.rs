@@ -189,11 +189,13 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
 /// The overlays of the network, which all nodes join. The first node is the server of the central
 /// index.
 pub fn overlays_config(manifest: &Manifest) -> OverlaysConfig {
-    let Settings { transport, dht, search, .. } = &manifest.settings;
+    let Settings { transport, dht, replicas, defences, search, .. } = &manifest.settings;
     let index = manifest.peers[0].addresses(*transport).into_iter().take(1);
     OverlaysConfig {
+        defences: defences.clone(),
         dht: dht.clone(),
         index: if search.contains(&SearchKind::Index) { index.collect() } else { Vec::new() },
+        replicas: *replicas,
         round_ms: (manifest.layout.as_ref().and_then(|layout| layout.round_ms))
             .unwrap_or_else(|| overlay_round_ms(&manifest.settings)),
         search: search.clone(),

@@ -13,12 +13,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::Makers;
+use synod_dht::overlay::Quorum;
 use synod_experiment::duration::DurationForm;
 use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion, VALIDATORS_MAX};
 use synod_machine::Bytes;
 pub use synod_node::config::GossipKind as Gossip;
 use synod_node::config::{
-    ConfigError, DhtKind, GRINDER, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER, SearchKind,
+    ConfigError, Defence, DhtKind, GRINDER, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER,
+    SearchKind,
 };
 use synod_scenario::{input, real};
 use synod_sim::model::Links;
@@ -89,6 +91,13 @@ pub struct Settings {
     pub payments: Option<PaymentRoute>,
     /// The distributed hash tables that all nodes join.
     pub dht: Vec<DhtKind>,
+    /// The number of nodes that store a provider record in `chord` and `kademlia-lab`, from 1 to
+    /// 20; 5 by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<u8>,
+    /// The defences of `kademlia-lab` against Sybils.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub defences: Vec<Defence>,
     /// The search protocols that all nodes join. The first node is the server of the central index.
     pub search: Vec<SearchKind>,
     /// The Byzantine validators, stakers or miners by node name, with their behaviour.
@@ -187,6 +196,8 @@ impl Default for Settings {
             payments: None,
             regions: Vec::new(),
             dht: Vec::new(), // Overlays cost maintenance traffic, so they are optional.
+            replicas: None,
+            defences: Vec::new(),
             search: Vec::new(),
             adversaries: BTreeMap::new(),
             params: EngineFields::new(),
@@ -282,12 +293,38 @@ impl Settings {
         self.check_adversaries()?;
         self.check_play()?;
         self.check_regions()?;
+        self.check_dht()?;
         let mut names: Vec<&str> = self.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
         names.sort_unstable();
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
             return setting("wallets", "two wallets have the same name; rename one");
         }
         names.into_iter().try_for_each(crate::wallets::check_name)
+    }
+
+    fn check_dht(&self) -> Result<(), LocalnetError> {
+        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        if self.replicas.is_some_and(|count| !(1..=Quorum::REPLICAS_MAX).contains(&count)) {
+            return setting("replicas", "it must be from 1 to 20");
+        }
+        if self.replicas.is_some() && !self.has_own_dht() {
+            return setting(
+                "replicas",
+                "it applies to chord and kademlia-lab; add one of them with `--dht`",
+            );
+        }
+        if !self.defences.is_empty() && !self.dht.contains(&DhtKind::KademliaLab) {
+            return setting(
+                "defences",
+                "only kademlia-lab has them; add it with `--dht`, or use `--defences none`",
+            );
+        }
+        Ok(())
+    }
+
+    /// Whether the nodes join one of synod's own DHTs.
+    pub fn has_own_dht(&self) -> bool {
+        self.dht.iter().any(|kind| *kind != DhtKind::Kademlia)
     }
 
     fn check_regions(&self) -> Result<(), LocalnetError> {
@@ -434,6 +471,7 @@ impl Settings {
         // The new settings, except that those that may change have their current values.
         let new_fixed = Self {
             adversaries: self.adversaries.clone(),
+            defences: self.defences.clone(),
             dht: self.dht.clone(),
             gossip: self.gossip,
             hash_rate: self.hash_rate,
@@ -446,6 +484,7 @@ impl Settings {
             },
             prune: self.prune,
             regions: self.regions.clone(),
+            replicas: self.replicas,
             search: self.search.clone(),
             transport: self.transport,
             validators: self.validators,

@@ -19,7 +19,7 @@ use synod_ledger::{Address, BlockId};
 
 pub use hash_rate::{ParseHashRateError, format_hash_rate, parse_hash_rate};
 pub(crate) use overlays::by_name;
-pub use overlays::{DhtKind, OverlaysConfig, SearchKind};
+pub use overlays::{Defence, DhtKind, OverlaysConfig, SearchKind};
 pub use read::{ConfigError, adversaries, load_genesis, parse_genesis};
 pub use run_file::RunFile;
 

@@ -85,6 +85,8 @@ pub struct FindResult {
     pub result: Result<Vec<FindHit>, Failure>,
     /// The cost of the request.
     pub cost: Cost,
+    /// Whether the search suspects Sybils next to its key; `None` if it has not tested that.
+    pub alarm: Option<bool>,
 }
 
 /// An item and a peer that has it.

@@ -36,7 +36,7 @@ use synod_consensus::{
 };
 use synod_dht::overlay::ProviderKey;
 use synod_ledger::{State, Tx};
-use synod_machine::{Effect, Host, Input, Reject, WireError};
+use synod_machine::{Effect, Host, Input, Reject, Time, WireError};
 use synod_peer::detail::{Detail, EngineWatch};
 use synod_peer::observation::{MessageFacts, Observation};
 use synod_peer::{ChainNode, Command, Event, Message, Peer, Record, codec};
@@ -190,6 +190,8 @@ struct Driver {
     pruned: Option<u64>,
     /// When a block that a peer lacks was last logged.
     missing_logged_at: Option<Instant>,
+    /// The time of Kademlia's latest alarm that was logged.
+    alarm_logged_at: Time,
     clock: Clock,
     /// The last state of a full node that was settled, for queries.
     settled_state: Option<State>,
@@ -261,6 +263,7 @@ impl Driver {
             info_refreshed_at: None,
             pruned: None,
             missing_logged_at: None,
+            alarm_logged_at: Time::ZERO,
             clock,
             settled_state: None,
             is_observed: false,

@@ -16,14 +16,20 @@ use crate::{Scenario, ScenarioPlan, padding};
 /// The maximum number of nodes on one machine. Each needs about 40 MB of memory.
 pub const PEERS_MAX: usize = 500;
 
+/// The length of Chord's successor lists on real nodes that store a record at `replicas` nodes.
+pub fn successors(replicas: u8) -> usize {
+    OverlaysConfig::default().successors.max(usize::from(replicas).saturating_sub(1))
+}
+
 /// All fields of a scenario that real nodes cannot run, each with the reason. `plan` is the
 /// scenario's.
 pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, &'static str)> {
     let chain = &scenario.chain;
     let light_from = plan.full_count();
     let is_tuned = |overlays: &OverlaysConfig| {
-        let OverlaysConfig { kinds, round, .. } = overlays.clone();
-        *overlays != OverlaysConfig { kinds, round, ..OverlaysConfig::default() }
+        let OverlaysConfig { kinds, round, replicas, detection, regions, .. } = overlays.clone();
+        let usual = OverlaysConfig { successors: successors(replicas), ..Default::default() };
+        *overlays != OverlaysConfig { kinds, round, replicas, detection, regions, ..usual }
     };
     let fields = [
         (scenario.peers as usize > PEERS_MAX, "peers", "a network has at most 500 nodes"),
@@ -63,7 +69,8 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
         (
             scenario.overlays.as_ref().is_some_and(is_tuned),
             "overlays",
-            "nodes take only `kinds` and `round`",
+            "nodes take only `kinds`, `round`, `replicas`, `detection` and `regions`, and as many \
+             `successors` as more than nine replicas need",
         ),
         (!scenario.schedule.is_empty(), "schedule", "only the simulator sees all rounds at once"),
         (scenario.searches.is_some(), "searches", "`synod compare search --real` measures them"),

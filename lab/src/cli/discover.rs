@@ -319,8 +319,8 @@ async fn fetch_first(
     }))
 }
 
-/// Formats the results as a table, with a line for each reason why something was not found, and for
-/// each fetched item.
+/// Formats the results as a table, with a line for each reason why something was not found, for
+/// each alarm, and for each fetched item.
 fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, String>) -> String {
     let mut table = context.shell.table(&[
         "MODE",
@@ -345,6 +345,13 @@ fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, S
             .first()
             .map(|hit| peer_names.get(&hit.holder).cloned().unwrap_or_else(|| hit.holder.clone()));
         notes.extend(row.failure.iter().map(|failure| format!("{}: {failure}", row.mode.name())));
+        if row.alarm == Some(true) {
+            notes.push(format!(
+                "{}: alarm: the nodes next to the key are closer than random ids would be; they \
+                 may be Sybils",
+                row.mode.name()
+            ));
+        }
         notes.extend(fetched.iter().map(|fetched| match &fetched.failure {
             None => format!(
                 "fetched {}: {} bytes, the hash is valid",

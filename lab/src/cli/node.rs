@@ -103,12 +103,14 @@ shown with their defaults:
                          /ipfs/kad/1.0.0
   [overlays]
   capacity = 1000                      # its capacity as a superpeer, in kilobytes per second
+  defences = []                        # of kademlia-lab against Sybils: detection, regions
   dht = []                             # distributed hash tables to join: chord, kademlia, \
                          kademlia-lab
   index = []                           # servers of the central index: \
                          /ip4/ADDRESS/tcp/PORT/p2p/PEER
   ledger = true                        # whether it publishes its part of the blocks and \
                          transactions in its DHTs
+  # replicas = 5                       # the nodes that store a provider record, the same on all
   round_ms = 1000                      # the interval of their maintenance, the same on all nodes
   search = []                          # search protocols to join: flood, index, superpeer, added \
                          ones";

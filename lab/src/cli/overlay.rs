@@ -11,12 +11,12 @@ use serde_json::json;
 use synod_experiment::escape;
 use synod_localnet::network::Network;
 use synod_localnet::overlays::{OverlayEdge, TableEntry, edges, table_entries};
-use synod_node::api::types::{ConnectedPeer, FindMode, OverlaysInfo};
+use synod_node::api::types::{ConnectedPeer, FindMode, KademliaInfo, OverlaysInfo};
 
 use super::context::{Context, PeerArg};
 use super::layout;
 use crate::error::CommandError;
-use crate::shell::{render, write_remark};
+use crate::shell::{render, short, write_remark};
 
 /// `synod peers`.
 #[derive(Debug, Args)]
@@ -140,14 +140,24 @@ fn table_text(
         true => format!("\nindex: this node is a server with {} items", index.items),
         false => format!("\nindex: registered with {} servers", index.registrations),
     });
+    let defences = overlays.kademlia_lab.as_ref().and_then(defences_text).unwrap_or_default();
     format!(
-        "{}: overlay id {}, {} shared items, {} records to publish{index}\n\n{}",
+        "{}: overlay id {}, {} shared items, {} records to publish{index}{defences}\n\n{}",
         peer_name(names, &overlays.own.peer_id),
         &own[..16],
         overlays.items,
         overlays.unpublished,
         render(&table)
     )
+}
+
+/// The lines about Kademlia's defences, once they work.
+fn defences_text(kademlia: &KademliaInfo) -> Option<String> {
+    let mut text = format!("\nkademlia-lab: an estimated {} nodes", kademlia.network_size?);
+    for key in &kademlia.alarms {
+        text += &format!("\nkademlia-lab: alarm: Sybils may be next to the key {}", short(key));
+    }
+    Some(text)
 }
 
 fn peer_name(names: &BTreeMap<String, String>, peer: &str) -> String {

@@ -11,6 +11,7 @@ use serde::Serialize;
 use synod_consensus::PaymentRoute;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{EngineType, Makers};
+use synod_dht::overlay::Quorum;
 use synod_experiment::{escape, protocols};
 use synod_ledger::{Amount, BlockId, EngineFields, Height, Lottery};
 use synod_localnet::LocalnetError;
@@ -25,7 +26,7 @@ use synod_localnet::status::{NetworkStatus, SafetyViolation};
 use synod_localnet::waiting;
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::{
-    DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,
+    Defence, DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,
 };
 use synod_scenario::config::read_stakes;
 use synod_scenario::input;
@@ -160,6 +161,17 @@ pub(super) struct UpArgs {
     #[arg(long, value_name = "LIST", value_parser = dht)]
     #[arg(help_heading = "Networking and overlays")]
     dht: Option<KindList<DhtKind>>,
+    /// The number of nodes that store a provider record in chord and kademlia-lab, from 1 to 20
+    /// [default: 5]
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=i64::from(Quorum::REPLICAS_MAX)))]
+    #[arg(help_heading = "Networking and overlays")]
+    replicas: Option<u8>,
+    /// The defences of kademlia-lab against Sybils: a list of detection and regions, or all, or
+    /// none [default: none]
+    #[arg(long, value_name = "LIST", value_parser = defences)]
+    #[arg(help_heading = "Networking and overlays")]
+    defences: Option<KindList<Defence>>,
     /// The search protocols: a list of flood, superpeer, index and plugins; all, for those three;
     /// or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = search)]
@@ -175,7 +187,8 @@ pub(super) struct UpArgs {
     #[arg(long, value_name = "FILE|NAME", conflicts_with_all = [
         "nodes", "consensus", "light_clients", "prune", "lottery", "no_slasher", "params",
         "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
-        "copy_of", "transport", "gossip", "payments", "dht", "search", "regions", "config",
+        "copy_of", "transport", "gossip", "payments", "dht", "replicas", "defences", "search",
+        "regions", "config",
     ])]
     scenario: Option<PathBuf>,
     /// With --scenario: set one of its fields, such as chain.block-time=2s; can be repeated
@@ -441,6 +454,11 @@ impl UpArgs {
         settings.regions.retain(|region| region != "none");
         settings.gossip = self.gossip.unwrap_or(settings.gossip);
         settings.dht = self.dht.clone().map_or(settings.dht, |kinds| kinds.0);
+        // A network that gives up its DHTs has no use for its old number.
+        let kept_replicas =
+            settings.replicas.filter(|_| self.dht.is_none() || settings.has_own_dht());
+        settings.replicas = self.replicas.or(kept_replicas);
+        settings.defences = self.defences.clone().map_or(settings.defences, |kinds| kinds.0);
         settings.search = self.search.clone().map_or(settings.search, |kinds| kinds.0);
         settings.adversaries.extend(self.adversaries.iter().cloned());
         settings.adversaries.retain(|_, behaviour| behaviour != Behaviour::Honest.name());
@@ -454,6 +472,10 @@ struct KindList<T>(Vec<T>);
 
 fn dht(text: &str) -> Result<KindList<DhtKind>, String> {
     parse_kinds(text, &DhtKind::ALL, &DhtKind::ALL, DhtKind::name)
+}
+
+fn defences(text: &str) -> Result<KindList<Defence>, String> {
+    parse_kinds(text, &Defence::ALL, &Defence::ALL, Defence::name)
 }
 
 fn search(text: &str) -> Result<KindList<SearchKind>, String> {

@@ -29,7 +29,7 @@ pub(super) fn of(network: &Network) -> Result<Scenario, LocalnetError> {
 mod tests {
     use synod_consensus::engine;
     use synod_ledger::Lottery;
-    use synod_node::config::{DhtKind, SearchKind};
+    use synod_node::config::{Defence, DhtKind, SearchKind};
 
     use super::*;
     use crate::manifest::MANIFEST;
@@ -61,6 +61,8 @@ mod tests {
                 consensus: Consensus::named(about.name).expect("the engine exists"),
                 regions: vec!["us-east-1".to_owned(), "eu-west-1".to_owned()],
                 dht: vec![DhtKind::Chord, DhtKind::KademliaLab],
+                replicas: Some(20),
+                defences: Defence::ALL.to_vec(),
                 search: vec![SearchKind::Flood],
                 gossip: Gossip::Plumtree,
                 ..Settings::default()
@@ -79,6 +81,8 @@ mod tests {
                     it.block_time,
                     it.ledger,
                     it.dht,
+                    it.replicas,
+                    it.defences,
                     it.search,
                     it.gossip,
                 )

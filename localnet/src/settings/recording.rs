@@ -3,8 +3,8 @@
 use synod_consensus::engine::params_of;
 use synod_ledger::EngineFields;
 use synod_machine::PeerId;
-use synod_node::config::{DhtKind, SearchKind};
-use synod_scenario::config::Retarget;
+use synod_node::config::{Defence, DhtKind, SearchKind};
+use synod_scenario::config::{OverlaysConfig, Retarget};
 use synod_scenario::overlay::Overlay;
 
 use super::{Consensus, LedgerSettings, Settings, peer_name};
@@ -59,6 +59,12 @@ impl Settings {
         };
         let overlays = plan.overlays().filter(|_| scenario.overlays.is_some());
         overlays.iter().flat_map(|it| it.modes()).for_each(|overlay| settings.join(*overlay));
+        if let Some(overlays) = &scenario.overlays {
+            let is_set = overlays.replicas != OverlaysConfig::default().replicas;
+            settings.replicas = (is_set && settings.has_own_dht()).then_some(overlays.replicas);
+            settings.defences.extend(overlays.detection.then_some(Defence::Detection));
+            settings.defences.extend(overlays.regions.then_some(Defence::Regions));
+        }
         settings
     }
 

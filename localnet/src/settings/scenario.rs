@@ -4,12 +4,14 @@ use serde_json::json;
 use synod_consensus::PaymentRoute as Route;
 use synod_consensus::engine::EngineError;
 use synod_ledger::{EngineFields, Lottery as Draw};
-use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER, SearchKind};
-use synod_scenario::Scenario;
+use synod_node::config::{
+    Defence, DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER, SearchKind,
+};
 use synod_scenario::config::{
     Action, ChainConfig, Coins, EngineConfig, GossipConfig, Lottery, MeshConfig, OtherEngine,
     OverlaysConfig, PaymentRoute, PeerBehaviour, Retarget,
 };
+use synod_scenario::{Scenario, real};
 use synod_sim::model::{Span, Topology};
 
 use super::{Consensus, Gossip, Settings, links_between, peer_name};
@@ -178,6 +180,10 @@ fn overlays(settings: &Settings, round_ms: u64) -> Option<OverlaysConfig> {
     let mut overlays = OverlaysConfig::default();
     overlays.kinds = kinds;
     overlays.round = Span::from_millis(round_ms);
+    overlays.replicas = settings.replicas.unwrap_or(overlays.replicas);
+    overlays.successors = real::successors(overlays.replicas);
+    overlays.detection = settings.defences.contains(&Defence::Detection);
+    overlays.regions = settings.defences.contains(&Defence::Regions);
     Some(overlays).filter(|overlays| !overlays.kinds.is_empty())
 }
 

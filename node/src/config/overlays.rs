@@ -6,6 +6,8 @@ use libp2p::Multiaddr;
 use libp2p::multiaddr::Protocol;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_dht::added;
+use synod_dht::content_routing::Wiring;
+use synod_dht::overlay::Quorum;
 use synod_dht::search::index::SERVERS_MAX;
 
 use super::GossipKind;
@@ -32,6 +34,29 @@ impl DhtKind {
             Self::Chord => "chord",
             Self::Kademlia => "kademlia",
             Self::KademliaLab => "kademlia-lab",
+        }
+    }
+}
+
+/// A defence of this project's Kademlia against Sybils (Sridhar et al. 2024).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Defence {
+    /// Raises an alarm if the nodes that are closest to a key are closer than random ids would be.
+    Detection,
+    /// Stores and asks in the whole region around a key.
+    Regions,
+}
+
+impl Defence {
+    /// Both defences.
+    pub const ALL: [Self; 2] = [Self::Detection, Self::Regions];
+
+    /// The name in configurations.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Detection => "detection",
+            Self::Regions => "regions",
         }
     }
 }
@@ -106,6 +131,9 @@ pub(crate) fn by_name<'de, D: Deserializer<'de>, T: Copy>(
 pub struct OverlaysConfig {
     /// Its capacity as a superpeer, in kilobytes per second.
     pub capacity: u32,
+    /// The defences of `kademlia-lab` against Sybils.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub defences: Vec<Defence>,
     /// The DHTs that it takes part in.
     pub dht: Vec<DhtKind>,
     /// The addresses of the central index's servers, each with `/p2p/<peer id>`. A node that is
@@ -113,6 +141,10 @@ pub struct OverlaysConfig {
     pub index: Vec<Multiaddr>,
     /// Whether it shares its part of the ledger's blocks and transactions.
     pub ledger: bool,
+    /// The number of nodes that store a provider record in `chord` and `kademlia-lab`, from 1 to
+    /// 20; 5 by default. All nodes of a network must have the same.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<u8>,
     /// The interval of the overlays' maintenance, in milliseconds: Chord's rounds, half a heartbeat
     /// of superpeers, and so on. All nodes of a network must have the same.
     pub round_ms: u64,
@@ -123,10 +155,12 @@ pub struct OverlaysConfig {
 impl Default for OverlaysConfig {
     fn default() -> Self {
         Self {
-            capacity: 1_000, // A household's uplink of 8 Mbit/s.
+            capacity: 1_000,      // A household's uplink of 8 Mbit/s.
+            defences: Vec::new(), // They cost lookups.
             dht: Vec::new(),
             index: Vec::new(),
             ledger: true, // Makes blocks and transactions available to light clients.
+            replicas: None,
             // In Chord's paper it is 30 s, but the user of a testbed waits for the repair.
             round_ms: 1_000,
             search: Vec::new(),
@@ -148,6 +182,11 @@ impl OverlaysConfig {
             self.dht.push(table);
         }
         self
+    }
+
+    /// The number of nodes that store a provider record.
+    pub fn replica_count(&self) -> u8 {
+        self.replicas.unwrap_or_else(|| Wiring::default().replicas)
     }
 
     /// The interval of the overlays' maintenance.
@@ -173,6 +212,15 @@ impl OverlaysConfig {
                 &["overlays", "round_ms"],
                 format!("expected 100 to 60000, got {}", self.round_ms),
             ));
+        }
+        if !(1..=Quorum::REPLICAS_MAX).contains(&self.replica_count()) {
+            let message =
+                format!("expected 1 to {}, got {}", Quorum::REPLICAS_MAX, self.replica_count());
+            return Some((&["overlays", "replicas"], message));
+        }
+        if !self.defences.is_empty() && !self.dht.contains(&DhtKind::KademliaLab) {
+            let message = "only kademlia-lab has defences; add it to overlays.dht".into();
+            return Some((&["overlays", "defences"], message));
         }
         if self.search.contains(&SearchKind::Index) && self.index.is_empty() {
             let message = "the index needs a server; write its address in overlays.index".into();

@@ -43,6 +43,8 @@ index = ["/ip4/127.0.0.1/tcp/4002/p2p/12D3KooWPFY727sLWg92Q9jTnEnWVCEyCVWucMsrxz
 ledger = false
 round_ms = 5000
 search = ["flood", "index"]
+defences = ["regions"]
+replicas = 20
 "#,
         address()
     )
@@ -98,9 +100,11 @@ fn all_values_are_read_and_paths_are_relative_to_the_file() {
         },
         overlays: OverlaysConfig {
             capacity: 50,
+            defences: vec![Defence::Regions],
             dht: vec![DhtKind::Chord, DhtKind::KademliaLab],
             index: vec![server.parse().expect("an address")],
             ledger: false,
+            replicas: Some(20),
             round_ms: 5_000,
             search: vec![SearchKind::Flood, SearchKind::Index],
         },
@@ -139,9 +143,11 @@ fn only_name_and_genesis_are_required() {
         },
         overlays: OverlaysConfig {
             capacity: 1_000,
+            defences: vec![],
             dht: vec![],
             index: vec![],
             ledger: true,
+            replicas: None,
             round_ms: 1_000,
             search: vec![],
         },
@@ -187,6 +193,9 @@ fn errors_name_line_and_column() {
         ("connections_max = 20", "connections_max = 0", "16:19"),
         ("gossip = \"mesh\"", "gossip = \"mash\"", "18:10"),
         ("kad_public = false", "kad_publik = false", "20:1"),
+        ("\"chord\", \"kademlia-lab\"", "\"chord\"", "28:12"),
+        ("replicas = 20", "replicas = 21", "29:12"),
+        ("replicas = 20", "replicas = 0", "29:12"),
         ("\"kademlia-lab\"", "\"tapestry\"", "23:17"),
         ("/p2p/12D3KooWPFY727sLWg92Q9jTnEnWVCEyCVWucMsrxzBxpnmpaiWe", "", "24:9"),
         (

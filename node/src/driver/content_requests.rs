@@ -10,7 +10,7 @@ use synod_dht::content_routing::{
 use synod_dht::overlay::{Cost, Failure, QueryId};
 use synod_dht::search::{Hit, Item, Question};
 use synod_dht::{Id, Node};
-use synod_machine::Bytes;
+use synod_machine::{Bytes, Time};
 use synod_peer::Command;
 use tokio::sync::oneshot;
 
@@ -31,8 +31,9 @@ pub(super) enum PendingQuery {
     },
     Fetch(oneshot::Sender<FetchResult>),
     Find {
-        /// The key of the provider records, if the search reads them in Chord.
-        chord_key: Option<Id>,
+        /// The DHT and the key of the provider records, if the search reads any.
+        read: Option<(Dht, Id)>,
+        started_at: Time,
         reply: oneshot::Sender<FindResult>,
     },
     FindInLibp2p(Libp2pSearch),
@@ -42,7 +43,7 @@ pub(super) enum PendingQuery {
 impl PendingQuery {
     /// Whether this is a search that reads the key in Chord.
     pub(super) fn reads_in_chord(&self, key: Id) -> bool {
-        matches!(self, Self::Find { chord_key, .. } if *chord_key == Some(key))
+        matches!(self, Self::Find { read, .. } if *read == Some((Dht::Chord, key)))
     }
 }
 
@@ -105,10 +106,13 @@ impl Driver {
                 wanted,
                 reply,
             } => {
-                let chord_key =
-                    matches!(mode, SearchMode::Table(Dht::Chord, _)).then(|| search_key(&question));
+                let read = if let SearchMode::Table(table, _) = mode {
+                    Some((table, search_key(&question)))
+                } else {
+                    None
+                };
                 (
-                    PendingQuery::Find { chord_key, reply },
+                    PendingQuery::Find { read, started_at: self.clock.now(), reply },
                     DiscoveryCommand::Find { query, mode, question, wanted },
                 )
             }
@@ -279,8 +283,14 @@ impl Driver {
     }
 
     fn on_found(&mut self, query: QueryId, result: Result<Vec<Hit>, Failure>, cost: Cost) {
+        let mut alarm = None;
         let (result, cost, reply) = match self.pending_queries.remove(&query.0) {
-            Some(PendingQuery::Find { reply, .. }) => (result, cost, reply),
+            Some(PendingQuery::Find { read, started_at, reply }) => {
+                if let Some((Dht::Kademlia, key)) = read {
+                    alarm = self.alarm_since(started_at, key);
+                }
+                (result, cost, reply)
+            }
             Some(PendingQuery::FindInLibp2p(mut search)) => {
                 search.cost.add(cost);
                 let own = self.peer_table.own();
@@ -315,6 +325,12 @@ impl Driver {
             Some(FindHit { peer: self.peer_table.peer_id(hit.holder.peer)?, item: hit.item })
         };
         let result = result.map(|hits| hits.into_iter().filter_map(with_peer_id).collect());
-        let _ = reply.send(FindResult { result, cost });
+        let _ = reply.send(FindResult { result, cost, alarm });
+    }
+
+    /// Whether Kademlia's test of a key has raised an alarm, if it has made one since that time.
+    fn alarm_since(&self, since: Time, key: Id) -> Option<bool> {
+        let inspection = self.host.protocol().content_routing()?.kademlia()?.inspection(key)?;
+        (inspection.at >= since).then_some(inspection.is_alarm)
     }
 }

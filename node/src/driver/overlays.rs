@@ -8,14 +8,14 @@ use std::time::Instant;
 use libp2p::multiaddr::Protocol;
 use synod_consensus::Message as ChainMessage;
 use synod_dht::content_routing::{Member, Setup, Wiring};
-use synod_dht::{Contact, Node, added, chord, content_routing, gossip, kademlia};
+use synod_dht::{Contact, Kademlia, Node, added, chord, content_routing, gossip, kademlia};
 use synod_machine::{PeerId as Handle, Reject};
 use synod_peer::{Command, Message, codec};
 
 use super::dialler::Timeouts;
 use super::peer_table::PeerTable;
 use super::{Driver, DriverParts};
-use crate::config::{DhtKind, SearchKind};
+use crate::config::{Defence, DhtKind, SearchKind};
 use crate::net::{Multiaddr, NetCommand, PeerId};
 
 /// The maximum number of nodes that a message names: Chord's fingers.
@@ -30,6 +30,9 @@ pub(super) fn setup(parts: &DriverParts, peer_table: &mut PeerTable) -> Option<S
     wiring.hop = Timeouts::MIN.hop;
     wiring.chord = config.dht.contains(&DhtKind::Chord);
     wiring.kademlia = config.dht.contains(&DhtKind::KademliaLab);
+    wiring.replicas = config.replica_count();
+    wiring.defences.detection = config.defences.contains(&Defence::Detection);
+    wiring.defences.regions = config.defences.contains(&Defence::Regions);
     for kind in BTreeSet::from_iter(&config.search) {
         match kind {
             SearchKind::Flood => wiring.flood = true,
@@ -47,6 +50,10 @@ pub(super) fn setup(parts: &DriverParts, peer_table: &mut PeerTable) -> Option<S
     member.capacity = config.capacity;
     member.is_first = parts.is_first;
     let mut setup = wiring.setup(&member);
+    if let Some(chord) = &mut setup.parts.chord {
+        // The replicas of a record are its owner and that node's successors.
+        chord.successors = chord.successors.max(usize::from(wiring.replicas) - 1);
+    }
     setup.key = Some(parts.provider_key.clone());
     Some(setup)
 }
@@ -131,8 +138,8 @@ impl Driver {
         fault.map_or(Ok(message), Err)
     }
 
-    /// Repeats refused dials, closes idle connections, adapts the timeouts and makes room for
-    /// handles, as far as due.
+    /// Repeats refused dials, closes idle connections, adapts the timeouts, logs alarms and makes
+    /// room for handles, as far as due.
     pub(super) fn tend_overlays(&mut self) {
         if self.peer_table.is_full() {
             let in_use = self.handles_in_use();
@@ -143,6 +150,7 @@ impl Driver {
             return;
         }
         self.share_waiting(now);
+        self.log_alarms();
         let due = self.dialler.tick(now);
         due.to_dial.into_iter().for_each(|peer| self.dial(peer));
         for peer in due.to_close {
@@ -153,6 +161,21 @@ impl Driver {
                 hop,
                 request,
             }));
+        }
+    }
+
+    /// Logs the keys for which Kademlia has raised an alarm since the last call.
+    fn log_alarms(&mut self) {
+        let kademlia = self.host.protocol().content_routing().and_then(|it| it.kademlia());
+        let alarms = kademlia.into_iter().flat_map(Kademlia::inspections).filter(|it| it.is_alarm);
+        let logged_at = self.alarm_logged_at;
+        for alarm in alarms.filter(|alarm| alarm.at > logged_at) {
+            self.alarm_logged_at = self.alarm_logged_at.max(alarm.at);
+            tracing::warn!(
+                key = %alarm.key,
+                divergence = %format_args!("{:.2}", alarm.divergence),
+                "the nodes next to a key are closer than random ids would be; they may be Sybils"
+            );
         }
     }
 

@@ -91,7 +91,7 @@ pub(in crate::api) async fn find(
         Ok(hits) => (hits.into_iter().map(hit).collect(), None),
         Err(failure) => (Vec::new(), Some(failure.to_string())),
     };
-    Ok(Json(FindAnswer { hits, failure, cost, latency_us }))
+    Ok(Json(FindAnswer { hits, failure, alarm: found.alarm, cost, latency_us }))
 }
 
 /// Looks up the closest nodes to a key.

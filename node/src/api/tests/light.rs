@@ -118,7 +118,9 @@ fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
                 let hits: Vec<FindHit> =
                     hits.map(|item| FindHit { item: item.clone(), peer }).collect();
                 let result = if hits.is_empty() { Err(Failure::NotFound) } else { Ok(hits) };
-                reply.send(FindResult { result, cost: Cost::default() }).expect("the caller waits");
+                reply
+                    .send(FindResult { result, cost: Cost::default(), alarm: None })
+                    .expect("the caller waits");
             }
             DriverRequest::Discovery(ContentRequest::Fetch { item, holders, reply }) => {
                 let content = shared.as_ref().and_then(|shared| shared.contents.get(&item.hash));

@@ -147,6 +147,10 @@ pub struct FindAnswer {
     /// Why nothing was found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
+    /// Whether the nodes next to the key are so close that they may be Sybils. Only `kademlia-lab`
+    /// with the defence `detection` tests that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alarm: Option<bool>,
     /// The cost.
     pub cost: CostInfo,
     /// The duration in microseconds.
@@ -288,6 +292,13 @@ pub struct KademliaInfo {
     pub buckets: Vec<BucketInfo>,
     /// The number of keys that it stores for others.
     pub keys: u64,
+    /// With defences: its estimate of the number of nodes, once it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_size: Option<u64>,
+    /// The keys whose latest test for Sybils has raised an alarm.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<String>)]
+    pub alarms: Vec<Bytes<32>>,
 }
 
 /// A k-bucket.

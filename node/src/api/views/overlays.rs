@@ -80,10 +80,13 @@ fn kademlia_info(names: &dyn PeerNames, kademlia: &Kademlia) -> KademliaInfo {
         let nodes: Vec<Node> = bucket.contacts().iter().map(|contact| contact.node()).collect();
         BucketInfo { prefix, nodes: node_refs(names, &nodes) }
     });
+    let alarms = kademlia.inspections().iter().filter(|inspection| inspection.is_alarm);
     KademliaInfo {
         member: kademlia.is_joined(),
         buckets: buckets.filter(|bucket| !bucket.nodes.is_empty()).collect(),
         keys: kademlia.keys().count() as u64,
+        network_size: kademlia.network_size(),
+        alarms: alarms.map(|alarm| alarm.key.into()).collect(),
     }
 }
 
