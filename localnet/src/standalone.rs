@@ -29,7 +29,7 @@ pub(crate) struct NodeOptions {
     pub(crate) adversary: Option<String>,
     /// The addresses of its bootstrap nodes.
     pub(crate) bootstrap: Vec<Multiaddr>,
-    /// Whether it connects only to its bootstrap nodes.
+    /// Whether it connects only to its bootstrap nodes, and does not speak IPFS's public protocol.
     pub(crate) bootstrap_only: bool,
     /// Whether its API accepts faults.
     pub(crate) faults: bool,
@@ -74,6 +74,7 @@ pub(crate) fn write_config(
         network: NetworkConfig {
             discover: !options.bootstrap_only,
             gossip: options.gossip,
+            kad_public: !options.bootstrap_only,
             payments: options.payments,
             neighbours_min: defaults.neighbours_min.max(options.neighbours),
             connections_max: defaults.connections_max.max(2 * options.neighbours),
