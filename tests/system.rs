@@ -31,6 +31,8 @@ mod bad_votes;
 mod calibration;
 #[path = "system/catching_up.rs"]
 mod catching_up;
+#[path = "system/censorship.rs"]
+mod censorship;
 #[path = "system/chaos.rs"]
 mod chaos;
 #[path = "system/classics.rs"]

@@ -7,6 +7,7 @@
 mod attacked_network;
 mod attacker;
 mod attacker_node;
+mod censor;
 mod double_spend;
 mod equivocation;
 mod far_side;
@@ -20,6 +21,7 @@ mod rewards;
 
 pub use attacked_network::{AttackedNetwork, Roles};
 pub use attacker_node::running_attacker;
+pub use censor::{CensorOptions, CensorReport, CensoredOverlay, SYBILS_MAX, censor};
 pub use double_spend::{DoubleSpendOptions, double_spend};
 pub use equivocation::{EquivocationReport, equivocate};
 pub use flood::{FloodAnswers, FloodKind, FloodParams, FloodReport, flood};

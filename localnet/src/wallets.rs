@@ -302,7 +302,7 @@ pub fn check_name(name: &str) -> Result<(), LocalnetError> {
     Err(LocalnetError::WalletName { name: name.to_owned() })
 }
 
-fn random<const N: usize>() -> Result<[u8; N], LocalnetError> {
+pub(crate) fn random<const N: usize>() -> Result<[u8; N], LocalnetError> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|_| LocalnetError::NoRandomness)?;
     Ok(bytes)

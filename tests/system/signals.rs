@@ -8,6 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use synod_localnet::settings::Consensus;
+use synod_node::config::DhtKind;
 
 use self::walk::State::{Blocks, Busy, Computed, Exists, Listening, Nodes, Printed, Restarted};
 use self::walk::{Case, Partial, walk};
@@ -128,6 +129,11 @@ const ON_STAKE: [Case; 4] = [
     Case::new("stake unlock --wallet alice --amount 1 --wait 1000", &[Blocks(3)]).prints(NOTHING),
 ];
 
+const ON_A_DHT: [Case; 2] = [
+    Case::new("attack censor notes --sybils 2 --for 1h", &[Nodes(3)]).prints(ATTACK),
+    Case::new("attack censor notes --sim --nodes 5000 --jobs 1", &[Computed]).prints(ATTACK),
+];
+
 const ON_VOTES: [Case; 1] =
     [Case::new("attack equivocation --colluders 1 --for 1h", &[Blocks(1)]).prints(ATTACK)];
 
@@ -145,6 +151,7 @@ fn every_command_is_either_signalled_here_or_short() {
         &WITH_OWN_PEERS,
         &ON_WORK,
         &ON_STAKE,
+        &ON_A_DHT,
         &ON_VOTES,
     ];
     let lines = walked.into_iter().flatten().map(|case| case.line).chain(SHORT.split(' '));
@@ -216,6 +223,12 @@ async fn a_signal_ends_attacks_on_real_peers_of_every_engine() {
     walk(&ON_WORK, Some(&network(3, Consensus::Pow).await)).await;
     walk(&ON_STAKE, Some(&network(3, Consensus::Pos).await)).await;
     walk(&ON_VOTES, Some(&network(4, Consensus::Pbft).await)).await;
+}
+
+#[tokio::test]
+async fn a_signal_ends_a_censorship() {
+    let net = Net::up(2, |settings| settings.dht = vec![DhtKind::KademliaLab]).await;
+    walk(&ON_A_DHT, Some(&net)).await;
 }
 
 async fn network(nodes: usize, consensus: Consensus) -> Net {

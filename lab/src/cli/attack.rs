@@ -1,6 +1,7 @@
 //! `synod attack`: attacks a local network with Byzantine nodes, or simulates attacks and compares
 //! them with theory.
 
+mod censor;
 mod double_spend;
 mod equivocation;
 mod flood;
@@ -32,6 +33,8 @@ use crate::units;
 /// `synod attack`.
 #[derive(Debug, Subcommand)]
 pub(super) enum AttackCommand {
+    /// Sybil attack: hide an item from the searches of a DHT, with nodes next to its key
+    Censor(censor::CensorArgs),
     /// Pay a merchant and reverse the payment with a conflicting one
     #[command(name = "double-spend")]
     DoubleSpend(Box<double_spend::DoubleSpendArgs>),
@@ -54,6 +57,7 @@ pub(super) enum AttackCommand {
 
 pub(super) async fn run(context: &Context, command: AttackCommand) -> Result<Exit, CommandError> {
     match command {
+        AttackCommand::Censor(args) => censor::run(context, args).await,
         AttackCommand::DoubleSpend(args) => double_spend::run(context, *args).await,
         AttackCommand::Equivocation(args) => equivocation::run(context, args).await,
         AttackCommand::Flood(args) => flood::run(context, args).await,

@@ -35,7 +35,7 @@ impl AttackedNetwork {
 
     /// Refuses a peer that is connected to a node outside this network, so that the attack cannot
     /// spread.
-    pub(super) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
+    pub(in crate::attack) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
         let peer = self.name(index);
         let started_at = Instant::now();
         loop {

@@ -1,0 +1,80 @@
+//! What the censorship of an item has cost, and what the searches have found.
+
+use serde::Serialize;
+use synod_machine::Bytes;
+use synod_node::api::types::{FindAnswer, FindMode, FindQuestion};
+use synod_node::config::Defence;
+use synod_scenario::attack::script::TimelineEntry;
+
+/// The report of the attack.
+#[derive(Clone, Debug, Serialize)]
+pub struct CensorReport {
+    /// `censor`.
+    pub attack: &'static str,
+    /// The network's directory.
+    pub dir: String,
+    /// The id of its chain.
+    pub chain_id: String,
+    /// The search that is censored.
+    pub query: FindQuestion,
+    /// The key that it reads.
+    pub key: Bytes<32>,
+    /// Whether the network shared the item before the Sybils joined.
+    pub was_shared: bool,
+    /// The number of the network's own nodes.
+    pub nodes: usize,
+    /// The number of Sybils.
+    pub sybils: u32,
+    /// The number of nodes that store a provider record.
+    pub replicas: u8,
+    /// The defences of Kademlia.
+    pub defences: Vec<Defence>,
+    /// The number of keys that were drawn for the Sybils' ids; 0 if grinding has not ended.
+    pub tries: u64,
+    /// The time that this took on one core.
+    pub grinding_ms: f64,
+    /// The latest searches in each overlay.
+    pub overlays: Vec<CensoredOverlay>,
+    /// Whether the attack ran to its end.
+    pub is_complete: bool,
+    /// Its steps.
+    pub timeline: Vec<TimelineEntry>,
+}
+
+/// The searches in one overlay.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct CensoredOverlay {
+    /// The overlay.
+    pub overlay: FindMode,
+    /// The number of searches for the item, and of those for the control item.
+    pub searches: u64,
+    /// Those that found the item.
+    pub found: u64,
+    /// Those that found the control item.
+    pub control_found: u64,
+    /// The searches for the item that tested its key for Sybils.
+    pub inspected: u64,
+    /// Those that raised an alarm.
+    pub alarms: u64,
+    /// The searches for the control item that raised one.
+    pub control_alarms: u64,
+}
+
+impl CensoredOverlay {
+    pub(super) fn new(overlay: FindMode, item: &[FindAnswer], control: &[FindAnswer]) -> Self {
+        let count = |answers: &[FindAnswer], holds: fn(&FindAnswer) -> bool| {
+            answers.iter().filter(|answer| holds(answer)).count() as u64
+        };
+        let is_found = |answer: &FindAnswer| answer.failure.is_none();
+        let is_alarm = |answer: &FindAnswer| answer.alarm == Some(true);
+        Self {
+            overlay,
+            searches: item.len() as u64,
+            found: count(item, is_found),
+            control_found: count(control, is_found),
+            inspected: count(item, |answer| answer.alarm.is_some()),
+            alarms: count(item, is_alarm),
+            control_alarms: count(control, is_alarm),
+        }
+    }
+}
