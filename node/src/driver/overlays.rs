@@ -50,10 +50,6 @@ pub(super) fn setup(parts: &DriverParts, peer_table: &mut PeerTable) -> Option<S
     member.capacity = config.capacity;
     member.is_first = parts.is_first;
     let mut setup = wiring.setup(&member);
-    if let Some(chord) = &mut setup.parts.chord {
-        // The replicas of a record are its owner and that node's successors.
-        chord.successors = chord.successors.max(usize::from(wiring.replicas) - 1);
-    }
     setup.key = Some(parts.provider_key.clone());
     Some(setup)
 }

@@ -5,6 +5,7 @@ mod simulated;
 use std::time::Duration;
 
 use clap::Args;
+use indicatif::ProgressBar;
 use serde::Serialize;
 use synod_dht::overlay::{PROVIDER_LIFETIME, Quorum};
 use synod_dht::search::Name;
@@ -14,12 +15,13 @@ use synod_node::api::types::FindMode;
 use synod_node::config::Defence;
 use synod_scenario::attack::script::TimelineEntry;
 
-use super::{PageArg, exit, marked, timeline_text};
+use super::story::Story;
+use super::{PageArg, exit, marked};
 use crate::cli::context::Context;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, render, write_line};
+use crate::shell::{Shell, render};
 use crate::units::{self, counted};
 
 /// `synod attack censor`.
@@ -89,12 +91,8 @@ pub(super) async fn run(context: &Context, args: CensorArgs) -> Result<Exit, Com
     }
     let CensorArgs { item, sybils, searches, stay, timeout, id_work, page, .. } = args;
     let options = CensorOptions { item, sybils, searches, stay, timeout };
-    let mut show = |step: &TimelineEntry| {
-        if !shell.json {
-            // Even if nobody reads on, the attack must get to clean up.
-            let _ = write_line(&timeline_text(std::slice::from_ref(step)));
-        }
-    };
+    let story = Story::new(shell, ProgressBar::hidden());
+    let mut show = |step: &TimelineEntry| story.event(step);
     let report = attack::censor(context.network()?, &options, wait_for_signal(), &mut show).await?;
     let conclusion = conclusion(&report, id_work);
     let output = Output { report: &report, id_work_ms: id_work.as_millis() };
