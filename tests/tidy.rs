@@ -340,11 +340,11 @@ fn every_long_test_exists_and_belongs_to_a_part() {
     assert_eq!(lines[0], sections[0], "a name stands before the first section");
     let sources = our_files("rs");
     for name in names {
-        let function = format!("fn {}(", name.rsplit("::").next().unwrap_or(name));
-        assert!(
-            sources.iter().any(|(_, text)| text.contains(&function)),
-            "no test is called {name}"
-        );
+        let item = match name.strip_suffix("::") {
+            Some(module) => format!("mod {module};"),
+            None => format!("fn {}(", name.rsplit("::").next().unwrap_or(name)),
+        };
+        assert!(sources.iter().any(|(_, text)| text.contains(&item)), "no test is called {name}");
     }
 }
 
