@@ -133,7 +133,7 @@ fn add(command: &str) -> Result<&'static Protocol, String> {
         return Ok(*known);
     }
     let mut process = Process::start(&command, Role::Main)?;
-    process.write(&Request::Hello { version: VERSION, debug: false }.line())?;
+    process.write(&Request::Hello { version: VERSION, debug: false, real: false }.line())?;
     let description = Description::parse(&process.read()?)?;
     let votes = description.votes.iter().map(|kind| &*kind.clone().leak()).collect();
     let protocol: &'static Protocol =

@@ -23,7 +23,7 @@ const FACTOR_MAX: u64 = 100;
 #[serde(tag = "call", rename_all = "snake_case")]
 pub(crate) enum Request<'a> {
     Check { setup: Setup<'a>, vertex: VertexLine },
-    Hello { version: u32, debug: bool },
+    Hello { version: u32, debug: bool, real: bool },
     Step(Box<Step<'a>>),
 }
 

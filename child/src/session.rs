@@ -94,7 +94,8 @@ impl Children {
         let start = |role| Process::start(&protocol.command, role);
         let second = (mode() == Mode::Simulation).then(|| start(Role::Second)).transpose()?;
         let mut children = Self { main: start(Role::Main)?, second };
-        let hello = Request::Hello { version: VERSION, debug: mode() == Mode::Debug };
+        let debug = mode() == Mode::Debug;
+        let hello = Request::Hello { version: VERSION, debug, real: mode() == Mode::Node };
         children.call(&hello, true, Description::parse)?;
         Ok(children)
     }

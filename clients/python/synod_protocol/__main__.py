@@ -31,6 +31,8 @@ VERSION = 1
 Json = dict[str, Any]
 # What a value of another program's validator may cause when it is decoded.
 MALFORMED = (KeyError, TypeError, ValueError)
+# What a value of another type or shape causes in the code that uses it.
+WRONG_TYPE = (AttributeError, LookupError, TypeError, ValueError)
 
 
 class Child(io.TextIOBase):
@@ -43,6 +45,7 @@ class Child(io.TextIOBase):
         self.printed: list[str] = []
         self.is_debugged = False
         self.is_loaded = False
+        self.is_real = False
 
     def write(self, text: str) -> int:
         self.printed.append(text)
@@ -66,6 +69,7 @@ class Child(io.TextIOBase):
     def hello(self, request: Json) -> Json:
         if request["version"] != VERSION:
             return {"version": VERSION}
+        self.is_real = request["real"]
         if request["debug"]:
             try:
                 os.dup2(os.open("/dev/tty", os.O_RDWR), 0)
@@ -109,6 +113,9 @@ class Child(io.TextIOBase):
             is_valid = self.create(request["setup"]).is_valid(vertex)
         except Invalid:
             is_valid = False
+        except WRONG_TYPE as error:
+            self.blame_sender(error)
+            is_valid = False
         if is_valid is None:
             raise TypeError("`is_valid` must return True or False")
         return {"valid": bool(is_valid)}
@@ -130,13 +137,28 @@ class Child(io.TextIOBase):
             validator.me = start["me"]
             validator.random = Random(start["seed"])
             begin(validator, _decode(start["saved"]))
-        if "event" in request:
-            deliver(validator, request["event"])
+        if event := request.get("event"):
+            try:
+                deliver(validator, event)
+            except WRONG_TYPE as error:
+                if event.get("sender", validator.me) == validator.me:
+                    raise
+                self.blame_sender(error)
+                link.act("reject", "its values do not fit")
         if validator.adversary:
             getattr(validator, validator.adversary.replace("-", "_"))()
         validator.advance()
         lines = "".join(self.printed).splitlines()
         return {"actions": [{"print": line} for line in lines] + link.actions}
+
+    def blame_sender(self, error: Exception) -> None:
+        """A real peer may run other code, and must not stop this node with what it sends.
+
+        In a simulation all validators run this file, so the mistake is its own.
+        """
+        if not self.is_real:
+            raise error
+        print(f"the protocol rejects a message: {self.explain(error)}", file=sys.stderr)
 
     def create(self, setup: Json) -> Validator:
         validator = self.protocol()

@@ -186,6 +186,16 @@ def test_a_node_ends_with_the_failure_of_its_protocol() -> None:
     assert "ZeroDivisionError" in synod(f"{MINE} conformance --consensus mine", 5)
 
 
+def test_values_of_wrong_types_are_a_mistake_in_a_simulation_but_stop_no_real_node() -> None:
+    before_each_vote("self.send((self.me + 1) % self.n, 'vote', 7)")
+    assert "AttributeError" in synod(f"{MINE} sim run small.toml", 5)
+    edit("mine.py", "self.send(", "self.me == 0 and self.send(")
+    synod(f"{MINE} {UP}")
+    synod(f"{MINE} tx send --from alice --to bob --amount 1 --wait 1")
+    wait(lambda: "AttributeError" in synod(f"{MINE} logs peer2"))
+    assert all(peer["status"] for peer in synod_json(f"{MINE} status")["peers"])
+
+
 def test_a_result_is_read_but_not_continued_with_other_code() -> None:
     synod("new engine --python other")
     synod(f"{MINE} --protocol other.py {COMPARE} --only consensus=mine,jolteon")
