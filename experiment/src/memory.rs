@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use std::num::NonZero;
 
-use synod_consensus::engine::Makers;
+use synod_consensus::engine::{Family, Makers};
 use synod_scenario::config::Retarget;
 use synod_scenario::overlay::compare::{Mode, SPAN};
 use synod_scenario::payer::PEOPLE;
@@ -98,7 +98,7 @@ impl MemoryNeed {
         let payment_bytes = PAYMENT_BYTES
             + PAYMENT_BYTES_PER_VALIDATOR * validators
             + COIN_BYTES * f64::from(outputs);
-        let has_dag = payments > 0.0 && engine.about().votes.contains(&"vertex");
+        let has_dag = payments > 0.0 && engine.about().profile().family == Family::Dag;
         let dags = if has_dag { validators } else { 0.0 };
         let dag_bytes = DAG_BYTES_PER_VALIDATOR_PAIR * validators * validators;
         let network = Self::of_network(scenario, links).with("peers", "DAGs", dags, dag_bytes);

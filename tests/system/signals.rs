@@ -108,12 +108,13 @@ const NODE: [Case; 2] = [
     Case::new("node --config net/peer1/node.toml", &[Blocks(1)]).succeeds(),
 ];
 
-const WITH_OWN_PEERS: [Case; 5] = [
+const WITH_OWN_PEERS: [Case; 6] = [
     Case::new("bench agree --duration 1h", &[Nodes(4)]).prints(REPORT),
     Case::new("bench find --duration 1h", &[Nodes(4)]).prints(REPORT),
     Case::new("bench idle --duration 1h", &[Nodes(2)]).prints(REPORT),
     Case::new("bench load --duration 1h", &[Nodes(4)]).prints(REPORT),
     Case::new("compare gossip --real", &[Nodes(2)]).prints(REPORT),
+    Case::new("conformance --consensus pbft", &[Nodes(4)]).prints(NOTHING),
 ];
 
 const ON_WORK: [Case; 3] = [

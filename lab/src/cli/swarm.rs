@@ -254,10 +254,10 @@ impl SwarmReport {
         let took = format_duration(Duration::from_secs_f64(self.wall_seconds));
         let slowest = format_duration(self.slowest.wall);
         let mut lines = vec![format!(
-            "{}\n\n{}{} seeds in {took}, {:.1} per second, the slowest (seed {}) in {slowest}",
+            "{}\n\n{}{} in {took}, {:.2} per second, the slowest (seed {}) in {slowest}",
             render(&table),
             if self.interrupted { "interrupted after " } else { "" },
-            self.runs,
+            crate::units::counted(self.runs, "seed"),
             self.seeds_per_second,
             self.slowest.seed,
         )];
