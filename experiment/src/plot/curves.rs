@@ -224,7 +224,12 @@ impl<'a> Layout<'a> {
             let last_point = series.points.iter().map(|point| place(point.x, point.y)).max();
             let published = plot.published.iter().filter(|it| it.series == index);
             let last_published = published.map(|it| place(it.point.x, it.point.y)).max();
-            let end = path.last().copied().or(last_point).or(last_published);
+            // Where the line is a theory, the name belongs beside what was measured.
+            let shown = series.points.iter().filter(|point| is_shown(point.y));
+            let measured = shown.map(|point| place(point.x, point.y)).max();
+            let line_end =
+                path.last().map(|end| measured.filter(|it| it.0 == end.0).unwrap_or(*end));
+            let end = line_end.or(last_point).or(last_published);
             let lines = ends::lines(&series.name);
             if let Some(at) = end.filter(|_| !lines.is_empty()) {
                 ends.push(End { lines, style, at });
