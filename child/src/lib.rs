@@ -29,8 +29,35 @@ use self::lines::{Description, Request, Shape, VERSION};
 use self::process::{Process, Role};
 use self::validator::Remote;
 
-/// A small protocol in Python that works. Its class is `Baton`, and its name `baton`.
-pub const TEMPLATE: &str = include_str!("../protocols/baton.py");
+/// A protocol in Python that works, from which a user can begin.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Example {
+    name: &'static str,
+    class: &'static str,
+    source: &'static str,
+}
+
+impl Example {
+    /// A small chained protocol.
+    pub const BATON: Self =
+        Self { name: "baton", class: "Baton", source: include_str!("../protocols/baton.py") };
+    /// An uncertified DAG.
+    pub const DAG: Self =
+        Self { name: "dag-py", class: "Weave", source: include_str!("../protocols/dag.py") };
+    /// Jolteon.
+    pub const JOLTEON: Self = Self {
+        name: "jolteon-py",
+        class: "Jolteon",
+        source: include_str!("../protocols/jolteon.py"),
+    };
+
+    /// Its source, with other names for the engine and for its class.
+    pub fn renamed(self, name: &str, class: &str) -> String {
+        let source = self.source.replace(self.name, name);
+        source.replace(&format!("class {}(", self.class), &format!("class {class}("))
+    }
+}
 
 /// A protocol that a command runs.
 #[derive(Debug)]

@@ -15,6 +15,8 @@ pub(crate) const ADVERSARIES_MAX: usize = 8;
 /// The most kinds of messages. Each index is then one byte on the wire.
 const KINDS_MAX: usize = 64;
 const NAME_BYTES_MAX: usize = 40;
+/// The longest formula, which stands in a cell of a table.
+const FORMULA_CHARS_MAX: usize = 40;
 /// The most that a protocol may give for `leaders_in_a_row` and `resilience`.
 const FACTOR_MAX: u64 = 100;
 
@@ -101,6 +103,9 @@ pub(crate) struct Description {
     pub(crate) summary: String,
     #[serde(default)]
     pub(crate) votes: Vec<String>,
+    #[serde(default)]
+    pub(crate) messages_formula: String,
+    pub(crate) message_delays: Option<u32>,
     #[serde(default)]
     pub(crate) defaults: EngineFields,
     #[serde(default)]
@@ -196,6 +201,12 @@ impl Description {
             if let Some(value) = value.filter(|value| !(least..=FACTOR_MAX).contains(value)) {
                 return Err(format!("`{name}` is {value}, but must be {least} to {FACTOR_MAX}"));
             }
+        }
+        let formula = &self.messages_formula;
+        if formula.chars().count() > FORMULA_CHARS_MAX || formula.contains(char::is_control) {
+            return Err(format!(
+                "`messages_formula` must be a line of up to {FORMULA_CHARS_MAX} characters"
+            ));
         }
         if let Some([part, whole]) = self.quorum_above
             && (part >= whole || part < whole - part)

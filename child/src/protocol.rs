@@ -47,14 +47,21 @@ struct Loaded(&'static Protocol);
 
 impl Variant<Params> for Loaded {
     fn about(&self) -> About {
-        About { summary: &self.0.description.summary, votes: &self.0.votes, ..about(self.0.name()) }
+        let Description { summary, message_delays, .. } = &self.0.description;
+        About {
+            summary,
+            votes: &self.0.votes,
+            message_delays: *message_delays,
+            ..about(self.0.name())
+        }
     }
 
     fn profile(&self) -> Profile {
-        match self.0.description.shape {
-            Shape::Chain => Profile::new(Family::Chained, ""),
-            Shape::Dag => Profile::new(Family::Dag, ""),
-        }
+        let family = match self.0.description.shape {
+            Shape::Chain => Family::Chained,
+            Shape::Dag => Family::Dag,
+        };
+        Profile::new(family, &self.0.description.messages_formula)
     }
 
     fn weighs_stakes(&self) -> bool {

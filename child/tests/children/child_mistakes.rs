@@ -5,19 +5,19 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use synod_child::load;
+use synod_child::{Example, load};
 use synod_scenario::Watch;
 use synod_scenario::swarm::EVENT_BUDGET;
 
 use crate::{edited, first_failure, load_source, plan};
 
-const JOLTEON: &str = include_str!("../../protocols/jolteon.py");
 /// The first line of the template's `advance`.
 const ADVANCE: &str = "self.set_round(self.round)";
 
 #[test]
 fn the_swarm_finds_a_protocol_that_saves_nothing() {
-    let source = JOLTEON.replace("self.persist()", "pass").replace("jolteon-py", "forgetful");
+    let source =
+        Example::JOLTEON.renamed("forgetful", "Forgetful").replace("self.persist()", "pass");
     let name = load_source("forgetful", &source).expect("it loads").name();
     let failure = first_failure(name, 0..200, EVENT_BUDGET).expect("a seed fails");
     println!("{failure}");

@@ -7,13 +7,13 @@ mod child_mistakes;
 use std::fs;
 use std::path::Path;
 
-use synod_child::{LoadError, Protocol, TEMPLATE, load};
+use synod_child::{Example, LoadError, Protocol, load};
 use synod_scenario::swarm::{SeedRun, Swarm, SwarmTest};
 use synod_scenario::{Scenario, ScenarioPlan};
 
 /// Loads the template under another name, with some replacements.
 fn edited(name: &str, edits: &[(&str, &str)]) -> Result<&'static Protocol, LoadError> {
-    let mut source = TEMPLATE.replace("\"baton\"", &format!("{name:?}"));
+    let mut source = Example::BATON.renamed(name, "Baton");
     for (old, new) in edits {
         assert!(source.contains(old), "the template lacks `{old}`");
         source = source.replace(old, new);

@@ -99,6 +99,10 @@ class Validator:
     """The engine's name in commands: lower-case letters, digits and `-`."""
     votes: ClassVar[Sequence[str]] = ()
     """The kinds of messages that decide a block, for reports."""
+    messages_formula: ClassVar[str] = ""
+    """The number of those messages as a short formula, for tables."""
+    message_delays: ClassVar[int | None] = None
+    """How many message delays a transaction takes in theory. Figures draw it as a line."""
     defaults: ClassVar[Mapping[str, int | float | str]] = {}
     """The protocol's own parameters, and perhaps another default for `timeout_ms`."""
     swarm_values: ClassVar[Mapping[str, Sequence[int | float | str]]] = {}

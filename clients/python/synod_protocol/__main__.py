@@ -212,6 +212,8 @@ def describe(protocol: type[Validator]) -> Json:
         "shape": "dag" if issubclass(protocol, Dag) else "chain",
         "kinds": [name[3:] for name in members if name.startswith("on_") and name != "on_timer"],
         "votes": protocol.votes,
+        "messages_formula": protocol.messages_formula,
+        "message_delays": protocol.message_delays,
         "defaults": dict(protocol.defaults),
         "swarm_values": {name: list(values) for name, values in protocol.swarm_values.items()},
         "adversaries": [name.replace("_", "-") for name in adversaries],

@@ -81,6 +81,13 @@ def test_a_new_file_replaces_no_file_and_no_engine() -> None:
     assert "an engine is called `jolteon`" in synod("new engine --python jolteon", 2)
 
 
+@pytest.mark.parametrize("example", ["dag", "jolteon"])
+def test_a_new_file_can_begin_with_another_example(example: str) -> None:
+    Path("mine.py").unlink()
+    synod(f"new engine --python mine --from {example}")
+    assert synod_json(f"{MINE} sim run small.toml")["outcome"]["chain"]["height"] > 0
+
+
 def test_the_option_counts_anywhere_and_replaces_the_variable(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

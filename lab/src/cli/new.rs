@@ -8,6 +8,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
+use synod_child::Example;
 use synod_consensus::engine;
 
 use self::source::Source;
@@ -35,11 +36,25 @@ pub(super) enum NewCommand {
         /// Rust
         #[arg(long, conflicts_with = "synod")]
         python: bool,
+        /// With --python: the protocol to begin with
+        #[arg(long, value_name = "EXAMPLE", default_value = "baton", requires = "python")]
+        from: PythonExample,
     },
     /// Create a crate with a working search protocol, a test and a README
     #[command(after_help = "Example:\n  synod new overlay whisper\n  cd whisper && cargo run -- \
                             up --search whisper")]
     Overlay(NewArgs),
+}
+
+/// The values of `--from`.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(super) enum PythonExample {
+    /// A small chained protocol, in which all send their votes to all
+    Baton,
+    /// An uncertified DAG, after Mysticeti
+    Dag,
+    /// Jolteon, in which leaders collect the votes
+    Jolteon,
 }
 
 #[derive(Debug, Args)]
@@ -110,7 +125,9 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
             )));
         }
         NewCommand::Classic(args) => (args.unlike_types_of(&CLASSIC)?, CLASSIC),
-        NewCommand::Engine { args, python: true, .. } => return python(context, &args.name),
+        NewCommand::Engine { args, python: true, from, .. } => {
+            return python(context, &args.name, *from);
+        }
         NewCommand::Engine { args, ordering: false, .. } => (args, ENGINE),
         NewCommand::Engine { args, ordering: true, .. } => {
             (args.unlike_types_of(&ORDERING)?, ORDERING)
@@ -165,7 +182,7 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
     Ok(())
 }
 
-fn python(context: &Context, name: &str) -> Result<(), CommandError> {
+fn python(context: &Context, name: &str, from: PythonExample) -> Result<(), CommandError> {
     // A program that has loaded the protocol has its name, too.
     if engine::find(name).is_some() && synod_child::find(name).is_none() {
         return Err(CommandError::usage(format!(
@@ -174,9 +191,12 @@ fn python(context: &Context, name: &str) -> Result<(), CommandError> {
     }
     // The suffix keeps the class from hiding a name of the library, such as `Chain`.
     let class = camel_case(name) + "Protocol";
-    let text = synod_child::TEMPLATE
-        .replace("baton", name)
-        .replace("class Baton", &format!("class {class}"));
+    let example = match from {
+        PythonExample::Baton => Example::BATON,
+        PythonExample::Dag => Example::DAG,
+        PythonExample::Jolteon => Example::JOLTEON,
+    };
+    let text = example.renamed(name, &class);
     let file = format!("{name}.py");
     let written = fs::File::create_new(&file).and_then(|mut it| it.write_all(text.as_bytes()));
     written.map_err(|error| match error.kind() {

@@ -26,6 +26,8 @@ class Jolteon(Chain):
 
     name = "jolteon-py"
     votes = ("proposal", "vote")
+    messages_formula = "2(n - 1) a round"
+    message_delays = 6
     leaders_in_a_row = 3
     weighs_stakes = True
 
