@@ -127,7 +127,7 @@ export function branches(page, scene, [width, height]) {
     );
   });
   const colours = have
-    ? "blue: the honest nodes' chain · purple: the secret branch"
+    ? "blue: what the honest nodes follow · purple: the secret branch"
     : "blue: the longest chain, or the first of two · orange: another branch";
   const key = `${hasRing ? "#: a block's number · " : ""}${colours} · ▲ who builds on a block`;
   return [

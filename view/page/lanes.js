@@ -2,12 +2,14 @@
 
 import { svg, text } from "./dom.js";
 import { LOGS_WIDTH, logs } from "./logs.js";
-import { arrow, happenings, inOrder, spaceTime } from "./spacetime.js";
+import { arrow, happenings, inOrder, LETTERS_MAX, spaceTime } from "./spacetime.js";
 import { clipped, isMinor } from "./words.js";
 
 const ROWS_MAX = 10;
 const ROUNDS_MAX = 6;
 const MESSAGES_MAX = 24;
+/** So many messages are drawn on their way, of those that arrive within this time. */
+const UNDER_WAY = { max: 6, ms: 1000 };
 /** With a larger quorum, votes are counted and not drawn. */
 const PIPS_MAX = 5;
 /** The width of the cards, and of those beside logs. */
@@ -15,7 +17,7 @@ export const CARD = 470;
 const NARROW_CARD = 420;
 const LINE = 23;
 /** The mean width of a letter on a card. */
-const LETTER = 10;
+const LETTER = 9.5;
 
 /** A node's role and round. @param {Page["model"]} model @param {EngineState} state */
 export function roleText(model, { role, round, leader }) {
@@ -171,35 +173,56 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
   return [...rounds, ...edges, ...circles, text([right, bottom - 6], "end soft", key)];
 }
 
-/** The last messages, in their order. @param {Page} page @param {Scene} scene @param {import("./spacetime.js").Frame} frame */
-function lastMessages({ model, moment }, { line, end }, frame) {
-  const { nodes, box } = frame;
-  const among = model.messages.all
-    .last(40 * MESSAGES_MAX, end)
-    .filter((it) => nodes.includes(it.from) && nodes.includes(it.to));
+/** The messages of a picture: the last to have arrived, and those of a classic that are on their way. @param {Page["model"]} model @param {Scene} scene @param {number[]} nodes */
+function messagesOf(model, { line, end }, nodes) {
   // Beside logs there is room for one exchange, and heartbeats would hide it.
-  const isShown = (/** @type {Message} */ it) => !isMinor(it) && !(model.hasLogs && it.kind.startsWith("heartbeat"));
-  const last = among.filter(isShown).slice(model.hasChain ? -MESSAGES_MAX : -MESSAGES_MAX / 2);
-  const arrivals = [...new Set(last.map((it) => it.arrived))];
-  const messages = model.hasLogs ? last.filter((it) => arrivals.slice(-2).includes(it.arrived)) : last;
-  const from = Math.min(end, ...messages.map((it) => it.sent), ...model.told.last(4, end).map((it) => it.time_ms));
-  const events = happenings(model, nodes, Math.max(from - 1e-6, model.hasChain ? model.start : -1), end).slice(
-    -MESSAGES_MAX,
-  );
-  const times = [...messages.flatMap((it) => [it.sent, it.arrived]), ...events.map((it) => it.time)];
+  const isHeartbeat = (/** @type {Message} */ it) => model.hasLogs && it.kind.startsWith("heartbeat");
+  const isShown = (/** @type {Message} */ it) =>
+    nodes.includes(it.from) && nodes.includes(it.to) && !isMinor(it) && !isHeartbeat(it);
+  const last = model.messages.all
+    .last(40 * MESSAGES_MAX, end)
+    .filter((it) => isShown(it) && it.arrived > (line?.clearedAt ?? -Infinity))
+    .slice(model.hasChain ? -MESSAGES_MAX : -MESSAGES_MAX / 2);
+  const exchange = [...new Set(last.map((it) => it.arrived))].slice(-2);
+  const coming = model.hasChain ? [] : model.messages.all.between(end, end + UNDER_WAY.ms);
+  return {
+    messages: model.hasLogs ? last.filter((it) => exchange.includes(it.arrived)) : last,
+    underWay: coming
+      .filter((it) => it.sent <= end && isShown(it))
+      .slice(0, UNDER_WAY.max)
+      .map((it) => ({ ...it, arrived: end + 1, isUnderWay: true })),
+  };
+}
+
+/** The last messages, in their order. @param {Page} page @param {Scene} scene @param {import("./spacetime.js").Frame} frame */
+function lastMessages({ model, moment }, scene, frame) {
+  const [{ line, end }, { nodes, box }] = [scene, frame];
+  const { messages, underWay } = messagesOf(model, scene, nodes);
+  const first = Math.min(end, ...messages.map((it) => it.sent), ...model.told.last(4, end).map((it) => it.time_ms));
+  const from = Math.max(first - 1e-6, model.hasChain ? model.start : -1, line?.clearedAt ?? -Infinity);
+  // A written text tells what is too long for a note, and what is lost.
+  const isNoted = (/** @type {import("./spacetime.js").Happening} */ { kind, text }) =>
+    !(model.hasLogs && kind === "tip") &&
+    (line?.clearedAt === undefined || (kind !== "lost" && text.length <= LETTERS_MAX));
+  const events = happenings(model, nodes, from, end).filter(isNoted).slice(-MESSAGES_MAX);
+  const times = [...[...messages, ...underWay].flatMap((it) => [it.sent, it.arrived]), ...events.map((it) => it.time)];
   const { x } = inOrder(times, box[0] + 50, box[2] - 50);
   const newest = messages.at(-1);
   /** What the step is about stands out: its message, or else the last kind. @param {Message} it */
   const opacity = (it) => {
+    if (it.isUnderWay) return 0.7;
     if (line?.message) return it === line.message ? 1 : 0.45;
     return !model.hasChain || (it.kind === newest?.kind && it.text === newest.text) ? 1 : 0.45;
   };
-  const arrived = messages.filter((it) => it.arrived <= moment.time);
-  const happened = events.filter((it) => it.time <= moment.time && !(model.hasLogs && it.kind === "tip"));
-  const axis = text([box[2], box[3] - 6], "end soft", "time, in order and not to scale →");
+  const shown = [
+    ...underWay.filter((it) => it.sent <= moment.time),
+    ...messages.filter((it) => it.arrived <= moment.time),
+  ];
+  const happened = events.filter((it) => it.time <= moment.time);
+  const key = `${underWay.length > 0 ? "dashed: still on its way · " : ""}time, in order and not to scale →`;
   return [
-    ...spaceTime(model, { ...frame, x, box: [box[0], box[1], box[2], box[3] - 22] }, arrived, happened, opacity),
-    axis,
+    ...spaceTime(model, { ...frame, x, box: [box[0], box[1], box[2], box[3] - 22] }, shown, happened, opacity),
+    text([box[2], box[3] - 6], "end soft", key),
   ];
 }
 

@@ -32,7 +32,7 @@ export function logs(page, scene, { nodes, y, box: [left, , , bottom] }, row) {
     return svg(
       "g",
       {
-        class: entry ? `entry ${COLOURS[entry.term % COLOURS.length]} ${state}` : "entry empty",
+        class: entry ? `${COLOURS[entry.term % COLOURS.length]} entry ${state}` : "entry empty",
         transform: `translate(${x(index)},${y(node)})`,
       },
       svg("title", {}, `${model.name(node)}, entry ${index}`),

@@ -13,7 +13,8 @@ export function narrate(model, narration, lines) {
   const sentences = lines.map((line) => sentence(model, line));
   const names = model.header.nodes.map((node) => node.name);
   let index = 0;
-  const steps = narration.steps.map(({ event, after_ms, text }) => {
+  let clearedAt = -Infinity;
+  const steps = narration.steps.map(({ event, after_ms, history_ms, text }) => {
     if (event !== undefined) {
       const later = sentences.findIndex((it, other) => other > index && it.includes(event));
       // A text may tell one search to its end, and then go back to another.
@@ -22,9 +23,10 @@ export function narrate(model, narration, lines) {
     }
     const line = lines[index];
     const time = after_ms === undefined ? (line.until ?? line.time) : line.time + after_ms;
+    if (history_ms !== undefined) clearedAt = time - history_ms;
     const words = text.toLowerCase().split(/\W+/);
     const nodes = [...names.keys()].filter((node) => words.includes(names[node]));
-    return { ...line, time, until: undefined, nodes, text: () => text };
+    return { ...line, time, until: undefined, nodes, clearedAt, text: () => text };
   });
   return [...steps, { time: steps.at(-1)?.time ?? 0, nodes: [], text: () => narration.command_hint }];
 }

@@ -60,7 +60,7 @@ export function tellLeader(story, record) {
   const since = isNews && last ? (story.troubledSince ?? firstViewChange(model, time)) : undefined;
   if (isNews) story.troubledSince = undefined;
   if (!last || since === undefined) {
-    const level = !last || model.graph.vertices.times.length > 0 ? "routine" : undefined;
+    const level = (!last && view === 0) || model.graph.vertices.times.length > 0 ? "routine" : undefined;
     return story.join(record, key, () => `${leads()}.`, { level, tone: last && "quiet" });
   }
   const text = () => {

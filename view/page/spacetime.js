@@ -5,7 +5,7 @@ import { CLASSES, caption, classOf, clipped } from "./words.js";
 
 /** With more different messages, none shows its values. */
 const CAPTIONS_MAX = 60;
-const LETTERS_MAX = 46;
+export const LETTERS_MAX = 46;
 /** The mean width of a letter, as a share of the type's size. */
 const LETTER = 0.56;
 
@@ -121,13 +121,17 @@ export function spaceTime(model, frame, messages, events, opacity) {
   /** @type {Map<string, Message[]>} */
   const broadcasts = new Map();
   for (const it of messages) {
-    const [style, broadcast] = [`${colourOf(it)} ${opacity(it)}`, `${it.from} ${it.sent} ${caption(model, it)}`];
+    const [style, broadcast] = [
+      `${colourOf(it)} ${opacity(it)} ${it.isUnderWay}`,
+      `${it.from} ${it.sent} ${caption(model, it)}`,
+    ];
     styles.get(style)?.push(it) ?? styles.set(style, [it]);
     broadcasts.get(broadcast)?.push(it) ?? broadcasts.set(broadcast, [it]);
   }
   const arrows = [...styles.values()].map((group) =>
     path(group.map((it) => arrow(lineOf(frame, it), 6 * scale)).join(""), colourOf(group[0]), {
       opacity: opacity(group[0]),
+      "stroke-dasharray": group[0].isUnderWay && "7 5",
     }),
   );
 

@@ -72,7 +72,7 @@ export function sides({ model }, step, split, [width, height]) {
     );
   });
   const [near, far] = split.sides.map((side) => side.final_height !== null);
-  const merchant = near ? (far ? "has delivered, and is cheated" : "has delivered") : "waits for a final block";
+  const merchant = near ? (far ? "is cheated" : "has delivered") : "waits for a final block";
   return [
     !is_healed && svg("path", { class: "partition", d: `M${width / 2},34V${COMMON_Y - 50}` }),
     text([width / 2, 22], `middle ${is_healed ? "soft" : "strong alarm"}`, is_healed ? "healed" : "partition"),

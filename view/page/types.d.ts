@@ -34,7 +34,7 @@ interface Narration {
   remember: string[];
   command: string;
   command_hint: string;
-  steps: { event?: string; after_ms?: number; text: string; shows: string[] }[];
+  steps: { event?: string; after_ms?: number; history_ms?: number; text: string; shows: string[] }[];
 }
 
 type Seal =
@@ -234,6 +234,8 @@ interface Message {
   about?: string;
   bytes: number;
   text?: string;
+  /** In a picture: whether it is yet to arrive. */
+  isUnderWay?: boolean;
 }
 
 interface Payment {
@@ -289,6 +291,8 @@ interface Line {
   hops?: number;
   /** The node whose fingers are shown. */
   chooser?: number;
+  /** In a written lesson, the diagram leaves out what has happened up to this time. */
+  clearedAt?: number;
 }
 
 /** What a picture shows: a step of a lecture, or else the present. */

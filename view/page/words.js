@@ -24,8 +24,8 @@ export const engineName = (engine) => ENGINES.get(engine) ?? engine;
 /** An amount of units, in whole coins if it has many. @param {number} units */
 export const coins = (units) => count(Number((units / 1e8).toPrecision(4)), "coin");
 
-/** @param {string} text */
-export const capitalised = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+/** The name of a node, such as p2, stays as it is. @param {string} text */
+export const capitalised = (text) => text.replace(/^[a-z](?![a-z]*\d)/, (letter) => letter.toUpperCase());
 
 /** @param {string} text @param {number} max */
 export const clipped = (text, max) => (text.length > max ? `${text.slice(0, max - 1)}…` : text);
@@ -108,7 +108,8 @@ export const isMinor = (message) =>
 
 /** A message with its values. @param {import("./model.js").Model} model @param {Message} message */
 export function caption(model, { kind, text, about }) {
-  if (!model.hasChain) return text ?? kind;
+  // A classic's messages have Rust's `Some` around optional values.
+  if (!model.hasChain) return text?.replace(/\bsome\((\([^()]*\)|[^()]*)\)/g, "$1") ?? kind;
   const block = model.blockById.get(about ?? "");
   const values = text ?? (block && `block ${block.height}`);
   const name = kind.replace(/^push_/, "").replaceAll("_", "-");

@@ -29,6 +29,10 @@ struct Step {
     /// which the last node has done the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     after_ms: Option<f64>,
+    /// Clears the diagram of messages, but for so long before the picture's time. Later steps add
+    /// to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history_ms: Option<f64>,
     text: String,
     /// What the text claims about the picture, which `tests/tour.test.js` checks.
     shows: Vec<String>,

@@ -66,7 +66,9 @@ impl Attack {
             let scenario =
                 simulated::validators(chain.about(), target.validators(), chain.block_time());
             let scenario = copy.insert(scenario.map_err(|error| error.to_string())?);
-            target = simulated::target(scenario, MERCHANT).map_err(|error| error.to_string())?;
+            // As on the command line, the merchant is last, so the attacker has the first leader.
+            let merchant = target.validators() - 1;
+            target = simulated::target(scenario, merchant).map_err(|error| error.to_string())?;
         }
         params.limit = params.limit.max(plan.chain.block_time() * BLOCKS_MAX);
         let mut script = Script::new(strategy, target, params)?;
