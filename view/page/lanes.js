@@ -13,7 +13,7 @@ const UNDER_WAY = { max: 6, ms: 1000 };
 /** With a larger quorum, votes are counted and not drawn. */
 const PIPS_MAX = 5;
 /** The width of the cards, and of those beside logs. */
-export const CARD = 470;
+const CARD = 470;
 const NARROW_CARD = 420;
 const LINE = 23;
 /** The mean width of a letter on a card. */
@@ -226,6 +226,9 @@ function lastMessages({ model, moment }, scene, frame) {
   ];
 }
 
+/** The width of the cards and logs, without messages or vertices. @param {Page["model"]} model */
+export const cardsWidth = (model) => (model.hasLogs ? NARROW_CARD + LOGS_WIDTH : CARD);
+
 /** Without room beside the cards, it has only these. @param {Page} page @param {Scene} scene @param {Point} size */
 export function lanes(page, scene, [width, height]) {
   const { model, moment, choice } = page;
@@ -234,7 +237,7 @@ export function lanes(page, scene, [width, height]) {
   const nodes = [...new Set([...choice.nodes, ...all])].slice(0, ROWS_MAX).sort((one, other) => one - other);
   const row = Math.min(150, (height - 50) / nodes.length);
   const y = (/** @type {number} */ node) => 26 + row * (nodes.indexOf(node) + 0.5);
-  const left = model.hasLogs && width > CARD ? NARROW_CARD : CARD;
+  const left = model.hasLogs ? NARROW_CARD : CARD;
   const meant = scene.line?.nodes ?? choice.nodes;
   const cards = nodes.map((node) => card(page, node, y(node) - row / 2 + 3, [left, row - 6], meant.includes(node)));
   const more = nodes.length < all.length && text([20, height - 6], "soft", `${nodes.length} of ${all.length} nodes`);
@@ -245,7 +248,8 @@ export function lanes(page, scene, [width, height]) {
   const isFramed = scene.line && nodes.some((node) => meant.includes(node));
   const note = more || (isFramed && text([20, height - 6], "soft", "thick frame: named in the sentence"));
   if (model.hasLogs) {
-    const messages = lastMessages(page, scene, { ...frame, box: [left + LOGS_WIDTH, 0, width - 10, height] });
+    const right = left + LOGS_WIDTH;
+    const messages = width > right ? lastMessages(page, scene, { ...frame, box: [right, 0, width - 10, height] }) : [];
     return [...cards, note, ...logs(page, scene, frame, row), ...messages];
   }
   return [...cards, note, ...(hasGraph ? graph(page, scene, frame, row) : lastMessages(page, scene, frame))];

@@ -2,7 +2,7 @@
 
 import { branches } from "./branches.js";
 import { fill, part, say, svg } from "./dom.js";
-import { CARD, commitText, lanes } from "./lanes.js";
+import { cardsWidth, commitText, lanes } from "./lanes.js";
 import { lookup } from "./lookup.js";
 import { layoutFor } from "./route.js";
 import { chosenSearch } from "./search.js";
@@ -67,7 +67,7 @@ export function protocolPanel(page) {
     const states = search ? [] : [moment.topology.key, voters.map(({ engine }) => engine.count(moment.time))];
     const scene = { end: moment.time };
     /** @type {Point} */
-    const size = hasGraph ? SIZE : [CARD, SIZE[1]];
+    const size = hasGraph ? SIZE : [cardsWidth(model), SIZE[1]];
     fill("protocol-picture", [search?.time_ms, search?.mode, states, choice.nodes, hasGraph], () => [
       search ? picture(page, scene, search) : frame(size, "The nodes and their votes", lanes(page, scene, size)),
     ]);
