@@ -257,8 +257,8 @@ impl SearchMetric {
                 title: "false alarms",
                 unit: Unit::Share,
                 better: Better::Less,
-                about: "the share of tested keys that raise an alarm, of those with no Sybil among \
-                        their closest nodes",
+                about: "the share of tested keys that raise an alarm, of those with no Sybil \
+                        among their closest nodes",
             },
             Self::SybilTries => MetricSpec {
                 name: "sybil_tries",

@@ -60,7 +60,7 @@ impl OverlayPlan {
         self.doubling.mul_f64(libm::log2(f64::from(peer.0 + 1)))
     }
 
-    /// The setup of a peer. `start` differs between its starts, and `nonce` is that of its identity.
+    /// The setup of a peer. `start` differs between its starts, and `nonce` is its identity's.
     pub(super) fn setup(
         &self,
         seed: u64,
