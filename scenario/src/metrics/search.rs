@@ -273,8 +273,8 @@ impl SearchMetric {
                 title: "estimated nodes",
                 unit: Unit::Number,
                 better: Better::Neither,
-                about: "the mean of the honest nodes' estimates of the network's size, in a scenario \
-                        with a censorship",
+                about: "the mean of the honest nodes' estimates of the network's size, in a \
+                        scenario with a censorship",
             },
         }
     }
