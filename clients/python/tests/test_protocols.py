@@ -141,7 +141,7 @@ def test_a_double_spend_follows_a_stated_quorum_of_five_in_six() -> None:
     edit("mine.py", "    votes = (", "    quorum_above = (4, 5)\n    votes = (")
     before_each_vote("assert (self.n, self.quorum, self.f) == (6, 5, 1)")
     synod(f"{MINE} up --consensus mine --nodes 6 --detach")
-    for backend in ("--sim --consensus mine --nodes 6", "--timeout 2m"):
+    for backend in ("--sim --consensus mine", "--timeout 2m"):
         report = synod_json(f"{MINE} attack double-spend {backend}")
         assert (report["undone"], len(report["turned"])) == (1, 4), report
     synod(f"{MINE} swarm --consensus mine --twins 1 --seeds 1")

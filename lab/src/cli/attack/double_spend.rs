@@ -73,7 +73,7 @@ pub(in crate::cli) struct DoubleSpendArgs {
     #[arg(long, value_name = "ENGINE", value_parser = choices::consensus(), requires = "sim")]
     #[arg(help_heading = "Simulation")]
     consensus: Option<Consensus>,
-    /// With --sim: the number of validators [default: 4]
+    /// With --sim: the number of validators [default: 4, or more if a quorum takes all of those]
     #[arg(long, value_name = "N", requires = "sim")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=128))]
     #[arg(help_heading = "Simulation")]

@@ -310,7 +310,8 @@ fn split_of(target: &Target, colluders: &[usize], far: &[usize]) -> Split {
 async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
     let target = stage.attack.target.clone();
     let patience = patience(&stage.attack).unwrap_or(Duration::MAX);
-    let finality_wait = finality_wait(&stage.attack);
+    // Splitting real nodes takes time, which is not the engine's.
+    let deadline = stage.elapsed() + finality_wait(&stage.attack);
     let mut is_rival_final = false;
     loop {
         let states = stage.look_at(&[stage.merchant, witness]).await;
@@ -337,7 +338,7 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
             stage.tell(text).await;
         }
         let is_over = |wait| is_rival_final || stage.elapsed() - wait > patience;
-        let is_late = stage.elapsed() > finality_wait || stage.is_called_off();
+        let is_late = stage.elapsed() > deadline || stage.is_out_of_time();
         if stage.merchant_wait.is_some_and(is_over) || is_late {
             return is_rival_final;
         }

@@ -96,7 +96,7 @@ fn refuse_given(strategy: &Strategy, options: &[(&str, bool)]) -> Result<(), Com
 
 /// Plays the script that real nodes would, against a network like that of `synod up`.
 fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Exit, CommandError> {
-    let nodes = args.nodes.map_or(4, usize::from);
+    let nodes = args.nodes.map_or_else(|| engine.small_committee(), usize::from);
     let scenario = simulated::validators(engine, nodes, Settings::default().block_time)
         .map_err(|error| CommandError::usage(format!("`--nodes {nodes}`: {}", error.unplaced())))?;
     let chain = scenario.chain().map_err(CommandError::usage)?;
