@@ -47,6 +47,8 @@ export function lecture(page, story) {
   let narration = model.header.lesson?.text;
   /** The way from the last step to this one. */
   let move = { from: 0, began: -Infinity };
+  /** Where the lecture was left. Several steps can have one time. */
+  let left = { step: 0, time: Number.NaN };
 
   const refresh = () => {
     // A text needs the whole run.
@@ -77,7 +79,9 @@ export function lecture(page, story) {
     move.began = -Infinity;
     const reached =
       model.hasEnded && clock.time >= model.end ? 0 : steps.findLastIndex((line) => line.time <= clock.time);
-    page.choose({ step: page.choice.step > 0 ? 0 : Math.max(0, reached) + 1 });
+    const step = clock.time === left.time ? left.step : Math.max(0, reached) + 1;
+    left = { step: page.choice.step, time: page.choice.step > 0 ? clock.time : Number.NaN };
+    page.choose({ step: page.choice.step > 0 ? 0 : step });
   };
   /** @param {string} name */
   const open = (name) => {
