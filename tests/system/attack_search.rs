@@ -46,7 +46,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn a_fork_is_saved_as_a_scenario_that_replays_shrinks_and_shows_its_moves() {
+fn a_fork_is_saved_as_a_scenario_that_replays_and_shrinks_only_in_the_simulator() {
     let folder = Folder::new();
     let report = folder.json("attack search --consensus pbft --byzantine 2 --out fork.toml", 5);
     assert_eq!((&report["file"], &report["tolerated"]), (&"fork.toml".into(), &1.into()));
@@ -55,7 +55,7 @@ fn a_fork_is_saved_as_a_scenario_that_replays_shrinks_and_shows_its_moves() {
 
     let run = folder.json("sim run fork.toml", 5);
     assert_has(&run["failed"]["reason"].to_string(), &["two blocks are final"]);
-    let first_move = run["moves"][0].as_str().expect("a fork takes a move");
+    let first_move = run["moves"][0].as_str().expect("the scenario has a schedule");
     let seed = &run["seed"];
     let replay = folder.run(&format!("sim replay fork.toml --seed {seed}"), 5);
     assert_has(&replay, &[first_move, "reproduced: both runs failed"]);
@@ -65,8 +65,6 @@ fn a_fork_is_saved_as_a_scenario_that_replays_shrinks_and_shows_its_moves() {
     );
     folder.run(&format!("sim replay fork-shrunk.toml --seed {seed}"), 5);
 
-    folder.run("sim run fork.toml --record page.jsonl", 5);
-    assert_has(&folder.read("page.jsonl"), &["\"event\":\"move\"", first_move]);
     assert_has(&folder.run("sim run fork.toml --real", 3), &["schedule"]);
 }
 
@@ -85,7 +83,8 @@ fn a_search_has_the_same_result_on_any_number_of_cores_and_replaces_no_file() {
     assert_eq!(folder.read("attack.toml"), folder.read("attack-2.toml"));
     let figure = |pointer| report.pointer(pointer).and_then(Value::as_f64).expect(pointer);
     assert!(figure("/attack/confirmed/low") > figure("/baseline/high"), "{report}");
-    folder.run("sim run attack.toml", 0);
+    folder.run("sim run attack.toml --record page.jsonl", 0);
+    assert_has(&folder.read("page.jsonl"), &["\"event\":\"move\"", "Move 1 begins"]);
     assert_has(&folder.run(&format!("{search} --out attack.toml"), 2), &["it exists"]);
 }
 
@@ -103,7 +102,7 @@ fn a_search_without_sense_is_refused_before_it_begins() {
     for (options, exit, message) in [
         ("--consensus pow", 2, "needs an engine with validators"),
         ("--consensus pbft --byzantine 3", 2, "expected 0 to 2"),
-        ("--consensus pbft --nodes 3 --goal latency", 2, "tolerates no faulty validator"),
+        ("--consensus jolteon --nodes 3 --goal latency", 2, "tolerates no faulty validator"),
         ("--consensus pbft --nodes 0", 2, "--nodes"),
         ("--consensus pbft --set chain.params.none=1", 3, "unknown parameter `none`"),
         ("--consensus pbft --out missing/attack.toml", 1, "missing/attack.toml"),

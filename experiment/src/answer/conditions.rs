@@ -17,7 +17,7 @@ pub fn describe_network(scenario: &Scenario) -> Vec<String> {
     facts.extend(link_facts(scenario));
     let rate = scenario.load.as_ref().and_then(|load| load.rate);
     facts.extend(rate.map(|rate| words::payments_per_second(&number(rate))));
-    facts.push(format!("a block time of {}", time(scenario.chain.block_time)));
+    facts.push(format!("`chain.block-time` is {}", time(scenario.chain.block_time)));
     let leaders =
         super::leaders::settings(scenario).map(|it| format!("Leaders and timeouts: {it}."));
     [format!("{}.", facts.join("; "))].into_iter().chain(leaders).collect()

@@ -43,11 +43,15 @@ impl Destination {
         let origin = format!("Found by{cut_short}: {command}");
         let file = findings.attack.as_ref().map(|attack| {
             let story = story(&attack.cast, &attack.moves, &attack.scenario);
-            self.write(&self.path, &attack.scenario, &origin, &story)
+            // The page shows this text, and would not otherwise say who is faulty.
+            let mut scenario = attack.scenario.clone();
+            scenario.about.extend(attack.cast.iter().map(|sentence| format!(" {sentence}")));
+            self.write(&self.path, scenario, &origin, &story)
         });
         let violation_file = findings.violation.as_ref().map(|violation| {
             let story = story(&violation.cast, &violation.moves, &violation.scenario);
-            self.write(&with_suffix(&self.path, "violation"), &violation.scenario, &origin, &story)
+            let path = with_suffix(&self.path, "violation");
+            self.write(&path, violation.scenario.clone(), &origin, &story)
         });
         let is_saved = file.iter().chain(&violation_file).all(Option::is_some);
         report.file = file.flatten();
@@ -60,11 +64,10 @@ impl Destination {
     fn write(
         &self,
         path: &Path,
-        scenario: &Scenario,
+        mut scenario: Scenario,
         origin: &str,
         story: &[String],
     ) -> Option<String> {
-        let mut scenario = scenario.clone();
         if path.parent() != Some(self.inputs.as_path()) {
             name_files_from_anywhere(&mut scenario, &self.inputs);
         }

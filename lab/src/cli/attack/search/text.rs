@@ -141,6 +141,9 @@ fn measurements(shell: Shell, findings: &Findings) -> Option<String> {
         ));
     }
     let baseline = findings.baseline.as_ref()?;
+    // A known fault has its row already.
+    let confirmed =
+        confirmed.filter(|_| findings.attack.as_ref().is_some_and(|it| it.found_at > 0));
     let mut rows = vec![("no attack".to_owned(), baseline)];
     let mut rivals = Vec::new();
     if let Some(crash) = &findings.crash {
@@ -219,9 +222,15 @@ fn defence(report: &SearchReport, plan: &ScenarioPlan) -> String {
     if let Some(file) = &report.file {
         let run = format!("synod sim run {}{}", quote_path(file), protocols::options());
         lines.push(format!("To watch it: {run} --view"));
-        lines.push(format!("To try a defence on it: {run} --set chain.params.NAME=VALUE"));
-        lines.push("Then search again with that `--set`, because attackers adapt.".to_owned());
+        if report.findings.goal == Goal::Latency {
+            lines.push(format!("To see what a commit waits for: {run} --explain"));
+        }
     }
+    lines.push(
+        "To try a defence, search again with `--set chain.params.NAME=VALUE`;\n\
+         docs/reference/parameters.md lists the names."
+            .to_owned(),
+    );
     lines.join("\n")
 }
 
