@@ -10,7 +10,7 @@ use synod_sim::model::Span;
 
 use crate::Experiment;
 use crate::config::Case;
-use crate::overrides::put;
+use crate::overrides::{get, put};
 
 /// A built-in experiment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -263,6 +263,7 @@ pub const OF_ORDERING_ENGINES: [Preset; 4] =
 pub fn add_protocols(experiment: &mut Experiment) {
     add_engines(experiment);
     add_adversaries(experiment);
+    add_found_attacks(experiment);
     let modes = experiment
         .axes
         .iter_mut()
@@ -338,6 +339,36 @@ fn add_adversaries(experiment: &mut Experiment) {
         }
     }
 }
+
+/// Gives the axis `adversary` a case for each stored result of the search for attacks, and skips it
+/// for all engines but the one against which it was found.
+fn add_found_attacks(experiment: &mut Experiment) {
+    let Some(axis) = experiment.axes.iter_mut().find(|axis| axis.name == "adversary") else {
+        return;
+    };
+    for text in FOUND_ATTACKS {
+        let mut set: toml::Table = text.parse().expect("the search has written the file");
+        let kind = get(&set, "chain.engine.kind").and_then(toml::Value::as_str);
+        let Some(attacked) = kind.and_then(engine::find) else { continue };
+        let name = format!("found-for-{}", attacked.name);
+        set.retain(|field, _| ["adversaries", "schedule"].contains(&field));
+        let others = engine::all().filter(|about| about.makers() == Makers::Validators);
+        let others = others.filter(|about| about.name != attacked.name);
+        let others: Vec<toml::Value> = others.map(|about| about.name.into()).collect();
+        if !others.is_empty() {
+            let adversary = ("adversary".to_owned(), vec![name.as_str().into()]);
+            experiment.skip.push([adversary, ("engine".to_owned(), others)].into());
+        }
+        axis.cases.push(Case { name, set });
+    }
+}
+
+/// Scenarios as `synod attack search` has saved them. The first line of each has the command.
+const FOUND_ATTACKS: [&str; 3] = [
+    include_str!("../presets/found/jolteon.toml"),
+    include_str!("../presets/found/mysticeti.toml"),
+    include_str!("../presets/found/pbft.toml"),
+];
 
 /// How long an engine's blocks take to become final in a built-in scenario, if they do so later
 /// than they are made.

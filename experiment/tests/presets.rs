@@ -2,6 +2,8 @@
 //! have a process of their own.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
 
 use synod_experiment::folder::{ComputerInfo, Manifest, Origin, Results};
 use synod_experiment::grid::{self, GridCell};
@@ -73,6 +75,26 @@ fn every_engine_takes_the_loads_and_faults_of_the_comparison_of_throughput() {
     let (_, cells) = chosen(presets::THROUGHPUT_REAL, "peers=4 crashed=1 silent=0 engine=jolteon");
     let scenario = cells[0].scenario().expect("the cell has a scenario");
     assert_eq!(real::refused_fields(scenario, &plan(&cells[0], 1)), []);
+}
+
+#[test]
+fn a_found_attack_meets_only_its_engine_and_on_the_network_of_its_search() {
+    let (_, cells) = chosen(presets::ADVERSARIES, "");
+    let found = Vec::from_iter(cells.iter().filter(|it| it.values[1].starts_with("found-for-")));
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("presets/found");
+    assert_eq!(found.len(), fs::read_dir(&folder).expect("the folder exists").count());
+    for cell in found {
+        let engine = &cell.values[0];
+        let text = fs::read_to_string(folder.join(format!("{engine}.toml"))).expect(engine);
+        let command = format!("# Found by: synod attack search --consensus {engine} ");
+        assert!(text.starts_with(&command), "{text}");
+        let stored = Scenario::parse(&text).expect(engine);
+        let parts = |it: &Scenario| {
+            let network = (it.peers, it.links.clone(), it.load.as_ref().map(|load| load.rate));
+            (network, it.chain.engine.clone(), it.adversaries.clone(), it.schedule.clone())
+        };
+        assert_eq!(cell.scenario().map(parts), Some(parts(&stored)));
+    }
 }
 
 #[test]

@@ -165,7 +165,8 @@ pub(super) struct RunArgs {
 /// The built-in experiments.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Comparison {
-    /// What one faulty validator of four does to the latency and throughput of each engine
+    /// What one faulty validator of four does to the latency and throughput of each engine, by
+    /// written attacks and by those that `synod attack search` has found
     Adversaries,
     /// Stale blocks in Bitcoin's network of 2015, as Gervais et al. simulated it
     Bitcoin,
