@@ -46,7 +46,7 @@ async fn five_sybils_hide_an_item_from_the_dhts_of_twelve_nodes() {
     assert!(figure(&report, "flood", "found") >= 9, "{report:#}");
     assert_eq!(figure(&report, "superpeer", "searches"), 12);
     assert!(report["tries"].as_u64() >= Some(5), "{report:#}");
-    assert_eq!(guests(&net), [""; 0].map(std::path::PathBuf::from));
+    assert!(guests(&net).is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,10 +57,21 @@ async fn regions_find_a_censored_item_among_twelve_nodes_and_detection_raises_al
         settings.defences = Defence::ALL.to_vec();
     })
     .await;
-    let report = net.synod_json(&["attack", "censor", "notes.txt", "--sybils", "14"]);
-    assert_eq!(figure(&report, "chord", "found"), 0, "{report:#}");
-    assert_eq!(figure(&report, "kademlia-lab", "found"), 12, "{report:#}");
-    assert_eq!(figure(&report, "kademlia-lab", "inspected"), 12, "{report:#}");
+    // Where no honest node happens to be near a key, the Sybils need not be either, and look like
+    // chance. So each item has a small probability of no alarm.
+    let raises_alarm = |item: &str| {
+        let report = net.synod_json(&["attack", "censor", item, "--sybils", "12"]);
+        assert_eq!(figure(&report, "chord", "found"), 0, "{report:#}");
+        assert_eq!(figure(&report, "kademlia-lab", "found"), 12, "{report:#}");
+        assert_eq!(figure(&report, "kademlia-lab", "inspected"), 12, "{report:#}");
+        figure(&report, "kademlia-lab", "alarms") > 0
+    };
+    assert!(["one", "two", "three", "four"].into_iter().any(raises_alarm));
+    wait("a node to log the alarm", async || {
+        let log = |index| fs::read_to_string(net.network.log_path(index)).expect("a log");
+        (0..12).any(|index| log(index).contains("they may be Sybils"))
+    })
+    .await;
 }
 
 /// The network speaks IPFS's protocol and runs libp2p's Kademlia, and its Sybils do neither.

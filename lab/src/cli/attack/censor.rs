@@ -192,7 +192,7 @@ fn alarms(row: &CensoredOverlay) -> Option<String> {
 }
 
 const WITHOUT_KEYS: &str =
-    "Flooding and superpeers have no keys, so chosen ids gain nothing there.";
+    "Flooding and superpeers have no keys: Sybils harm them by their number, not by their ids.";
 
 /// What ids would cost if each were the result of a proof of work, as in S/Kademlia (Baumgart and
 /// Mies 2007). The attacker then learns an id only after that work, and pays for every try.
