@@ -42,6 +42,8 @@ pub struct Classic {
     /// The options of the run that is shown by default.
     pub(crate) shown: &'static str,
     pub(crate) model: Model,
+    /// The model that replaces it, if the parameters make the protocol bear more.
+    pub(crate) wider_model: fn(&Setup) -> Option<Model>,
     /// Draws faults of the model that put a bound on the parameters to the test, as options. Random
     /// faults seldom meet such a case, so a share of the seeds has these instead.
     pub(crate) worst_faults: Option<fn(&Setup, &mut Rng) -> String>,
@@ -88,6 +90,7 @@ impl Classic {
         cure: "",
         shown: "",
         model: Model::ASYNCHRONOUS,
+        wider_model: |_| None,
         worst_faults: None,
         always: "",
         has_one_schedule: false,
@@ -107,10 +110,14 @@ impl Classic {
 
     /// What the claim assumes, in words.
     pub fn assumptions(&self) -> String {
+        self.assumptions_in(&self.model)
+    }
+
+    pub(crate) fn assumptions_in(&self, model: &Model) -> String {
         if self.has_one_schedule {
             format!("no faults, and {}", self.always)
         } else {
-            self.model.describe(self)
+            model.describe(self)
         }
     }
 

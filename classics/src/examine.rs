@@ -59,8 +59,8 @@ pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report
     let shown_fails = violation(&outcome.finding).is_some();
     let fails = shown_fails || seeds.failed > 0;
     let lacks_failure = effort.must_fail && !fails && !lacks_seeds;
-    let cured = lacks_failure && runs.is_cured(violation, must_stop);
-    let is_undecided = lacks_failure && !cured && must_stop();
+    let is_averted = lacks_failure && runs.is_averted(violation, must_stop);
+    let is_undecided = lacks_failure && !is_averted && must_stop();
     let interrupted = lacks_seeds || costs.len() < claimed_costs.len() || is_undecided;
     let fails_within_model = (shown_fails && shown.is_covered())
         || runs.failures(violation).any(|(failing, _)| failing.is_covered());
@@ -70,7 +70,7 @@ pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report
         if effort.must_fail { Verdict::FailsAsItMust } else { Verdict::FailsAsItMay }
     } else if interrupted {
         Verdict::Interrupted
-    } else if effort.must_fail && !cured {
+    } else if effort.must_fail && !is_averted {
         Verdict::DoesNotFail
     } else if runs.is_tried(&outcome.finding) {
         Verdict::Holds
@@ -100,7 +100,7 @@ pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report
         seeds,
         costs,
         verdict,
-        cured,
+        cured: is_averted && verdict == Verdict::Holds,
         interrupted,
         diagram: outcome.diagram,
     }
@@ -171,7 +171,7 @@ impl<'a> SeedRuns<'a> {
     /// Whether it is due to the user that none of these runs of the broken case has failed. It is
     /// if the claim covers the case only with the user's changes, or if the same seeds fail without
     /// them.
-    fn is_cured(&self, violation: Violation, must_stop: MustStop<'_>) -> bool {
+    fn is_averted(&self, violation: Violation, must_stop: MustStop<'_>) -> bool {
         let Setup { classic, seed, .. } = *self.setup;
         let Ok(broken) = Setup::new(classic, seed, true, &[]) else { return false };
         if !self.setup.differs_from(&broken) {

@@ -20,6 +20,7 @@ use self::parse::{OptionKind, RunOption};
 use crate::classic::{Classic, Values};
 use crate::faults::{Episode, Faults};
 use crate::host::Outcome;
+use crate::model::Model;
 use crate::order::clocks::Subject;
 use crate::process::Id;
 
@@ -183,7 +184,7 @@ impl Setup {
         }
         let is_covered_without_faults = setup.is_covered();
         for _ in 0..DRAWS_MAX {
-            setup.faults = classic.model.draw(setup.nodes, classic, &mut rng);
+            setup.faults = setup.model().draw(setup.nodes, classic, &mut rng);
             if !is_covered_without_faults || setup.is_covered() {
                 break;
             }
@@ -211,9 +212,18 @@ impl Setup {
         (self.classic.run)(&Self { is_traced: true, ..self.clone() })
     }
 
+    /// What the claim assumes with these parameters, in words.
+    pub fn assumptions(&self) -> String {
+        self.classic.assumptions_in(&self.model())
+    }
+
+    fn model(&self) -> Model {
+        (self.classic.wider_model)(self).unwrap_or(self.classic.model)
+    }
+
     /// What this run has that the claim does not cover.
     pub fn excluded(&self) -> Option<&'static str> {
-        self.classic.model.excluded(self).or_else(|| (self.classic.excluded)(self))
+        self.model().excluded(self).or_else(|| (self.classic.excluded)(self))
     }
 
     /// Whether the claim covers this run.

@@ -73,6 +73,7 @@ fn a_broken_case_names_its_cure_and_holds_with_it() {
     assert!(code == Some(0) && text.contains("--break --set fencing=on (the cure)"), "{text}");
     let (code, text) = run("lease-election --break --set fencing=on");
     assert!(code == Some(0) && text.contains("Verdict  holds; your options cure"), "{text}");
+    assert!(text.contains("Assumes  any delays") && !text.contains("does not cover"), "{text}");
     // None of these seeds fails, and the user has changed nothing.
     let (code, text) = run("raft-election --break --seed 2");
     assert!(code == Some(5) && text.contains("Verdict  DOES NOT FAIL"), "{text}");
@@ -153,6 +154,13 @@ fn a_history_from_a_file_is_checked_and_a_wrong_one_is_refused() {
         String::from_utf8_lossy(&refused.stdout)
             .contains("history.csv: line 2: the operation is `swap`")
     );
+}
+
+#[test]
+fn the_help_has_the_ring_of_the_manual() {
+    let help = classic(Path::new("."), "--help").stdout;
+    let example = "chord --set ids=0,1,3 --set bits=3 --set lookups=3:1";
+    assert!(String::from_utf8_lossy(&help).contains(example));
 }
 
 #[test]

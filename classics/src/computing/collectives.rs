@@ -93,10 +93,9 @@ struct Round {
     data: Vec<usize>,
 }
 
-#[derive(PartialEq)]
 enum Fact {
     Arrived,
-    Returned,
+    Returned { data: Vec<usize>, rounds: usize },
 }
 
 impl Process for Rank {
@@ -150,33 +149,36 @@ impl Process for Rank {
             Operation::Gather => values,
         };
         let mut absent: BTreeSet<Id> = (0..run.n).collect();
+        // A process that has returned is done, even if it crashes later.
+        let mut unfinished = absent.clone();
+        let mut rounds = 0;
         for Reported { by, fact, .. } in &run.facts {
             absent.remove(by);
+            let Fact::Returned { data, rounds: own_rounds } = fact else { continue };
+            unfinished.remove(by);
+            rounds = rounds.max(*own_rounds);
             // In a gather, all but the root return as soon as they have sent.
-            if *fact == Fact::Returned && (operation != Operation::Gather || *by == ROOT) {
+            if operation != Operation::Gather || *by == ROOT {
                 ensure(absent.is_empty(), || format!("{} returns too early", run.name(*by)))?;
+                ensure(*data == result, || {
+                    format!("{} returns{}, and not{}", run.name(*by), with(data), with(&result))
+                })?;
             }
-        }
-        let (done, waiting): (Vec<_>, Vec<_>) =
-            run.correct().partition(|(_, rank)| rank.steps.is_empty());
-        for (id, rank) in done.iter().filter(|it| operation != Operation::Gather || it.0 == ROOT) {
-            ensure(rank.data == result, || {
-                format!("{} returns{}, and not{}", run.name(*id), with(&rank.data), with(&result))
-            })?;
         }
         let name = operation.name();
-        if done.len() < run.n {
+        if !unfinished.is_empty() {
+            let (waiting, crashed): (BTreeSet<Id>, BTreeSet<Id>) =
+                unfinished.difference(&absent).partition(|id| run.alive().any(|it| it == **id));
             let mut text = format!("the {name} never ends");
-            if !absent.is_empty() {
-                text += &format!("; missing: {}", run.setup.names(absent, ", "));
-            }
-            if !waiting.is_empty() {
-                let waiting = run.setup.names(waiting.iter().map(|(id, _)| *id), ", ");
-                text += &format!("; waiting for ever: {waiting}");
+            for (what, nodes) in
+                [("missing", absent), ("crashed in it", crashed), ("waiting for ever", waiting)]
+            {
+                if !nodes.is_empty() {
+                    text += &format!("; {what}: {}", run.setup.names(nodes, ", "));
+                }
             }
             return Ok(Seen::stuck(text));
         }
-        let rounds = done.iter().map(|(_, rank)| rank.rounds).max().unwrap_or_default();
         let messages = count(run.messages(), "message");
         let text = format!(
             "the {name} ends{}, after {} and {messages}",
@@ -211,7 +213,7 @@ impl Rank {
         }
         let has_result = Operation::of(cx.setup) != Operation::Gather || cx.me == ROOT;
         cx.say(format!("returns{}", with(if has_result { &self.data } else { &[] })));
-        cx.report(Fact::Returned);
+        cx.report(Fact::Returned { data: self.data.clone(), rounds: self.rounds });
     }
 }
 

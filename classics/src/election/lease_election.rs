@@ -26,6 +26,12 @@ pub(crate) const CLASSIC: Classic = Classic {
         fault_window: ms(1_500),
         ..Model::BOUNDED
     },
+    // Tokens need no clock.
+    wider_model: |setup| {
+        setup
+            .is("fencing", "on")
+            .then_some(Model { timing: Timing::Asynchronous, ..setup.classic.model })
+    },
     excluded: |setup| {
         let paused = |node| -> Duration {
             let pauses = setup.faults.pauses.iter().filter(|it| it.nodes.contains(&node));
@@ -106,7 +112,9 @@ enum Timer {
 }
 
 enum Fact {
-    Leads,
+    Leads {
+        token: usize,
+    },
     /// The store has carried out a write of this node.
     Written(Id),
 }
@@ -151,7 +159,7 @@ impl Process for Node {
                     return;
                 }
                 let old = self.lease.replace(Lease { holder: cx.me, token, ends });
-                cx.report(Fact::Leads);
+                cx.report(Fact::Leads { token });
                 if old.is_none_or(|old| old.token != token) {
                     cx.say(format!("leads, until {} unless it renews", clock(ends)));
                     self.check_and_write(cx);
@@ -179,10 +187,17 @@ impl Process for Node {
     fn judge(run: &Run<Self>) -> Finding {
         // Who has come to lead, and when.
         let mut leaders: Vec<(Id, Time)> = Vec::new();
+        let mut newest = 0;
         for &Reported { at, by, ref fact } in &run.facts {
             match (fact, leaders.last()) {
-                (Fact::Leads, Some((leader, _))) if *leader == by => {}
-                (Fact::Leads, _) => leaders.push((by, at)),
+                // A node with a slow clock may accept a grant that the store has replaced.
+                (Fact::Leads { token }, _) if *token < newest => {}
+                (Fact::Leads { token }, last) => {
+                    newest = *token;
+                    if last.is_none_or(|(leader, _)| *leader != by) {
+                        leaders.push((by, at));
+                    }
+                }
                 (Fact::Written(writer), Some((leader, since))) if writer != leader => {
                     return Err(format!(
                         "two leaders: {} writes at {}, but {} has led since {}",

@@ -28,7 +28,8 @@ pub struct Report {
     pub costs: Vec<CostTable>,
     /// The result of it all.
     pub verdict: Verdict,
-    /// Whether the case that must fail does not, because of what the user has changed in it.
+    /// Whether the claim is put to the test and holds in the case that must fail, because of what
+    /// the user has changed in it.
     pub cured: bool,
     /// Whether seeds or costs are missing, because the caller stopped the runs.
     pub interrupted: bool,

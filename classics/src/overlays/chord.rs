@@ -4,10 +4,13 @@
 //!
 //! A key belongs to its successor, the first node at or after it on a ring of 2^m ids. Finger i of
 //! node n is the successor of n + 2^(i−1). A lookup asks the last finger before the key, which at
-//! least halves the distance to the key's predecessor, and goes on with that node's fingers.
+//! least halves the distance to the key's predecessor, and goes on with that node's fingers. At
+//! last it pings the successor, and if that stays silent, asks again for a way without it.
 //!
 //! The nodes join and stabilise for some seconds. Then they stop, show their fingers, and look keys
 //! up. The default ring and its lookup are the paper's figures 4 and 5.
+
+use std::ops::Range;
 
 use synod_dht::chord::{self, Chord, Command, Event, LookupStyle, Message, Params};
 use synod_dht::overlay::{self, QueryId};
@@ -22,7 +25,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "a lookup finds the successor of its key in about ½ log₂ n hops, even if fewer nodes \
             crash than a successor list holds",
     safety: "the fingers are right, and a lookup returns the first live node at or after its key",
-    progress: "every lookup returns a node",
+    progress: "every lookup returns a node, unless the node that asks crashes",
     model: Model {
         failures: Failures::Stop(Tolerated::Three),
         fault_window: SHOWN,
@@ -98,6 +101,8 @@ struct Ring {
 struct Node {
     chord: Chord,
     ring: Ring,
+    /// The keys of its lookups, by their numbers.
+    keys: BTreeMap<usize, usize>,
 }
 
 /// A message of the protocol, with its text in diagrams.
@@ -108,14 +113,20 @@ struct Shown(Message, String);
 enum Timer {
     Chord(chord::Timer),
     Join,
-    /// The lookup of a key, with a number that tells it from equal ones.
-    LookUp(usize, usize),
+    /// The lookup with this number begins.
+    LookUp(usize),
     Show,
 }
 
 enum Fact {
+    /// The lookup with this number has begun.
+    Asked(usize),
     Fingers(Vec<Id>),
-    LookedUp { key: usize, owner: Option<Id>, hops: u32 },
+    LookedUp {
+        number: usize,
+        owner: Option<Id>,
+        hops: u32,
+    },
 }
 
 impl Process for Node {
@@ -129,9 +140,11 @@ impl Process for Node {
         let shown = (Time::ZERO + SHOWN).since(cx.now);
         cx.set(Timer::Show, shown + Duration::from_nanos(cx.me as u64));
         let lookups = ring.lookups(cx.setup).expect("the list was checked");
+        let mut keys = BTreeMap::new();
         for (number, (node, key)) in lookups.into_iter().enumerate() {
             if node == cx.me {
-                cx.set(Timer::LookUp(number, key), shown + INTERVAL * (number + 1) as u32);
+                keys.insert(number, key);
+                cx.set(Timer::LookUp(number), shown + INTERVAL * (number + 1) as u32);
             }
         }
         let params = Params {
@@ -144,7 +157,7 @@ impl Process for Node {
             time_out: cx.setup.faults.delay.max * 3,
             ..Params::new(ring.node(cx.me), Rng::new(cx.rng.next_u64(), 0, "chord"))
         };
-        Self { chord: Chord::restore(params, std::iter::empty()), ring }
+        Self { chord: Chord::restore(params, std::iter::empty()), ring, keys }
     }
 
     fn on_message(&mut self, from: Id, Shown(message, _): Shown, cx: &mut Context<'_, Self>) {
@@ -162,10 +175,12 @@ impl Process for Node {
                 let via = Vec::from_iter((cx.me != 0).then(|| self.ring.node(0)));
                 self.tell(Input::Command(Command::Join { via }), cx);
             }
-            Timer::LookUp(_, key) => {
+            Timer::LookUp(number) => {
+                let key = self.keys[&number];
+                cx.report(Fact::Asked(number));
                 cx.say(format!("looks up key {key}"));
                 let lookup = Command::Lookup {
-                    query: QueryId(key as u64),
+                    query: QueryId(number as u64),
                     key: self.ring.widened(key),
                     style: LookupStyle::Iterative,
                 };
@@ -191,12 +206,16 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         let ring = Ring::of(&run.setup).expect("the ids were checked");
+        let lookups = ring.lookups(&run.setup).expect("the list was checked");
+        let mut begun = vec![Time::ZERO; lookups.len()];
+        let mut open: BTreeSet<usize> = (0..lookups.len()).collect();
         let mut found = Vec::new();
         let mut hops_sum = 0;
         let mut stuck = None;
         for Reported { at, by, fact } in &run.facts {
             let name = run.name(*by);
             match *fact {
+                Fact::Asked(number) => begun[number] = *at,
                 // After a crash, fingers may be out of date.
                 Fact::Fingers(_) if !run.crashes().is_empty() => {}
                 Fact::Fingers(ref fingers) => {
@@ -205,25 +224,30 @@ impl Process for Node {
                         format!("the fingers of {name} are wrong")
                     })?;
                 }
-                Fact::LookedUp { key, owner: None, .. } => {
-                    stuck = Some(format!("{name} finds no node for key {key}"));
-                }
-                Fact::LookedUp { key, owner: Some(owner), hops } => {
+                Fact::LookedUp { number, owner, hops } => {
+                    open.remove(&number);
+                    let (_, key) = lookups[number];
+                    let Some(owner) = owner else {
+                        stuck = Some(format!("{name} finds no node for key {key}"));
+                        continue;
+                    };
                     let text = format!("{name} finds key {key} at {}", run.name(owner));
-                    // The owner has answered, even if it has crashed since.
-                    let right = ring.successor(key, |it| it == owner || !run.has_crashed(it, *at));
-                    ensure(right == Some(owner), || {
-                        format!("{text}, but it belongs to {}", run.name(right.unwrap_or(owner)))
-                    })?;
+                    ring.check_owner(key, owner, begun[number]..*at, run)
+                        .map_err(|reason| format!("{text}, but {reason}"))?;
                     found.push(format!("{text}, in {}", count(hops as usize, "hop")));
                     hops_sum += hops;
                 }
             }
         }
+        for (node, key) in open.into_iter().map(|number| lookups[number]) {
+            if run.crashes().iter().all(|crash| crash.node != node) {
+                stuck = Some(format!("{}'s lookup of key {key} never returns", run.name(node)));
+            }
+        }
         let hops = f64::from(hops_sum) / found.len().max(1) as f64;
         let seen = match (stuck, found.len()) {
             (Some(text), _) => Seen::stuck(text),
-            (None, 0) => Seen::idle("nobody looks anything up"),
+            (None, 0) => Seen::idle("the nodes that ask crash before their lookups return"),
             (None, 1..=3) => Seen::new(found.join("; ")),
             (None, all) => Seen::new(format!(
                 "{all} lookups find the successors of their keys, in {hops:.1} hops on average"
@@ -249,13 +273,15 @@ impl Node {
                 {
                     cx.set(Timer::Join, ROUND);
                 }
-                Effect::Emit(Event::LookedUp { query: QueryId(key), result, cost }) => {
+                Effect::Emit(Event::LookedUp { query, result, cost }) => {
+                    let number = query.0 as usize;
+                    let key = self.keys[&number];
                     let owner = result.ok().map(|node| index(node.peer));
                     cx.say(match owner {
                         Some(owner) => format!("finds key {key} at {}", cx.name(owner)),
                         None => format!("finds no way to key {key}"),
                     });
-                    cx.report(Fact::LookedUp { key: key as usize, owner, hops: cost.hops });
+                    cx.report(Fact::LookedUp { number, owner, hops: cost.hops });
                 }
                 Effect::Emit(_)
                 | Effect::Forget(_)
@@ -272,7 +298,14 @@ impl Node {
         let text = match &message {
             _ if !cx.setup.is_traced => String::new(),
             _ if cx.now < Time::ZERO + SHOWN => "upkeep".to_owned(),
-            Message::Step { key, .. } => format!("find(key {})", self.ring.narrowed(*key)),
+            Message::Step { key, avoid, .. } => {
+                let is_avoided = |node: &Id| avoid.contains(&self.ring.node(*node).id);
+                let avoided = cx.setup.names((0..cx.n).filter(is_avoided), ", ");
+                let without = if avoid.is_empty() { "" } else { ", without " };
+                format!("find(key {}{without}{avoided})", self.ring.narrowed(*key))
+            }
+            Message::Ping { .. } => "ping".to_owned(),
+            Message::Pong { .. } => "pong".to_owned(),
             Message::Next { node, .. } => format!("closest-preceding({})", name(node)),
             Message::Owner { node, .. } => format!("successor({})", name(node)),
             Message::Helpless { .. } => "no way".to_owned(),
@@ -339,6 +372,22 @@ impl Ring {
         (0..self.bits).map(move |bit| (self.ids[node] + (1 << bit)) % (1 << self.bits))
     }
 
+    /// Checks the result of a lookup that has taken this time. A node that has crashed meanwhile
+    /// may count as up or as down.
+    fn check_owner(
+        &self,
+        key: usize,
+        owner: Id,
+        time: Range<Time>,
+        run: &Run<Node>,
+    ) -> Result<(), String> {
+        ensure(!run.has_crashed(owner, time.start), || "that had crashed before".to_owned())?;
+        let right = self.successor(key, |it| it == owner || !run.has_crashed(it, time.end));
+        ensure(right == Some(owner), || {
+            format!("it belongs to {}", run.name(right.unwrap_or(owner)))
+        })
+    }
+
     fn successor(&self, key: usize, is_alive: impl Fn(Id) -> bool) -> Option<Id> {
         (0..self.ids.len()).filter(|it| is_alive(*it)).min_by_key(|it| self.distance(key, *it))
     }
@@ -381,5 +430,28 @@ const fn index(peer: PeerId) -> Id {
 impl std::fmt::Debug for Shown {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_judge_accepts_a_crashed_owner_only_if_it_was_up_during_the_lookup() {
+        let judge = |run: &Run<Node>| {
+            let ring = Ring::of(&run.setup).expect("the paper's ring");
+            let [n1, n56] = [0, 9];
+            let is_right = |owner, from, to| {
+                let time = Time::ZERO + ms(from)..Time::ZERO + ms(to);
+                ring.check_owner(54, owner, time, run).is_ok()
+            };
+            let times = [(7_000, 7_100), (7_450, 7_550), (8_200, 8_300)];
+            assert_eq!(times.map(|(from, to)| is_right(n56, from, to)), [true, true, false]);
+            assert_eq!(times.map(|(from, to)| is_right(n1, from, to)), [false, true, true]);
+            Node::judge(run)
+        };
+        let setup = Setup::calm(&CLASSIC, 1).with_options("--crash n56@7500ms");
+        assert!(simulate_with::<Node>(&setup, judge).finding.is_ok());
     }
 }

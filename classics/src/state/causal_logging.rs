@@ -178,6 +178,17 @@ impl Process for Node {
                 }
             }
         }
+        // A node that stays down could replay only what the survivors hold.
+        let held: BTreeSet<Work> =
+            run.correct().flat_map(|(_, node)| node.log.0.keys()).map(|it| it.work).collect();
+        for down in (0..run.n).filter(|node| run.alive().all(|it| it != *node)) {
+            let (kept, forgotten): (Vec<Work>, Vec<Work>) =
+                delivered[down].iter().partition(|work| held.contains(*work));
+            lost.extend(forgotten.into_iter().map(|work| (work, down)));
+            if !kept.is_empty() {
+                replays.push(format!("{} could replay {}", run.name(down), listed(kept)));
+            }
+        }
         for node in run.alive() {
             let past = past(&delivered[node], &causes);
             if let Some((work, receiver)) = lost.iter().find(|(work, _)| past.contains(work)) {

@@ -118,12 +118,18 @@ pub(super) enum Message<T> {
     Marker,
 }
 
+pub(super) enum Fact<M: Money> {
+    /// A bank has all its markers, and has recorded this. A later crash does not undo that.
+    Done { money: M, under_way: Vec<M::Transfer> },
+    /// A marker has arrived.
+    Marker,
+}
+
 impl<M: Money> Process for Bank<M> {
     type Message = Message<M::Transfer>;
     /// A step, with a number that tells it from equal ones.
     type Timer = (usize, Step);
-    /// A marker has arrived.
-    type Fact = ();
+    type Fact = Fact<M>;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
         let steps = steps(cx.setup).expect("the list was checked");
@@ -170,9 +176,12 @@ impl<M: Money> Process for Bank<M> {
             }
             // The marker-receiving rule.
             Message::Marker => {
-                cx.report(());
+                cx.report(Fact::Marker);
                 self.open.remove(&from);
                 self.record(cx);
+                if let Some(money) = self.recorded.clone().filter(|_| self.open.is_empty()) {
+                    cx.report(Fact::Done { money, under_way: self.under_way.clone() });
+                }
             }
         }
     }
@@ -186,14 +195,20 @@ impl<M: Money> Process for Bank<M> {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let done = || run.correct().map(|(_, bank)| bank).filter(|bank| bank.open.is_empty());
-        if done().count() < run.n {
+        let mut done = BTreeMap::new();
+        let mut markers = 0.0;
+        for Reported { by, fact, .. } in &run.facts {
+            match fact {
+                Fact::Done { money, under_way } => _ = done.insert(by, (money, under_way)),
+                Fact::Marker => markers += 1.0,
+            }
+        }
+        if done.len() < run.n {
             return Ok(Seen::stuck("the snapshot never ends"));
         }
-        let banks: Vec<_> = done().flat_map(|bank| &bank.recorded).collect();
-        let under_way: Vec<_> = done().flat_map(|bank| &bank.under_way).collect();
-        Ok(Seen::new(M::audit(&banks, &under_way, &run.setup)?)
-            .with("markers", run.facts.len() as f64))
+        let banks: Vec<_> = done.values().map(|(money, _)| *money).collect();
+        let under_way: Vec<_> = done.values().flat_map(|(_, under_way)| *under_way).collect();
+        Ok(Seen::new(M::audit(&banks, &under_way, &run.setup)?).with("markers", markers))
     }
 }
 

@@ -128,7 +128,10 @@ impl Process for Node {
     fn on_timer(&mut self, (): (), cx: &mut Context<'_, Self>) {
         match cx.me {
             MONITOR if is_polling(cx.setup) => cx.send(1, Message::Poll),
-            MONITOR => cx.broadcast(Message::Marker),
+            MONITOR => {
+                cx.say("begins a snapshot, and sends markers");
+                cx.broadcast(Message::Marker);
+            }
             _ => self.step(cx),
         }
     }
@@ -136,7 +139,10 @@ impl Process for Node {
     fn on_message(&mut self, from: Id, message: Message, cx: &mut Context<'_, Self>) {
         if matches!(message, Message::Reply | Message::Token { .. } | Message::Work { .. }) {
             cx.report(Fact::Arrived);
-            self.recorded.under_way += usize::from(self.open.contains(&from));
+            if self.open.contains(&from) {
+                cx.say(format!("records this message of {} as under way", cx.name(from)));
+                self.recorded.under_way += 1;
+            }
         }
         match message {
             Message::Call if self.state == State::Idle => wake(from, Message::Reply, cx),
@@ -148,6 +154,8 @@ impl Process for Node {
             Message::Token { left } | Message::Work { left } => self.enter(State::Busy(left), cx),
             Message::Marker => {
                 if self.open.is_empty() {
+                    let state = describe(self.state, cx.setup);
+                    cx.say(format!("gets a marker, and records that it {state}"));
                     self.recorded = Local { state: self.state, under_way: 0 };
                     self.open = cx.others().collect();
                     cx.send_to(cx.others().skip(1), Message::Marker);

@@ -14,9 +14,11 @@
 //! has one key. Writes read nothing, so locks are left out, and so is Paxos. The paper's ε is 1 to
 //! 7 ms. Here it is larger, so that the clocks differ by more than the messages take.
 
-use synod_machine::Rng;
+mod operations;
+mod true_time;
 
-use super::script;
+use self::operations::{Kind, Operation, operations};
+use self::true_time::{ERROR_MS_MAX, Interval, Timestamp, clocks, epsilon_ms, error_us, true_time};
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -85,38 +87,12 @@ pub(crate) const CLASSIC: Classic = Classic {
 };
 
 const CLIENTS: usize = 2;
-const ERROR_MS_MAX: usize = 1_000;
 /// A client gives its transaction up after this time plus 4ε, which is the longest commit wait.
 const PATIENCE: Duration = ms(2_200);
 
 /// A transaction, by its number from 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Tx(usize);
-
-/// A time on some clock, in microseconds.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Timestamp(i64);
-
-/// What `TT.now()` returns.
-struct Interval {
-    earliest: Timestamp,
-    latest: Timestamp,
-}
-
-#[derive(Clone, Copy)]
-struct Operation {
-    kind: Kind,
-    /// The leader that the client asks, and that chooses the timestamp.
-    first: Id,
-    second: Option<Id>,
-}
-
-#[derive(Clone, Copy)]
-enum Kind {
-    /// A read-only transaction, or with a timestamp a snapshot read.
-    Read(Option<Timestamp>),
-    Write,
-}
 
 /// What a leader has on its disk.
 #[derive(Clone, Debug, Default)]
@@ -261,12 +237,14 @@ impl Process for Node {
                 Step::Begun | Step::Read(..) | Step::Released(_) => {}
             }
         }
+        let wait = |&(tx, stamp, _): &(Tx, Timestamp, Time)| {
+            let times = [Step::Stamped, Step::Released].map(|step| when(tx, step(stamp)));
+            (tx, times[0].zip(times[1]).map_or(Duration::ZERO, |(from, to)| to.since(from)))
+        };
+        let waits: BTreeMap<Tx, Duration> = committed.iter().map(wait).collect();
+        let longest = waits.values().max().copied().unwrap_or_default();
         let mut saved_by_wait = 0;
-        let mut longest = Duration::ZERO;
         for &(first, first_stamp, ended) in &committed {
-            let times = [Step::Stamped, Step::Released].map(|step| when(first, step(first_stamp)));
-            let wait = times[0].zip(times[1]).map_or(Duration::ZERO, |(from, to)| to.since(from));
-            longest = longest.max(wait);
             for (second, stamp) in
                 stamped.iter().filter(|it| when(it.0, Step::Begun) >= Some(ended))
             {
@@ -276,7 +254,10 @@ impl Process for Node {
                          {stamp:?} is not after {first_stamp:?}"
                     )
                 })?;
-                saved_by_wait += usize::from(stamp.0 - first_stamp.0 <= wait.as_micros() as i64);
+                // Each wait from the first transaction on has made the second one's stamp later.
+                let between = waits.iter().filter(|(tx, _)| (first..*second).contains(*tx));
+                let waited: Duration = between.map(|(_, wait)| *wait).sum();
+                saved_by_wait += usize::from(stamp.0 - first_stamp.0 <= waited.as_micros() as i64);
             }
         }
         let mut text = format!(
@@ -406,91 +387,9 @@ impl Tx {
     }
 }
 
-impl Operation {
-    fn leaders(self) -> impl Iterator<Item = Id> {
-        [self.first].into_iter().chain(self.second)
-    }
-}
-
-impl Timestamp {
-    /// The time until a clock that shows this is beyond another timestamp.
-    fn until_after(self, later: Self) -> Duration {
-        Duration::from_micros((later.0 - self.0).max(0) as u64 + 1)
-    }
-}
-
-fn true_time(cx: &Context<'_, Node>) -> Interval {
-    let clock = (cx.now.0 / 1_000) as i64 + error_us(cx.me, cx.setup);
-    let epsilon = 1_000 * epsilon_ms(cx.setup) as i64;
-    Interval { earliest: Timestamp(clock - epsilon), latest: Timestamp(clock + epsilon) }
-}
-
-/// How far a leader's clock is ahead of the true time. It does not know that.
-fn error_us(leader: Id, setup: &Setup) -> i64 {
-    let most = 1_000 * setup.number("error").unwrap_or(epsilon_ms(setup)) as i64;
-    match clocks(setup).expect("the list was checked").get(leader - CLIENTS) {
-        Some(ahead_ms) => 1_000 * ahead_ms,
-        None if leader == 2 => most,
-        None if leader == 3 => -most,
-        None => {
-            Rng::new(setup.seed, leader as u64, "error").below(2 * most as u64 + 1) as i64 - most
-        }
-    }
-}
-
-fn clocks(setup: &Setup) -> Result<Vec<i64>, Mistake> {
-    setup.items("clocks", |item| {
-        let ahead_ms =
-            item.parse().ok().filter(|it: &i64| it.unsigned_abs() <= ERROR_MS_MAX as u64);
-        ahead_ms.ok_or_else(|| format!("a whole number from -{ERROR_MS_MAX} to {ERROR_MS_MAX}"))
-    })
-}
-
-/// The user's operations, or else two writes, one to two groups, and a read of those two.
-fn operations(setup: &Setup) -> Result<Vec<Operation>, Mistake> {
-    let listed = script::operations("operations", setup, |item| {
-        let parts: Vec<&str> = item.split(':').collect();
-        let (kind, names) = match parts[..] {
-            ["write", ref names @ ..] => (Kind::Write, names),
-            ["read", ref names @ ..] => (Kind::Read(None), names),
-            ["read-at", time, ref names @ ..] => {
-                let time = Timestamp(1_000 * list::number(time, 100_000)? as i64);
-                (Kind::Read(Some(time)), names)
-            }
-            _ => return Err("write:LEADERS, read:LEADERS or read-at:MILLISECONDS:LEADERS".into()),
-        };
-        let leader = |name: &&str| setup.node(name).ok().filter(|node| *node >= CLIENTS);
-        match names.iter().map(leader).collect::<Vec<_>>()[..] {
-            [Some(first)] => Ok(Operation { kind, first, second: None }),
-            [Some(first), Some(second)] if first != second => {
-                Ok(Operation { kind, first, second: Some(second) })
-            }
-            _ => Err(format!("one or two of the leaders p2 to p{}", setup.nodes - 1)),
-        }
-    })?;
-    let [a, b, c, d] = [0, 1, 2, 3].map(|turn| CLIENTS + turn % (setup.nodes - CLIENTS));
-    let usual = vec![
-        Operation { kind: Kind::Write, first: a, second: None },
-        Operation { kind: Kind::Write, first: b, second: None },
-        Operation { kind: Kind::Write, first: c, second: Some(d) },
-        Operation { kind: Kind::Read(None), first: d, second: Some(c) },
-    ];
-    Ok(if listed.is_empty() { usual } else { listed })
-}
-
-fn epsilon_ms(setup: &Setup) -> usize {
-    setup.number("epsilon").unwrap_or(200)
-}
-
 impl std::fmt::Debug for Tx {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "t{}", self.0)
-    }
-}
-
-impl std::fmt::Debug for Timestamp {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:.1}", self.0 as f64 / 1e3)
     }
 }
 

@@ -47,6 +47,8 @@ const BOUNDS: &[(&str, &str, &str)] = &[
     ("signed-messages", "--set m=2", "--set m=1"),
     ("spanner", "--set error=200", "--set error=201"),
     ("spanner", "--set clocks=200,-200", "--set clocks=201,-201"),
+    ("spanner", "--set clocks=-200,200", "--set clocks=-201,201"),
+    ("spanner", "--set clocks=0,-200,0,0,200,0", "--set clocks=0,-201,0,0,201,0"),
 ];
 
 #[test]
@@ -84,19 +86,34 @@ fn every_classic_with_a_cure_holds_with_it() {
     for classic in all().filter(|classic| !classic.cure.is_empty()) {
         let report = broken(classic.name, classic.cure, 20);
         assert_eq!((report.verdict, report.cured), (Verdict::Holds, true), "{}", classic.name);
+        // A later deadline outlasts this pause, but no deadline outlasts all.
+        assert_eq!(report.excluded.is_some(), classic.name == "naive-vote", "{}", classic.name);
+    }
+}
+
+#[test]
+fn fencing_is_safe_with_any_pauses_delays_and_clocks() {
+    for faults in ["", "--pause p1@after-check+20s", "--delay 1ms..2s --drift 50%"] {
+        let options = format!("--set fencing=on --set term=1500 {faults}");
+        let report = report("lease-election", &options, 200);
+        assert_eq!((report.verdict, report.excluded), (Verdict::Holds, None), "{faults}");
     }
 }
 
 #[test]
 fn a_change_is_a_cure_only_if_it_is_why_nothing_fails() {
     for (name, options, seeds, expected) in [
-        // The claim does not cover the pause, but the lease outlasts it.
+        // The lease outlasts the pause, so the leader never changes.
         (
             "lease-election",
             "--set term=4000 --pause p1@after-check+2s",
             5,
-            (Verdict::NotTried, true),
+            (Verdict::NotTried, false),
         ),
+        ("spanner", "--set clocks=-200,200", 5, (Verdict::FailsAsItMust, false)),
+        ("causal-logging", "--crash p0,p1@70ms+forever", 5, (Verdict::FailsAsItMust, false)),
+        ("causal-logging", "--set f=2 --crash p0,p1@70ms+forever", 5, (Verdict::Holds, true)),
+        ("causal-logging", "--crash p0@1ms+forever", 5, (Verdict::NotTried, false)),
         ("lease-election", "--nodes 4", 5, (Verdict::FailsAsItMust, false)),
         // Its first seed does not fail, with or without the change.
         ("raft-election", "", 1, (Verdict::DoesNotFail, false)),

@@ -77,9 +77,40 @@ fn chord_has_the_fingers_and_the_lookup_of_its_paper() {
         "closest-preceding(n51)",
         "find(key 54)",
         "successor(n56)",
+        "ping",
+        "pong",
         "n8 finds key 54 at n56",
     ];
     assert_eq!(story[10..], lookup);
+}
+
+#[test]
+fn chord_shows_why_a_lookup_asks_again() {
+    let story = story("chord", "--crash n56@7500ms");
+    let again = story.iter().position(|line| line == "find(key 54, without n56)");
+    assert!(story[again.expect("a second question") - 1].starts_with("ping"), "{story:?}");
+}
+
+#[test]
+fn the_story_of_a_snapshot_tells_what_each_node_records() {
+    let story = story("stable-properties", "");
+    for line in [
+        "monitor begins a snapshot, and sends markers",
+        "p1 gets a marker, and records that it waits for p3",
+    ] {
+        assert!(story.contains(&line.to_owned()), "{story:?}");
+    }
+}
+
+#[test]
+fn spanner_counts_the_pairs_that_are_out_of_order_without_the_commit_wait() {
+    let stamp = |line: &String| line.split_once(" with ")?.1.parse::<f64>().ok();
+    let stamps: Vec<f64> =
+        story("spanner", "--set commit-wait=off").iter().filter_map(stamp).collect();
+    let earlier_after =
+        |first: usize| stamps[first..].iter().filter(|it| **it < stamps[first]).count();
+    assert_eq!((0..stamps.len()).map(earlier_after).sum::<usize>(), 3);
+    assert!(report("spanner", "", 0).seen.contains("; 3 pairs would not"));
 }
 
 #[test]

@@ -40,6 +40,8 @@ fn safety_is_told_from_progress() {
             (Verdict::Holds, Holds, Fails),
         ),
         ("quorums", "--set w=3 --crash p5+forever", (Verdict::Holds, Holds, Fails)),
+        ("collectives", "--crash p3@0ms", (Verdict::FailsAsItMay, Holds, Fails)),
+        ("chord", "--pause n8@8205ms+forever", (Verdict::FailsAsItMay, Holds, Fails)),
         ("ricart-agrawala", "--crash last@1ms", (Verdict::FailsAsItMay, Holds, Fails)),
         ("total-order-broadcast", "--loss 100%", (Verdict::FailsAsItMay, NotTried, Fails)),
         ("oral-messages", "--pause p1+forever", (Verdict::FailsAsItMay, Holds, Fails)),
@@ -49,6 +51,15 @@ fn safety_is_told_from_progress() {
         let report = report(name, options, 10);
         assert_eq!(verdicts(&report), expected, "{name} {options}: {}", report.seen);
         assert_eq!(report.excluded.is_none(), expected.0 == Verdict::Holds, "{name} {options}");
+    }
+}
+
+#[test]
+fn a_crash_after_the_end_does_not_undo_progress() {
+    for name in ["collectives", "ledger-snapshot", "snapshot"] {
+        let report = report(name, "--crash p0,last@500ms", 6);
+        let expected = (Verdict::Holds, PartVerdict::Holds, PartVerdict::Holds);
+        assert_eq!(verdicts(&report), expected, "{name}");
     }
 }
 

@@ -35,7 +35,7 @@ Example:
   synod classic chang-roberts --set order=3,7,1,9  # your own example; or --example FILE
   synod classic oral-messages --break            # the case in which it must fail
   synod classic lease-election --break --set fencing=on  # that case with its cure
-  synod classic chord --set ids=0,1,3 --set lookups=3:1  # the ring from your slide
+  synod classic chord --set ids=0,1,3 --set bits=3 --set lookups=3:1  # the ring from your slide
   synod classic vector-clocks --of pow-small     # clocks on another run
   synod classic --all --break
   synod classic --history history.csv
@@ -206,7 +206,7 @@ async fn one(
     [svg, plot, record].into_iter().flatten().try_for_each(|path| check_writable(path))?;
     let spinner = shell.spinner(&format!("running {} seeds", effort.seeds));
     let own_options = setup.options();
-    let report = examined(setup, effort);
+    let report = examined(setup.clone(), effort);
     spinner.finish_and_clear();
     let report = report?;
     let diagram = if *full { report.diagram.clone() } else { report.diagram.shortened(ROWS) };
@@ -230,7 +230,7 @@ async fn one(
     value["nodes"] = json!(diagram.names);
     value["steps"] = json!(diagram.steps);
     let is_other_run = !args.is_broken && report.options != own_options;
-    shell.result(&value, || print::run(classic, &report, &diagram, &command, effort, is_other_run));
+    shell.result(&value, || print::run(&setup, &report, &diagram, &command, effort, is_other_run));
     if *view && !report.interrupted {
         show(shell, Source::Recording(recording::read(&recorded())?), &args.page, None).await?;
     }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use synod_classics::diagram::{Diagram, wrap};
 use synod_classics::history::{Answer, History, Times};
 use synod_classics::{
-    Classic, CostTable, Effort, Part, PartVerdict, Report, Sweep, Verdict, by_subject,
+    Classic, CostTable, Effort, Part, PartVerdict, Report, Setup, Sweep, Verdict, by_subject,
 };
 
 /// The width of the labels in a run's text, and of the names in lists.
@@ -41,18 +41,19 @@ pub(super) fn list_json() -> Value {
 /// One run, with all that was claimed and seen. `is_other_run` says that it is a failing seed in
 /// place of the run that the options describe.
 pub(super) fn run(
-    classic: &Classic,
+    setup: &Setup,
     report: &Report,
     diagram: &Diagram,
     command: &str,
     effort: Effort,
     is_other_run: bool,
 ) -> String {
+    let classic = setup.classic;
     let line = |label: &str, text: &str| labelled(label, LABEL, text);
     let source = format!("{}; {}", classic.source, classic.file);
     let mut lines = Vec::from_iter((!classic.source.is_empty()).then(|| line("Source", &source)));
     lines.push(line("Claim", classic.claim));
-    lines.push(line("Assumes", &classic.assumptions()));
+    lines.push(line("Assumes", &setup.assumptions()));
     lines.extend(effort.must_fail.then(|| line("Break", classic.broken_by)));
     // A command stays on one line, so that it can be copied.
     lines.push(format!("{:LABEL$}{command}", "Run"));
