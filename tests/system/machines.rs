@@ -277,14 +277,14 @@ async fn a_machine_of_another_kind_runs_the_named_program_also_after_restarts() 
 }
 
 #[tokio::test]
-async fn the_hosts_in_a_network_of_somebody_else_are_not_started() {
-    let racks = Racks::new("rack1 1\n");
+async fn the_programs_in_a_network_of_somebody_else_are_not_started() {
+    let racks = Racks::new(&format!("rack1 1 program={:?}\n", program()));
     racks.run("up --hosts hosts.txt --consensus raft --detach");
     racks.kill("rack1");
     racks.wait_empty("rack1").await;
     racks.rename("state", "state-of-the-author");
     racks.write_script("ssh", TELLTALE);
-    racks.assert_fails("fault restart rack1", 4, "only hosts that you have named yourself");
+    racks.assert_fails("fault restart rack1", 4, "only programs that you have named yourself");
     assert_eq!(racks.run("down")["uncollected"][0]["peers"], json!(["peer1"]));
     racks.assert_fails("up --detach", 2, NOT_GIVEN);
     assert!(racks.find("started").is_empty());
@@ -314,9 +314,9 @@ async fn the_hosts_in_a_network_of_somebody_else_are_not_started() {
 }
 
 #[test]
-fn the_hosts_in_results_of_somebody_else_are_not_started() {
+fn the_programs_in_results_of_somebody_else_are_not_started() {
     // The host cannot be reached, so the only run fails, and each `--resume` tries it again.
-    let racks = Racks::new("rack1\n");
+    let racks = Racks::new(&format!("rack1 program={:?}\n", program()));
     racks.write_script("ssh", TELLTALE);
     let is_started = |line: &str, exit, message| {
         racks.assert_fails(line, exit, message);
@@ -328,12 +328,15 @@ fn the_hosts_in_results_of_somebody_else_are_not_started() {
     let resume = format!("run --resume {}", saved.parent().expect("a folder").display());
     assert!(is_started(&resume, 5, ""));
 
-    fs::write(&saved, "rack2\n").expect("our file");
+    fs::write(&saved, "rack1 program=/bin/sh\n").expect("our file");
     assert!(!is_started(&resume, 2, NOT_GIVEN));
     assert!(is_started(&format!("{resume} --hosts hosts.txt"), 5, ""));
     assert!(is_started(&resume, 5, ""));
     racks.rename("state", "state-of-the-author");
     assert!(!is_started(&resume, 2, NOT_GIVEN));
+    // Earlier releases have stored their hosts without an approval.
+    fs::write(&saved, "rack1\n").expect("our file");
+    assert!(is_started(&resume, 5, ""));
 }
 
 /// A program that leaves a file, and fails.

@@ -1,8 +1,9 @@
 //! Tells the hosts and the options of Slurm that this user has given from those of somebody else.
 //!
-//! Networks and results remember them, and people pass these folders around. But they start
-//! programs: `ssh`, a host's `program=`, or the command of `sbatch --wrap`. So a file holds them
-//! with an [`Approval`], which only the user's own secret can make.
+//! Networks and results remember them, and people pass these folders around. But they can name
+//! a program, as a host's `program=` and `sbatch --wrap` do. So a file holds them with an
+//! [`Approval`], which only the user's own secret can make. Those that name none need no approval,
+//! and earlier releases have stored none.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -13,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use synod_machine::Bytes;
 
+use super::hosts::is_name;
 use super::roster::random;
+use super::{Host, Placement};
 
 /// The proof that this user has given a value on a command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +47,29 @@ impl Approval {
     }
 }
 
+/// Whether a host starts nothing but this program. A roster's hosts have passed no parser.
+pub(super) fn is_harmless_host(host: &Host) -> bool {
+    host.program.is_none() && is_name(&host.name)
+}
+
+/// Whether a placement starts nothing but this program.
+pub(super) fn is_harmless(placement: &Placement) -> bool {
+    match placement {
+        Placement::Here => true,
+        Placement::Hosts(hosts) => hosts.iter().all(is_harmless_host),
+        Placement::Slurm(options) => options.iter().all(|option| asks_for_resources(option)),
+    }
+}
+
+/// An option's value must be a part of it, or the next word could be taken for the job's script.
+fn asks_for_resources(option: &str) -> bool {
+    const BEGINNINGS: &str = "--account= --constraint= --cpus-per-task= --exclude= --mem= \
+        --mem-per-cpu= --nodelist= --nodes= --partition= --qos= --reservation= --signal= --time= \
+        -A -C -N -c -p -q -t -w -x";
+    let has_value = |start| option.strip_prefix(start).is_some_and(|value| !value.is_empty());
+    option == "--exclusive" || BEGINNINGS.split(' ').any(has_value)
+}
+
 /// A relative path is not used, because it could lead into the folder of somebody else.
 fn secret_path() -> Option<PathBuf> {
     let is_absolute = |path: &PathBuf| path.is_absolute();
@@ -70,6 +96,15 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
+
+    #[test]
+    fn only_options_that_ask_for_resources_need_no_approval() {
+        let slurm = |line: &str| Placement::Slurm(line.split(' ').map(str::to_owned).collect());
+        assert!(is_harmless(&slurm("--nodes=10 -t60 --exclusive")));
+        for line in ["--nodes=2 --wrap=id", "--export=BASH_ENV=x", "-N", "job.sh", "--output=x"] {
+            assert!(!is_harmless(&slurm(line)), "{line}");
+        }
+    }
 
     #[test]
     fn an_approval_depends_on_the_value_and_on_a_secret_that_stays() {

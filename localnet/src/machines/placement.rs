@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols::Fingerprint;
 
-use super::approval::Approval;
+use super::approval::{Approval, is_harmless};
 use super::{Host, Roster, roster};
 use crate::error::LocalnetError;
 use crate::files;
@@ -28,8 +28,8 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// Where the network in `dir` last ran. Fails if those are hosts or options of Slurm that this
-    /// user has not given, because they can start any program.
+    /// Where the network in `dir` last ran. Fails if its hosts or options of Slurm could start
+    /// another program, and this user has not given them.
     pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
         let Some(roster) = Roster::load(dir)? else { return Ok(Self::Here) };
         if roster.is_placement_approved() {
@@ -50,8 +50,8 @@ impl Placement {
         files::write(&results.join(APPROVAL), &approval)
     }
 
-    /// The file of hosts in a folder of results, if it has one. Fails unless this user has
-    /// [saved](Self::save_hosts) these hosts.
+    /// The file of hosts in a folder of results, if it has one. Fails if they name a program,
+    /// unless this user has [saved](Self::save_hosts) them.
     pub fn saved_hosts(results: &Path) -> Result<Option<PathBuf>, LocalnetError> {
         let file = results.join(HOSTS);
         if !file.exists() {
@@ -59,7 +59,8 @@ impl Placement {
         }
         let hosts = Self::Hosts(Host::load_all(&file)?);
         let text = files::read(&results.join(APPROVAL)).unwrap_or_default();
-        if serde_json::from_str(&text).is_ok_and(|approval: Approval| approval.covers(&hosts)) {
+        let is_approved = serde_json::from_str(&text).is_ok_and(|it: Approval| it.covers(&hosts));
+        if is_approved || is_harmless(&hosts) {
             return Ok(Some(file));
         }
         let message = format!(

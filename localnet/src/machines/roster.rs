@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use synod_experiment::slurm::SlurmJob;
 use synod_machine::Bytes;
 
-use super::approval::Approval;
+use super::approval::{Approval, is_harmless, is_harmless_host};
 use super::channel::Key;
 use super::{ClockOffset, Host, Placement};
 use crate::error::LocalnetError;
@@ -54,13 +54,14 @@ impl Machine {
         Self { name, supervisor, host, approval }
     }
 
-    /// The host on which to start another supervisor. Fails unless this user has named it.
+    /// The host on which to start another supervisor. Fails if it has a program that this user has
+    /// not named.
     pub(super) fn approved_host(&self) -> Result<Option<&Host>, LocalnetError> {
         let Some(host) = &self.host else { return Ok(None) };
-        if self.approval.is_some_and(|approval| approval.covers(host)) {
+        if is_harmless_host(host) || self.approval.is_some_and(|approval| approval.covers(host)) {
             return Ok(Some(host));
         }
-        let reason = "it does not answer, and synod starts only hosts that you have named \
+        let reason = "it does not answer, and synod starts only programs that you have named \
                       yourself; run `synod down`, and `synod up --hosts FILE`";
         Err(LocalnetError::machine(&self.name, reason))
     }
@@ -129,9 +130,9 @@ impl Roster {
         self.placement = placement;
     }
 
-    /// Whether the placement starts nothing, or this user has given it.
+    /// Whether the placement starts only this program, or this user has given it.
     pub(super) fn is_placement_approved(&self) -> bool {
-        self.placement.is_here() || self.approval.is_some_and(|it| it.covers(&self.placement))
+        is_harmless(&self.placement) || self.approval.is_some_and(|it| it.covers(&self.placement))
     }
 
     pub(super) fn find(&self, name: &str) -> Option<&Machine> {
