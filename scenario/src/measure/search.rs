@@ -66,7 +66,11 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
         M::SuperpeersTheory => Ok(superpeers?.needed),
         M::LeavesMean => Ok(superpeers?.leaves_mean),
         M::LeavesMax => Ok(superpeers?.leaves_max.into()),
-        M::Detection => alarms(attack?.detected, attack?.inspected),
+        M::Detection => {
+            let attack = attack?;
+            // A search that tests nothing has missed the attack.
+            alarms(attack.detected, if attack.inspected > 0 { figures.asked } else { 0 })
+        }
         M::FalseAlarms => alarms(censorship?.false_alarms, censorship?.clean),
         M::SybilTries => Ok(censorship?.tries as f64),
         M::SizeEstimate => censorship?.network_size.ok_or("the nodes have no defences"),

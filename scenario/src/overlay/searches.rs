@@ -214,8 +214,8 @@ impl OverlayHost {
         let Some(search) = self.searches.all.get_mut(query.0 as usize) else { return };
         let peers = if search.setting.is_some() { Vec::new() } else { peers };
         let kademlia = routing(net, search.peer).filter(|_| search.mode == Overlay::Kademlia);
-        let is_alarm =
-            kademlia.and_then(|it| Some(it.kademlia()?.inspection(search.key)?.is_alarm));
+        let inspection = kademlia.and_then(|it| it.kademlia()?.inspection(search.key));
+        let is_alarm = inspection.filter(|it| it.at >= search.at).map(|it| it.is_alarm);
         let took = net.now().since(search.at);
         let end = End { took, hops: cost.hops, is_found, is_alarm, peers };
         self.attribution.close(search.peer, search.key, Purpose::Search(search.mode));
