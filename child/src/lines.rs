@@ -134,6 +134,8 @@ pub(crate) enum Shape {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Verdict {
     pub(crate) valid: bool,
+    #[serde(default)]
+    pub(crate) printed: Vec<String>,
 }
 
 /// The answer to `step`.

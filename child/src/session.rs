@@ -4,6 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use serde_json::Value as Json;
+
 use crate::lines::{Description, Request, VERSION, shorten};
 use crate::process::{Process, Role};
 use crate::{Mode, Protocol, mode};
@@ -114,11 +116,24 @@ impl Children {
         }
         let answer = self.main.read()?;
         let parsed = parse(&answer)?;
-        match second.map(Process::read).transpose()? {
-            Some(other) if other != answer => Err(not_deterministic(&answer, &other)),
+        let other = second.map(Process::read).transpose()?.filter(|other| *other != answer);
+        match other.map(|other| [without_prints(&answer), without_prints(&other)]) {
+            Some([one, other]) if one != other => Err(not_deterministic(&one, &other)),
             Some(_) | None => Ok(parsed),
         }
     }
+}
+
+/// What a protocol prints may differ between processes, as the address of an object does.
+fn without_prints(answer: &str) -> String {
+    let Ok(Json::Object(mut fields)) = serde_json::from_str(answer) else {
+        return answer.to_owned();
+    };
+    fields.remove("printed");
+    if let Some(Json::Array(actions)) = fields.get_mut("actions") {
+        actions.retain(|action| action.get("print").is_none());
+    }
+    Json::Object(fields).to_string()
 }
 
 fn not_deterministic(one: &str, other: &str) -> String {

@@ -3,6 +3,7 @@
 //! The child cannot call back. Each step therefore tells it what has changed of all that a protocol
 //! in Rust could ask.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
@@ -92,20 +93,24 @@ impl<const IS_DAG: bool> Ordering for Remote<IS_DAG> {
 
     fn check_vertex(vertex: &Vertex<Value>, cx: &mut Cx<'_, '_, IS_DAG>) -> Result<(), Reject> {
         vertex.data.verify(cx.context())?;
+        let printed = Cell::new(Vec::new());
         let ask = || {
             let protocol = cx.params().protocol();
             let request = Request::Check { setup: setup(cx), vertex: line_of(vertex) };
             let is_repeated = vertex.author == REPEATED;
             match Session::of(protocol).call(&request, is_repeated, lines::parse::<Verdict>) {
-                Ok(verdict) => verdict.valid,
+                Ok(verdict) => {
+                    printed.set(verdict.printed);
+                    verdict.valid
+                }
                 Err(reason) => fail(protocol, cx.me(), vertex.round, &reason),
             }
         };
-        if vertex.data.verdict(vertex.reference(), ask) {
-            Ok(())
-        } else {
-            Err(Reject::VoteProposal)
+        let is_valid = vertex.data.verdict(vertex.reference(), ask);
+        for line in printed.take() {
+            cx.context().note(line);
         }
+        if is_valid { Ok(()) } else { Err(Reject::VoteProposal) }
     }
 
     fn on_message(

@@ -7,7 +7,7 @@ is over. docs/reference/protocol-library.md is the reference.
 
 import dataclasses
 from collections import deque
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from random import Random
@@ -327,46 +327,59 @@ class Dag(Validator):
 
 
 class Tally(Generic[S]):
-    """Collects votes into certificates. It keeps the last 32 votes of each validator."""
+    """Collects votes into certificates. It keeps the last 32 statements from each sender."""
 
     def __init__(self, validator: Validator, needed: int | None = None) -> None:
         """A certificate takes `needed` votes, or by default a quorum."""
         self._validator = validator
         self._needed = needed
-        self._votes: dict[S, dict[int, str | None]] = {}
-        self._latest: dict[int, deque[S]] = {}
+        # By statement, sender and signer. A sender that passes on old votes of others can thus
+        # push out only what it has sent itself.
+        self._votes: dict[str, dict[int, dict[int, str | None]]] = {}
+        self._latest: dict[int, deque[str]] = {}
 
     def add(self, vote: Signed[S]) -> Signed[S] | None:
         """Returns the certificate if this is its last vote. Later votes are ignored."""
-        statement = vote.statement
-        if not vote.signers or self._is_enough(self.voters(statement)):
+        key = _key(vote.statement)
+        signatures = self._signatures(key)
+        if not vote.signers or self._is_enough(signatures):
             return None
-        for signer, signature in zip(vote.signers, vote._signatures, strict=True):
-            if signer not in self._votes.get(statement, ()):
-                self._make_room(signer, statement)
-                self._votes.setdefault(statement, {})[signer] = signature
-        signers = self.voters(statement)
-        if not self._is_enough(signers):
+        new = dict(zip(vote.signers, vote._signatures, strict=True))
+        sender = self._validator._link.sender
+        if sender not in self._votes.get(key, ()):
+            self._make_room(sender, key)
+        self._votes.setdefault(key, {}).setdefault(sender, {}).update(new)
+        signatures.update(new)
+        if not self._is_enough(signatures):
             return None
-        return Signed(statement, signers, tuple(self._votes[statement][each] for each in signers))
+        signers = tuple(sorted(signatures))
+        return Signed(vote.statement, signers, tuple(signatures[each] for each in signers))
 
     def voters(self, statement: S) -> tuple[int, ...]:
         """The validators that have voted for a statement."""
-        return tuple(sorted(self._votes.get(statement, ())))
+        return tuple(sorted(self._signatures(_key(statement))))
 
-    def _is_enough(self, signers: tuple[int, ...]) -> bool:
+    def _signatures(self, key: str) -> dict[int, str | None]:
+        return {by: it for sent in self._votes.get(key, {}).values() for by, it in sent.items()}
+
+    def _is_enough(self, signers: Collection[int]) -> bool:
         if self._needed is None:
             return self._validator.is_quorum(signers)
         return len(signers) >= self._needed
 
-    def _make_room(self, signer: int, statement: S) -> None:
-        latest = self._latest.setdefault(signer, deque())
-        latest.append(statement)
+    def _make_room(self, sender: int, key: str) -> None:
+        latest = self._latest.setdefault(sender, deque())
+        latest.append(key)
         if len(latest) > _VOTES_KEPT:
             oldest = latest.popleft()
-            del self._votes[oldest][signer]
+            del self._votes[oldest][sender]
             if not self._votes[oldest]:
                 del self._votes[oldest]
+
+
+def _key(statement: Any) -> str:
+    """What was signed. Statements that Python finds equal may differ in it, as 1 and True do."""
+    return repr(_encode(statement))
 
 
 _VOTES_KEPT = 32
@@ -386,6 +399,7 @@ class _Link:
     unawaited: Sequence[int] = ()
     round: tuple[int, int] | None = None
     certified: Ref | None = None
+    sender: int = 0
 
     def act(self, name: str, argument: Any) -> None:
         self.actions.append({name: argument})
@@ -417,7 +431,7 @@ def _encode(value: Any) -> Any:
     if kind is tuple:
         return [_encode(item) for item in value]
     if kind is Signed:
-        by = list(zip(value.signers, value._signatures, strict=True))
+        by = [list(pair) for pair in zip(value.signers, value._signatures, strict=True)]
         return {"signed": _encode(value.statement), "by": by}
     if _CLASSES.get(kind.__name__) is kind:
         names = _field_names(kind.__name__)
@@ -449,7 +463,10 @@ def _decode(json: Any) -> Any:
     if "signed" in json:
         signers = tuple([signer for signer, _ in json["by"]])
         signatures = tuple([signature for _, signature in json["by"]])
-        return Signed(_decode(json["signed"]), signers, signatures)
+        statement = _decode(json["signed"])
+        if _encode(statement) != json["signed"]:
+            raise ValueError("the signatures would not fit the statement when it is passed on")
+        return Signed(statement, signers, signatures)
     [(name, content)] = json.items()
     if name == "str":
         return content[1:]

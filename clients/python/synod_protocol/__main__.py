@@ -118,7 +118,7 @@ class Child(io.TextIOBase):
             is_valid = False
         if is_valid is None:
             raise TypeError("`is_valid` must return True or False")
-        return {"valid": bool(is_valid)}
+        return {"valid": bool(is_valid), "printed": "".join(self.printed).splitlines()}
 
     def step(self, request: Json) -> Json:
         start = request.get("start")
@@ -129,6 +129,7 @@ class Child(io.TextIOBase):
         validator = self.validators[request["id"]]
         link = validator._link
         link.actions = []
+        link.sender = request.get("event", {}).get("sender", 0)
         if "view" in request:
             update(validator, request["view"])
         for vertex in map(vertex_of, request.get("vertices", ())):

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from synod_client.program import find_program
+from synod_protocol import Chain, Ref, Signed, Tally, _decode, _Link
 
 CLIENTS = Path(__file__).resolve().parents[2]
 EXAMPLES = CLIENTS / "python/examples/protocols"
@@ -128,6 +129,34 @@ def test_an_attack_in_the_simulator_ends_with_the_failure_of_its_protocol() -> N
     output = synod(f"{MINE} attack double-spend --sim --consensus mine", 5)
     assert "ZeroDivisionError" in output
     assert "panicked" not in output
+
+
+def test_a_byzantine_voter_cannot_spoil_a_tally() -> None:
+    validator = Chain()
+    validator.stakes, validator.quorum = [1] * 4, 3
+    validator._link = _Link([0], 1)
+    tally: Tally[Any] = Tally(validator)
+
+    def add(sender: int, signer: int, statement: Any) -> Any:
+        validator._link.sender = sender
+        return tally.add(Signed(statement, (signer,), (f"{signer} signs {statement!r}",)))
+
+    block = Ref(99, 0, "a")
+    add(0, 0, tuple(block))  # Python finds it equal, but it has another signature.
+    add(0, 1, block)
+    add(1, 1, block)
+    for old_round in range(50):
+        add(0, 1, Ref(old_round, 0, "a"))
+    assert add(2, 2, block) is None
+    assert add(3, 3, block).signers == (1, 2, 3)
+    with pytest.raises(ValueError, match="would not fit"):
+        _decode({"signed": "@ 99/0/a", "by": []})
+
+
+def test_what_a_protocol_prints_need_not_be_deterministic() -> None:
+    before_each_vote("print(self.ballots)")
+    edit("mine.py", "        return (\n", "        print('checking', self); return (\n")
+    assert "print: checking <" in synod(f"{MINE} sim replay small.toml --seed 1 --last 2000")
 
 
 def test_one_twin_cannot_fork_it_and_two_can() -> None:
