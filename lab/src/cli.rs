@@ -226,7 +226,7 @@ enum Command {
     /// Run, break and draw the classic protocols: generals, Paxos, clocks, elections, replication
     /// and more
     Classic(Box<classic::ClassicArgs>),
-    /// Show five lessons in the browser: a fork, a double spend, a view change, a DAG, a lookup
+    /// Show nine lessons in the browser, on forks, double spends, consensus and search
     Tour(tour::TourArgs),
     /// Run performance benchmarks on this machine
     #[command(subcommand, after_help = "Example:\n  synod bench all\n  synod bench connect --json")]
