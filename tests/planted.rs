@@ -5,7 +5,8 @@
 //! those of patches named `pbft-`, the proof-of-stake swarm those named `pos-`, and the
 //! proof-of-work swarm all others. The seed that fails with the bug must pass without it. If a
 //! patch contains a line `Test: NAME`, the unit test of that name in `consensus` must fail instead,
-//! or in the patched crate of `engines/`.
+//! or in the patched crate of `engines/`. If it contains a line `Search: ENGINE`, the search for
+//! attacks must also find a fork of that engine, without any hint.
 //!
 //! The test copies the crates that the simulator needs, applies one patch to the copy and runs the
 //! swarm there until a seed fails. `scripts/planted` runs it, and selects patches by
@@ -19,7 +20,7 @@ use std::process::{Command, Output};
 use synod_scenario::swarm::{Swarm, SwarmTest};
 
 /// The crates that are copied.
-const CRATES: [&str; 10] = [
+const CRATES: [&str; 11] = [
     "consensus",
     "dht",
     "engines",
@@ -28,11 +29,15 @@ const CRATES: [&str; 10] = [
     "parallel",
     "peer",
     "scenario",
+    "search",
     "sim",
     "tables",
 ];
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
+/// The number of tries within which the search must find a fork, and the most moves of its attack.
+const TRIES: u64 = 10_000;
+const MOVES_MAX: usize = 8;
 /// The patches that plain `cargo test` tries.
 const PATCHES_DEFAULT: &str = "consensus-cheap-headers consensus-ends-of-window";
 /// The minimum number of patches, so that a moved folder does not pass as success.
@@ -48,6 +53,8 @@ struct Patch {
     after: String,
     /// The unit test of `consensus` that must fail. Without one, the swarm must find the bug.
     test: Option<String>,
+    /// The engine that the search for attacks must fork.
+    search: Option<String>,
 }
 
 #[test]
@@ -98,19 +105,13 @@ fn is_selected(name: &str, arguments: &str) -> bool {
 /// from the replay line.
 fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
     let tree = write_patched_copy(patch);
+    if let Some(engine) = &patch.search {
+        check_search_forks(patch, &tree, engine)?;
+    }
     if let Some(test) = &patch.test {
         return check_test_fails(patch, &tree, test);
     }
-    let build = ["build", "--offline", "--quiet", "-p", "synod-scenario", "--example", "swarm"];
-    let target = tree.parent().expect("a parent folder").join("target");
-    let cargo = Command::new(env!("CARGO"))
-        .args(build)
-        .current_dir(&tree)
-        .env("CARGO_TARGET_DIR", &target)
-        .output();
-    let built = cargo.expect("cargo runs");
-    assert!(built.status.success(), "{}: {}", patch.name, String::from_utf8_lossy(&built.stderr));
-    let program = target.join("debug/examples/swarm");
+    let program = build_example(patch, &tree, "synod-scenario", "swarm");
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
     let engine = patch
         .name
@@ -145,6 +146,36 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
     } else {
         Err(format!("seed {seed} fails without the bug, too: {verdict}"))
     }
+}
+
+/// Checks that the search finds a small attack whose saved scenario forks the patched engine. The
+/// tests of the crate `search` check that it finds none without the patch.
+fn check_search_forks(patch: &Patch, tree: &Path, engine: &str) -> Result<(), String> {
+    let program = build_example(patch, tree, "synod-search", "search");
+    let ran = Command::new(program).args([engine, "safety", &TRIES.to_string()]).output();
+    let findings: serde_json::Value =
+        serde_json::from_slice(&ran.expect("the search runs").stdout).expect("it prints JSON");
+    let attack = &findings["attack"];
+    let moves = attack["moves"].as_array().ok_or(format!("{TRIES} tries did not find a fork"))?;
+    println!("{}: try {} forks, with {} moves", patch.name, attack["found_at"], moves.len());
+    let failure = findings["replay_fails_with"].as_str().unwrap_or_default();
+    if moves.len() <= MOVES_MAX && failure.starts_with("two blocks are final") {
+        return Ok(());
+    }
+    Err(format!("expected at most {MOVES_MAX} moves that fork again, got: {findings:#}"))
+}
+
+/// Builds an example in the patched copy, and returns its path.
+fn build_example(patch: &Patch, tree: &Path, package: &str, example: &str) -> PathBuf {
+    let target = tree.parent().expect("a parent folder").join("target");
+    let cargo = Command::new(env!("CARGO"))
+        .args(["build", "--offline", "--quiet", "-p", package, "--example", example])
+        .current_dir(tree)
+        .env("CARGO_TARGET_DIR", &target)
+        .output();
+    let built = cargo.expect("cargo runs");
+    assert!(built.status.success(), "{}: {}", patch.name, String::from_utf8_lossy(&built.stderr));
+    target.join("debug/examples").join(example)
 }
 
 /// Checks that exactly one test of `consensus`, or of the patched engine, matches the name and that
@@ -203,7 +234,7 @@ impl Patch {
         let (head, body) = text.split_once("\n@@").unwrap_or_else(|| panic!("{name} has no hunk"));
         let file = head.lines().find_map(|line| line.strip_prefix("+++ b/"));
         let file = PathBuf::from(file.unwrap_or_else(|| panic!("{name} has no line `+++ b/FILE`")));
-        let test = head.lines().find_map(|line| line.strip_prefix("Test: ")).map(str::to_string);
+        let field = |name| head.lines().find_map(|it| it.strip_prefix(name)).map(str::to_string);
         let mut before = String::new();
         let mut after = String::new();
         for line in body.lines().skip(1) {
@@ -215,7 +246,7 @@ impl Patch {
                 }
             }
         }
-        Self { name, file, before, after, test }
+        Self { name, file, before, after, test: field("Test: "), search: field("Search: ") }
     }
 
     fn apply(&self, text: &str) -> String {

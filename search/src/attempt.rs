@@ -71,6 +71,7 @@ impl Attempt {
             for plainer in plainer_moves(step).into_iter().filter(|it| it != step) {
                 let mut attempt = self.clone();
                 attempt.moves[index] = plainer;
+                attempt.moves.sort_by_key(|step| step.round);
                 all.push(attempt);
             }
         }

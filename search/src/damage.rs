@@ -26,7 +26,7 @@ const FRESH_SEEDS: u64 = 20;
 /// Shrinking may give up this share of the damage.
 const SHRINK_LOSS_MAX: f64 = 0.04;
 /// Less damage than this share of the figure is not worth a report.
-const DAMAGE_MIN: f64 = 0.02;
+const DAMAGE_MIN: f64 = 0.03;
 /// A share of few blocks is mostly chance, so tries count as if they had this many fair ones more.
 const FAIR_BLOCKS: f64 = 4.0;
 /// The known faults are tried with at most this many rows of neighbouring validators.

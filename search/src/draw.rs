@@ -14,8 +14,8 @@ use synod_sim::model::Span;
 use crate::attempt::Attempt;
 use crate::target::{Habits, Target};
 
-/// The most moves of an attempt against safety.
-const MOVES_MAX: u64 = 8;
+/// The longest row of moves against safety.
+const ROW_MAX: u64 = 7;
 /// The moves' lengths suit an engine that commits within this many rounds. They grow with more.
 const USUAL_LAG: u64 = 4;
 
@@ -34,6 +34,12 @@ struct Style {
     lengths: &'static [u64],
     /// The chance that a move hits a leader.
     at_leader: u64,
+    /// The chance that it hits any number of nodes.
+    at_many: u64,
+    /// The chance that nodes restart when it begins.
+    with_restart: u64,
+    /// The chance that a split leaves a pair of twins on one side.
+    together: u64,
     /// The chances that a move names other nodes, and kinds of messages.
     with_others: u64,
     with_messages: u64,
@@ -59,7 +65,7 @@ impl<'a> Draw<'a> {
         let stretch = self.habits.lag.div_ceil(USUAL_LAG);
         let first = 2 + self.rng.below(u64::from(self.target.validators).min(8) + 2);
         let mut round = first;
-        let count = 1 + self.rng.below(MOVES_MAX - 1);
+        let count = 1 + self.rng.below(ROW_MAX);
         for index in 0..count {
             let mut step = self.interference(&style, round);
             // The others need some rounds to commit what contradicts the victim of the last move.
@@ -67,6 +73,11 @@ impl<'a> Draw<'a> {
             let rounds = if is_long { 4 + self.rng.below(6) } else { self.pick(style.lengths) };
             let rounds = rounds * if self.chance(50) { stretch } else { 1 };
             step.rounds = if step.kind == Restart { 1 } else { rounds };
+            if step.kind != Restart && self.chance(style.with_restart) {
+                let mut restart = Move::new(Restart, self.crowd());
+                restart.round = round;
+                self.attempt.moves.push(restart);
+            }
             round += if self.chance(style.in_a_row) { rounds } else { self.rng.below(rounds + 2) };
             self.attempt.moves.push(step);
         }
@@ -134,8 +145,11 @@ impl<'a> Draw<'a> {
             kinds: (0..count).map(|_| self.pick(all)).collect(),
             lengths: self.pick(&[&[1, 2][..], &[1, 2, 2, 3], &[1, 2, 3, 5]]),
             at_leader: self.pick(&[0, 50, 90]),
-            with_others: self.pick(&[0, 0, 50]),
-            with_messages: self.pick(&[0, 0, 50]),
+            at_many: self.pick(&[0, 0, 50]),
+            with_restart: self.pick(&[0, 0, 0, 60]),
+            together: self.pick(&[10, 10, 60]),
+            with_others: self.pick(&[0, 0, 60]),
+            with_messages: self.pick(&[0, 0, 60]),
             in_a_row: self.pick(&[30, 70, 95]),
         }
     }
@@ -144,7 +158,8 @@ impl<'a> Draw<'a> {
     fn interference(&mut self, style: &Style, round: u64) -> Move {
         let kind = self.pick(&style.kinds);
         let peers = match kind {
-            Split if self.attempt.has_twins || self.chance(30) => self.side(),
+            Split if self.attempt.has_twins || self.chance(30) => self.side(style),
+            _ if kind != Split && self.chance(style.at_many) => self.crowd(),
             _ => self.victims(style, round),
         };
         let mut step = Move::new(kind, peers);
@@ -168,13 +183,22 @@ impl<'a> Draw<'a> {
         nodes
     }
 
-    /// One side of a split, which mostly parts each pair of twins.
-    fn side(&mut self) -> Vec<u32> {
+    /// Any number of validators.
+    fn crowd(&mut self) -> Vec<u32> {
+        let mut nodes = self.validators();
+        self.rng.shuffle(&mut nodes);
+        nodes.truncate(1 + self.rng.below(nodes.len() as u64) as usize);
+        nodes.sort_unstable();
+        nodes
+    }
+
+    /// One side of a split.
+    fn side(&mut self, style: &Style) -> Vec<u32> {
         loop {
             let mut side = Vec::from_iter((0..self.target.validators).filter(|_| self.chance(50)));
             let copies = self.attempt.copies(self.target.network.peers);
             for (copy, original) in copies.zip(self.attempt.faulty.clone()) {
-                if side.contains(&original) == self.chance(12) {
+                if side.contains(&original) == self.chance(style.together) {
                     side.push(copy);
                 }
             }
@@ -192,7 +216,7 @@ impl<'a> Draw<'a> {
     fn with_details(&mut self, mut step: Move, with_others: u64, with_messages: u64) -> Move {
         if matches!(step.kind, Deafen | Delay | Mute) && self.chance(with_others) {
             let mut others = self.validators();
-            others.retain(|node| !step.peers.contains(node));
+            others.retain(|node| step.peers != [*node]);
             self.rng.shuffle(&mut others);
             others.truncate(1 + self.rng.below(others.len().max(2) as u64 - 1) as usize);
             others.sort_unstable();

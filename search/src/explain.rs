@@ -69,10 +69,7 @@ pub(crate) fn moves(attempt: &Attempt, run: &Run) -> Vec<String> {
 fn leading(step: &Move, run: &Run) -> Option<String> {
     let is_own = |round: &RoundStart| round.leader.is_some_and(|it| step.peers.contains(&it));
     if let Some(leader) = step.leader {
-        let turns = run.rounds.windows(2).filter(|pair| pair[0].leader == Some(leader));
-        let next =
-            BTreeSet::from_iter(turns.filter_map(|pair| pair[1].leader).filter(|it| *it != leader));
-        let next = next.first().filter(|it| next.len() == 1 && step.peers.contains(it))?;
+        let next = next_leader(run, leader).filter(|it| step.peers.contains(it))?;
         return Some(format!("p{next} is the next leader"));
     }
     let rounds = step.round..=step.round + step.rounds;
@@ -85,6 +82,14 @@ fn leading(step: &Move, run: &Run) -> Option<String> {
         true => (led.len() == near.len()).then(|| format!("p{leader} is the leader")),
         false => Some(format!("p{leader} leads {}", round_list(&led))),
     }
+}
+
+/// The validator that leads after this one, if it is always the same.
+fn next_leader(run: &Run, leader: u32) -> Option<u32> {
+    let turns = run.rounds.windows(2).filter(|pair| pair[0].leader == Some(leader));
+    let mut next = BTreeSet::from_iter(turns.filter_map(|pair| pair[1].leader));
+    next.remove(&leader);
+    next.first().copied().filter(|_| next.len() == 1)
 }
 
 /// Says if a move has ended before its last round.
@@ -111,6 +116,10 @@ pub(crate) fn fork(target: &Target, habits: &Habits, attempt: &Attempt, run: &Ru
     let (first, second) = (decision(fork.first, run), decision(fork.second, run));
     all.push(format!("{first} final at height {}.", fork.height));
     all.push(format!("{second} final at the same height."));
+    if !run.has_plain_fork() {
+        let reason = "the nodes have ordered different proposals before it";
+        all.push(format!("The two blocks come from one proposal, and differ because {reason}."));
+    }
     if let Some(failure) = run.failure.as_ref().filter(|it| !it.is_assertion) {
         all.push(format!("The engine's own oracle says: {}.", failure.reason));
     }
@@ -151,8 +160,12 @@ pub(crate) fn damage(target: &Target, attempt: &Attempt, usual: &Run, run: &Run)
         let (before, after) = (share(usual, maker), share(run, maker));
         let has_gained = target.goal == Goal::Fairness && attempt.faulty.contains(&maker);
         if after < before / 4.0 || has_gained && after > before {
+            let next = next_leader(usual, maker).filter(|it| attempt.faulty.contains(it));
+            let who = next.map_or(format!("p{maker}"), |next| {
+                format!("p{maker}, which leads just before p{next},")
+            });
             all.push(format!(
-                "p{maker} makes {} of the blocks instead of {}.",
+                "{who} makes {} of the blocks instead of {}.",
                 show(after),
                 show(before)
             ));

@@ -4,7 +4,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_consensus::engine::{self, Makers};
+use synod_consensus::engine::{self, About, BlockRoute, Makers};
 use synod_scenario::Scenario;
 
 use crate::SearchError;
@@ -71,15 +71,16 @@ impl FromStr for Goal {
 /// The default network of a goal, in which all nodes are validators. Its links, and for latency its
 /// load, are those of `synod compare adversaries`.
 pub fn network(goal: Goal, engine: &str, nodes: u32) -> Result<Scenario, SearchError> {
-    if engine::find(engine).is_none_or(|about| about.makers() != Makers::Validators) {
-        let with_validators = engine::all().filter(|about| about.makers() == Makers::Validators);
-        let names = Vec::from_iter(with_validators.map(|about| about.name)).join(", ");
+    let with_validators = || engine::all().filter(|about| about.makers() == Makers::Validators);
+    let Some(about) = with_validators().find(|about| about.name == engine) else {
+        let names = Vec::from_iter(with_validators().map(|about| about.name)).join(", ");
         return Err(SearchError::Unsuitable(format!(
-            "the search needs an engine with validators, and `{engine}` is none; use one of: {names}"
+            "the search needs an engine with validators, and `{engine}` is none; use one of: \
+             {names}"
         )));
-    }
+    };
     let parse = |slowdown: u64| {
-        let text = text_of(goal, engine, nodes, slowdown);
+        let text = text_of(goal, about, nodes, slowdown);
         Scenario::parse(&text).map_err(|error| SearchError::from(error.unplaced()))
     };
     // Where blocks come at a pace, a run is longer, with as many transactions.
@@ -96,19 +97,23 @@ pub fn network(goal: Goal, engine: &str, nodes: u32) -> Result<Scenario, SearchE
 /// The default runs are long enough for an engine that confirms a transaction in this time.
 const SECONDS_TO_CONFIRM: u64 = 3;
 
-fn text_of(goal: Goal, engine: &str, nodes: u32, slowdown: u64) -> String {
+fn text_of(goal: Goal, about: &About, nodes: u32, slowdown: u64) -> String {
+    let engine = about.name;
     let (seconds, rate, further) = match goal {
         // A run ends soon after its last move.
-        Goal::Safety => (60, 5.0, "chain.coins = 8"),
-        Goal::Latency => (40, 10.0, "chain.coins = 50\nchain.payments = 'gossip'"),
-        // Without a limit, the network would catch up after any pause.
-        Goal::Throughput => (
-            30,
-            2_000.0,
-            "load.bundle = 200\nload.transaction-bytes = 512\nlinks.upload = '50 Mbit/s'",
-        ),
+        Goal::Safety => (60, 5.0, "chain.coins = 8".to_owned()),
+        Goal::Latency => (40, 10.0, "chain.coins = 50\nchain.payments = 'gossip'".to_owned()),
+        // Without a limit, the network would catch up after any pause. The load fills half of the
+        // leader's uplink, or of three uplinks if each validator spreads its own transactions.
+        Goal::Throughput => {
+            let is_spread = about.block_route() == BlockRoute::Derived;
+            let megabits = 16 * u64::from(nodes.max(2) - 1);
+            let sizes = "load.bundle = 200\nload.transaction-bytes = 512";
+            let rate = if is_spread { 6_000.0 } else { 2_000.0 };
+            (25, rate, format!("{sizes}\nlinks.upload = '{megabits} Mbit/s'"))
+        }
         // A proposal without transactions makes no block, so nearly each must have some.
-        Goal::Fairness => (20, 30.0, "chain.coins = 75"),
+        Goal::Fairness => (20, 30.0, "chain.coins = 75".to_owned()),
     };
     format!(
         "name = 'attack'

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use synod_machine::Time;
 use synod_scenario::history::{Fork, MoveChange, RoundStart};
-use synod_scenario::measure::{LoggedTx, Measurement};
+use synod_scenario::measure::{LoggedTx, Measurement, Throughput};
 use synod_scenario::{ScenarioPlan, Trial, advance};
 use synod_sim::{RunStatus, World};
 
@@ -99,6 +99,14 @@ impl Run {
         self.rounds.iter().rfind(|round| round.at <= at).map_or(1, |round| round.number)
     }
 
+    /// Whether it has a fork between two proposals. Where proposals without transactions make no
+    /// block, the same proposal can also become two blocks, which is harder to explain.
+    pub(crate) fn has_plain_fork(&self) -> bool {
+        self.fork.is_some_and(|Fork { first, second, .. }| {
+            first.maker != second.maker || first.made_at != second.made_at
+        })
+    }
+
     /// The share of the blocks that others than these validators have made, as if `prior` further
     /// blocks had the share `expected`.
     pub(crate) fn share_without(&self, faulty: &[u32], prior: f64, expected: f64) -> f64 {
@@ -136,20 +144,19 @@ impl Run {
         let trial = world.experiment();
         let end = trial.scenario_plan().stop.time;
         let window = window(end);
-        let log = Measurement::so_far(world).log;
+        let mut log = Measurement::so_far(world).log;
         let span = |tx: &LoggedTx| Some((tx.submitted?, tx.client_latency));
         let spans = Vec::from_iter(log.transactions.iter().flatten().filter_map(span));
-        let commits = || spans.iter().filter_map(|(at, took)| Some((*at, *at + (*took)?)));
-        self.first_commit = commits().min();
+        self.first_commit = spans.iter().filter_map(|(at, took)| Some((*at, *at + (*took)?))).min();
 
         let own = spans.iter().filter(|(at, _)| window.contains(at));
         let mut latencies = Vec::from_iter(own.map(|(at, took)| took.unwrap_or(end.since(*at))));
         latencies.sort_unstable();
         self.latency = latencies.get(latencies.len() / 2).map_or(0.0, |it| it.as_secs_f64());
 
-        let committed = commits().filter(|(_, at)| window.contains(at)).count();
-        let seconds = window.end.since(window.start).as_secs_f64();
-        self.throughput = log.bundling.transactions(committed) as f64 / seconds;
+        // Commits come in bursts, which an attack could place beside the ends of the window.
+        log.window = window.clone();
+        self.throughput = log.throughput_by(Throughput::BetweenCommits);
 
         for block in trial.observed().main_chain().iter().skip(1) {
             *self.blocks.entry(block.by.0).or_default() += u64::from(window.contains(&block.at));

@@ -107,9 +107,9 @@ impl<'a> Runner<'a> {
     ) -> Result<(), Stopped> {
         let (target, events_max) = (self.target, self.events_max);
         let work = |(attempt, seed): (Attempt, u64), is_stopped: &_| {
-            let plan = attempt.scenario(&target.network, seed).draw_in(seed, &target.folder);
-            // A seed may draw a topology that does not exist. Such a run shows nothing.
-            let Ok(plan) = plan else { return Some((attempt, Run { seed, ..Run::default() })) };
+            let draw = |seed| attempt.scenario(&target.network, seed).draw_in(seed, &target.folder);
+            // Some seeds may draw no topology. The search's own was checked.
+            let plan = draw(seed).or_else(|_| draw(target.seed)).expect("the attempt is valid");
             let run = Run::of(plan, length, attempt.last_round(), events_max, is_stopped)?;
             Some((attempt, run))
         };

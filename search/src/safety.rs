@@ -63,8 +63,32 @@ pub(crate) fn search(
     let moves_drawn = fork.attempt.moves.len();
     let length = if fork.number == 0 { Length::Whole } else { length };
     let shrunk = searched.and_then(|()| shrink(runner, &mut fork, length, &|it| it.fork.is_some()));
-    let attack = findings.attack.insert(Attack {
-        scenario: replay(target, &fork, fork.attempt.moves.is_empty()),
+    findings.attack = Some(attack(target, habits, &fork, moves_drawn, shrunk.is_ok()));
+    shrunk?;
+
+    runner.begin(Stage::Confirming, Some(FRESH_SEEDS));
+    let mut runs = runner.repeat(&fork.attempt, &target.seeds("fresh", FRESH_SEEDS), length)?;
+    runs.retain(|run| run.fork.is_some());
+    let confirmed = Some(Estimate::of_share(runs.len() as u64, FRESH_SEEDS));
+    if !fork.run.has_plain_fork()
+        && let Some(plain) = runs.into_iter().find(Run::has_plain_fork)
+    {
+        fork.run = plain;
+    }
+    findings.attack =
+        Some(Attack { confirmed, ..attack(target, habits, &fork, moves_drawn, true) });
+    Ok(())
+}
+
+fn attack(
+    target: &Target,
+    habits: &Habits,
+    fork: &Found,
+    moves_drawn: usize,
+    is_shrunk: bool,
+) -> Attack {
+    Attack {
+        scenario: replay(target, fork, fork.attempt.moves.is_empty()),
         found_at: fork.number,
         faulty: fork.attempt.faulty.clone(),
         cast: explain::cast(target, &fork.attempt),
@@ -73,14 +97,8 @@ pub(crate) fn search(
         effects: explain::fork(target, habits, &fork.attempt, &fork.run),
         value: 1.0,
         confirmed: None,
-        is_shrunk: shrunk.is_ok(),
-    });
-    shrunk?;
-    runner.begin(Stage::Confirming, Some(FRESH_SEEDS));
-    let runs = runner.repeat(&fork.attempt, &target.seeds("fresh", FRESH_SEEDS), length)?;
-    let forks = runs.iter().filter(|run| run.fork.is_some()).count() as u64;
-    attack.confirmed = Some(Estimate::of_share(forks, FRESH_SEEDS));
-    Ok(())
+        is_shrunk,
+    }
 }
 
 /// Shrinks a run that has a failure, and puts it into the findings.

@@ -29,7 +29,7 @@ pub(crate) struct Target {
     pub(crate) adversaries: Vec<&'static str>,
     /// See [`Search::faulty`].
     given: Option<u32>,
-    seed: u64,
+    pub(crate) seed: u64,
 }
 
 /// What a run without faults shows.

@@ -59,10 +59,11 @@ impl Move {
             }
             MoveKind::Delay => {
                 let to = if self.others.is_empty() { others } else { format!(" to {others}") };
-                format!(
-                    "the messages of {peers}{to} arrive {} late",
-                    self.delay.unwrap_or_default()
-                )
+                let late = match self.delay.unwrap_or_default().nanos() as f64 {
+                    nanos if nanos < 1e9 => format!("{} ms", nanos / 1e6),
+                    nanos => format!("{} s", nanos / 1e9),
+                };
+                format!("the messages of {peers}{to} arrive {late} late")
             }
             MoveKind::Misbehave => {
                 let name = self.behaviour.as_deref().unwrap_or_default();
