@@ -342,7 +342,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             Message::Endorsement(endorsements) => self.on_endorsements(from, &endorsements)?,
             Message::Fetch(_, items) if items.len() > WANTED_MAX => return Err(Reject::TooMany),
             Message::Fetch(height, items) => self.on_fetch(from, height, &items),
-            Message::Fetched(vertex) => self.on_fetched(vertex)?,
+            Message::Fetched(vertex) => self.on_fetched(from, vertex)?,
             Message::Protocol(message) => {
                 self.core.has_news = true;
                 protocol.on_message(from, message, self)?;

@@ -1,6 +1,6 @@
 //! Holds vertices back until their ancestors and batches are there, and fetches these.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{Height, Reject, Time, ValidatorId};
 
 use crate::adapter::Timer;
+use crate::authors::Authors;
 use crate::batches::{Batch, BatchId, Origin};
 use crate::message::{Message, MessageOf};
 use crate::records::encode_vertex;
@@ -62,6 +63,21 @@ struct Request {
     since: Time,
     due: Time,
     attempts: u32,
+    /// The place among the connected validators of the last one that was asked for the holder.
+    stand_in: Option<usize>,
+    /// The validators that have since built on the item, and the one of them to ask next.
+    witnesses: Authors,
+    witness: Option<ValidatorId>,
+}
+
+impl Request {
+    /// The next validator to ask instead of the holder. The first is at a random `place`.
+    fn next_stand_in(&mut self, connected: &[ValidatorId], place: usize) -> Option<ValidatorId> {
+        let first = self.stand_in.map_or(place, |last| last + 1);
+        let mut places = (first..first + connected.len()).map(|place| place % connected.len());
+        self.stand_in = places.find(|place| connected[*place] != self.holder);
+        self.stand_in.map(|place| connected[place])
+    }
 }
 
 impl<D> Incomplete<D> {
@@ -108,7 +124,11 @@ impl<P: Ordering> Validator<'_, '_, P> {
         !is_lacking
     }
 
-    pub(crate) fn on_fetched(&mut self, vertex: Vertex<P::Data>) -> Result<(), Reject> {
+    pub(crate) fn on_fetched(
+        &mut self,
+        from: ValidatorId,
+        vertex: Vertex<P::Data>,
+    ) -> Result<(), Reject> {
         let request = self.core.incomplete.wanted.get(&Item::Vertex(vertex.reference()));
         let Some(holder) = request.map(|request| request.holder) else { return Ok(()) };
         self.check(&vertex)?;
@@ -120,7 +140,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
             }
             twins.insert(vertex.reference(), holder);
         }
-        self.admit(vertex, holder, Urgency::Now);
+        // The sender has the ancestors, too, while the holder may be faulty and never answer.
+        self.admit(vertex, from, Urgency::Now);
         Ok(())
     }
 
@@ -175,22 +196,28 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
     }
 
-    /// Sends the requests that are due: to the holder, and every second time to another validator.
+    /// Sends the requests that are due: to the holder, and every second time to the next of the
+    /// others.
     pub(crate) fn on_fetch_timer(&mut self) {
         let now = self.host.now;
         let others = Vec::from_iter(self.host.connected());
         let mut wanted = core::mem::take(&mut self.core.incomplete.wanted);
-        let is_given_up =
-            |request: &Request| request.attempts >= ATTEMPTS_MAX && request.due <= now;
+        let is_given_up = |request: &Request| {
+            request.attempts >= ATTEMPTS_MAX && request.due <= now && request.witness.is_none()
+        };
         wanted.retain(|item, request| self.is_missing(item) && !is_given_up(request));
-        let another = self.core.rng.pick(&others).copied();
+        let place = if others.is_empty() { 0 } else { self.core.rng.below(others.len() as u64) };
         let mut requests: BTreeMap<ValidatorId, Vec<Item>> = BTreeMap::new();
         for (item, request) in wanted.iter_mut().filter(|(_, request)| request.due <= now) {
             let asks_holder = request.attempts % 2 == 0 && others.contains(&request.holder);
-            let to = another.filter(|_| !asks_holder).unwrap_or(request.holder);
+            let to = match request.witness.take() {
+                Some(witness) => witness,
+                None if asks_holder => request.holder,
+                None => request.next_stand_in(&others, place as usize).unwrap_or(request.holder),
+            };
             requests.entry(to).or_default().push(*item);
             request.due = now + self.core.pacemaker.base / 4 * (1 << request.attempts);
-            request.attempts += 1;
+            request.attempts = ATTEMPTS_MAX.min(request.attempts + 1);
         }
         for (to, items) in requests {
             for items in items.chunks(WANTED_MAX) {
@@ -225,7 +252,18 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
         let since = self.host.now;
         let due = since + self.patience(item, urgency);
-        self.core.incomplete.wanted.insert(item, Request { holder, since, due, attempts: 0 });
+        self.core.incomplete.wanted.insert(
+            item,
+            Request {
+                holder,
+                since,
+                due,
+                attempts: 0,
+                stand_in: None,
+                witnesses: Authors::default(),
+                witness: None,
+            },
+        );
         self.set_fetch_timer(due);
     }
 
@@ -272,11 +310,49 @@ impl<P: Ordering> Validator<'_, '_, P> {
             return self.store_complete_vertices();
         }
         needs(&vertex).for_each(|item| self.want(item, holder, urgency));
+        self.add_witness(&vertex, holder);
         let waiting = &mut self.core.incomplete.waiting;
         waiting.insert(reference, (vertex, holder));
         let mut of_author = waiting.keys().filter(|other| other.author == reference.author);
         if let Some(&latest) = of_author.nth(WAITING_MAX) {
             waiting.remove(&latest);
+        }
+    }
+
+    /// A validator that has a vertex has all its history. If a part of that was requested in vain,
+    /// the next request goes to this validator, and soon. Otherwise a faulty one could name an
+    /// item, withhold it until the pauses between requests are long, and then give it to others.
+    fn add_witness(&mut self, vertex: &Vertex<P::Data>, witness: ValidatorId) {
+        let soon = self.host.now + self.core.pacemaker.base / PATIENCE_PARTS;
+        let Incomplete { waiting, wanted, .. } = &mut self.core.incomplete;
+        if wanted.values().all(|request| request.attempts == 0) {
+            return;
+        }
+        let mut is_sooner = false;
+        let mut seen = BTreeSet::new();
+        let mut open = Vec::from([vertex]);
+        while let Some(next) = open.pop() {
+            for item in needs(next) {
+                if let Some(request) = wanted.get_mut(&item) {
+                    let has_failed = request.attempts > 0 && request.holder != witness;
+                    if has_failed && request.witnesses.insert(witness) {
+                        request.witness = Some(witness);
+                        // The answers to the first two requests may only be slow.
+                        if request.attempts > 2 {
+                            request.due = request.due.min(soon);
+                            is_sooner = true;
+                        }
+                    }
+                } else if let Item::Vertex(parent) = item
+                    && let Some((parent_vertex, _)) = waiting.get(&parent)
+                    && seen.insert(parent)
+                {
+                    open.push(parent_vertex);
+                }
+            }
+        }
+        if is_sooner {
+            self.set_fetch_timer(soon);
         }
     }
 

@@ -7,7 +7,7 @@ use synod_scenario::config::Check;
 use synod_scenario::measure::{MeasureParams, measure};
 use synod_scenario::swarm::{Swarm, SwarmTest};
 
-use crate::{engine, plan, window};
+use crate::{engine, figures, plan, window};
 
 fn swarm_of(name: &str) -> SwarmTest {
     SwarmTest::of_engine(Swarm::Other(engine(name).about().name))
@@ -52,6 +52,22 @@ fn jolteon_survives_the_swarm() {
 #[test]
 fn mysticeti_survives_the_swarm() {
     assert_survives("mysticeti");
+}
+
+/// The search for attacks has found this schedule. Validator 0 is the first to name vertices that
+/// validator 1 lacks, and then answers no request for them.
+#[test]
+fn a_validator_that_withholds_what_it_has_named_stalls_mysticeti_only_briefly() {
+    let fields = "links.delay = { kind = 'log-normal', median = '50 ms', sigma = 0.4 }
+        load.rate = 4.0
+        adversaries = [{ peers = [0], behaviour = 'scheduled' }]
+        schedule = [
+            { do = 'mute', peers = [0], leader = 0, rounds = 2 },
+            { do = 'deafen', peers = [0], others = [1], every = 1 },
+        ]";
+    let figures = figures(plan("mysticeti", 4, 80, fields), 5, 70);
+    assert_eq!(figures["unconfirmed_share"], 0.0);
+    assert!(figures["client_latency_p99"] < 6.0, "{}", figures["client_latency_p99"]);
 }
 
 #[test]
