@@ -14,11 +14,22 @@ pub(crate) struct Attempt {
     pub(crate) moves: Vec<Move>,
 }
 
+/// A round that no run reaches.
+const NEVER: u64 = 1_000_000_000;
+/// Twins without a move get this many rounds to fork by themselves.
+const ROUNDS_WITHOUT_MOVES: u64 = 16;
+
 impl Attempt {
     pub(crate) fn scenario(&self, network: &Scenario, seed: u64) -> Scenario {
         let mut scenario = network.clone();
         scenario.seed = seed;
         scenario.schedule.clone_from(&self.moves);
+        // Twins without a schedule would draw one of their own.
+        if self.has_twins && self.moves.is_empty() {
+            let mut idle = Move::new(MoveKind::Split, self.faulty.clone());
+            idle.round = NEVER;
+            scenario.schedule.push(idle);
+        }
         if !self.faulty.is_empty() {
             scenario.adversaries.push(AdversaryConfig {
                 peers: PeerSelection::of(self.faulty.iter().copied().map(PeerId)),
@@ -39,7 +50,7 @@ impl Attempt {
 
     /// The last round of its moves, if none of them repeats.
     pub(crate) fn last_round(&self) -> u64 {
-        self.moves.iter().map(|it| it.round + it.rounds - 1).max().unwrap_or(0)
+        self.moves.iter().map(|it| it.round + it.rounds - 1).max().unwrap_or(ROUNDS_WITHOUT_MOVES)
     }
 
     /// The attempts that have fewer moves or fewer faults. Some are no valid scenarios.
@@ -59,8 +70,6 @@ impl Attempt {
             fewer.has_twins &= !fewer.faulty.is_empty();
             all.push(fewer);
         }
-        // Twins without a schedule would draw one of their own.
-        all.retain(|it| !(it.has_twins && it.moves.is_empty()));
         all
     }
 

@@ -151,57 +151,46 @@ impl Contest {
         judge: Judge<'_>,
         findings: &mut Findings,
     ) -> Result<(), Stopped> {
-        let entries = [self.winner.as_ref(), self.crashes.first(), self.written.first()];
-        let seeds = judge.target.seeds("fresh", FRESH_SEEDS);
-        let values_of = |attempt: &Attempt, runs: &[Run]| {
-            Vec::from_iter(runs.iter().map(|run| judge.value(attempt, run)))
-        };
+        let Some(mut entry) = self.winner.clone() else { return Ok(()) };
         runner.begin(Stage::Confirming, None);
-        let mut measured = Vec::new();
-        for (entry, rival) in
-            entries.into_iter().zip([None, Some(&mut findings.crash), Some(&mut findings.written)])
-        {
-            let Some(entry) = entry else { continue };
-            let attempt = &entry.found.attempt;
-            let runs = runner.repeat(attempt, &seeds, Length::Whole)?;
-            if let Some(rival) = rival {
-                *rival = Some(Rival {
-                    name: attempt.moves[0].behaviour.clone().unwrap_or("crash".to_owned()),
-                    faulty: attempt.faulty.clone(),
-                    estimate: Estimate::of_mean(&values_of(attempt, &runs)),
-                });
+        let (mut sample, mut without) = judge.sample_needed_moves(runner, &entry.found.attempt)?;
+        let rivals = [(&self.crashes, &mut findings.crash), (&self.written, &mut findings.written)];
+        for (list, rival) in rivals {
+            let Some(worst) = list.first() else { continue };
+            let known = judge.sample(runner, worst.found.attempt.clone())?;
+            *rival = Some(Rival {
+                name: known.attempt.moves[0].behaviour.clone().unwrap_or("crash".to_owned()),
+                faulty: known.attempt.faulty.clone(),
+                estimate: known.estimate(),
+            });
+            // Shrinking, or chance, may have put the winner just behind a rival.
+            if known.damage > sample.damage {
+                entry = worst.clone();
+                sample = known;
+                without.clear();
             }
-            let damage: f64 = runs.iter().map(|run| judge.damage(attempt, run)).sum();
-            measured.push((damage, entry, runs));
         }
-        // Shrinking, or chance, may have put the winner just behind a rival.
-        let best = measured.into_iter().rev().max_by(|one, other| one.0.total_cmp(&other.0));
-        let Some((_, entry, runs)) = best else { return Ok(()) };
-        let attempt = &entry.found.attempt;
-        let idle = Attempt { moves: Vec::new(), ..attempt.clone() };
-        let idle_runs = runner.repeat(&idle, &seeds, Length::Whole)?;
-        let (values, idle_values) = (values_of(attempt, &runs), values_of(&idle, &idle_runs));
-        let (confirmed, baseline) = (Estimate::of_mean(&values), Estimate::of_mean(&idle_values));
+        entry.found.attempt = sample.attempt.clone();
+        entry.is_shrunk = true;
+        let idle = judge.sample(runner, Attempt { moves: Vec::new(), ..sample.attempt.clone() })?;
+        let (confirmed, baseline) = (sample.estimate(), idle.estimate());
         findings.baseline = Some(baseline);
-        let differences =
-            Vec::from_iter(values.iter().zip(idle_values).map(|(it, idle)| it - idle));
+        let pairs = sample.values.iter().zip(&idle.values);
+        let differences = Vec::from_iter(pairs.map(|(value, usual)| value - usual));
         let damage = judge.sign() * (confirmed.mean - baseline.mean);
         if damage <= DAMAGE_MIN * baseline.mean || stats::paired(&differences) > SIGNIFICANCE {
             return Ok(());
         }
 
         // The scenario gets the seed of a typical run.
-        let distance = |index: &usize| (values[*index] - confirmed.mean).abs();
-        let typical =
-            (0..runs.len()).min_by(|one, other| distance(one).total_cmp(&distance(other)));
+        let distance = |index: &usize| (sample.values[*index] - confirmed.mean).abs();
+        let indices = 0..sample.runs.len();
+        let typical = indices.min_by(|one, other| distance(one).total_cmp(&distance(other)));
         let typical = typical.expect("there are fresh seeds");
-        let mut attack = judge.attack(entry, &idle_runs[typical], &runs[typical]);
+        let mut attack = judge.attack(&entry, &idle.runs[typical], &sample.runs[typical]);
         attack.confirmed = Some(confirmed);
-        attack.is_shrunk = true;
-        for index in (0..attempt.moves.len()).filter(|_| attempt.moves.len() > 1) {
-            let fewer = attempt.without_move(index);
-            let values = values_of(&fewer, &runner.repeat(&fewer, &seeds, Length::Whole)?);
-            let value = stats::moments(&values).0;
+        for (index, fewer) in without.iter().enumerate() {
+            let value = fewer.estimate().mean;
             attack.effects.push(explain::without_move(judge.target.goal, index, value));
         }
         findings.attack = Some(attack);
@@ -209,9 +198,25 @@ impl Contest {
     }
 }
 
+/// The runs of an attempt on the fresh seeds.
+struct Sample {
+    attempt: Attempt,
+    runs: Vec<Run>,
+    /// The goal's figure in each.
+    values: Vec<f64>,
+    /// The mean.
+    damage: f64,
+}
+
+impl Sample {
+    fn estimate(&self) -> Estimate {
+        Estimate::of_mean(&self.values)
+    }
+}
+
 /// Removes moves and makes them plainer, as long as nearly all of the damage remains.
 fn shrink(runner: &mut Runner<'_>, judge: Judge<'_>, entry: &mut Entry) -> Result<(), Stopped> {
-    let mut damage_min = entry.damage - SHRINK_LOSS_MAX * entry.damage.abs();
+    let mut damage_min = nearly(entry.damage);
     'smaller: loop {
         let current = &entry.found.attempt;
         let count = current.moves.len();
@@ -222,7 +227,7 @@ fn shrink(runner: &mut Runner<'_>, judge: Judge<'_>, entry: &mut Entry) -> Resul
             }
             let (damage, run) = judge.rate(runner, &attempt)?;
             if damage >= damage_min {
-                damage_min = damage_min.max(damage - SHRINK_LOSS_MAX * damage.abs());
+                damage_min = damage_min.max(nearly(damage));
                 entry.damage = damage;
                 entry.found.attempt = attempt;
                 entry.found.run = run;
@@ -232,6 +237,11 @@ fn shrink(runner: &mut Runner<'_>, judge: Judge<'_>, entry: &mut Entry) -> Resul
         entry.is_shrunk = true;
         return Ok(());
     }
+}
+
+/// The least damage that counts as much as this.
+fn nearly(damage: f64) -> f64 {
+    damage - SHRINK_LOSS_MAX * damage.abs()
 }
 
 /// Lasting crashes, and each written adversary. The faulty validators follow each other, or are
@@ -298,6 +308,35 @@ impl Judge<'_> {
         let sound = runs.iter().filter(|run| run.failure.is_none());
         let sum: f64 = sound.map(|run| self.damage(attempt, run)).sum();
         Ok((sum / CHOICE_SEEDS as f64, runs.swap_remove(0)))
+    }
+
+    fn sample(self, runner: &mut Runner<'_>, attempt: Attempt) -> Result<Sample, Stopped> {
+        let runs =
+            runner.repeat(&attempt, &self.target.seeds("fresh", FRESH_SEEDS), Length::Whole)?;
+        let values = runs.iter().map(|run| self.value(&attempt, run)).collect();
+        let sum: f64 = runs.iter().map(|run| self.damage(&attempt, run)).sum();
+        Ok(Sample { attempt, runs, values, damage: sum / FRESH_SEEDS as f64 })
+    }
+
+    /// Samples an attempt, and the same without each of its moves. A move that only the few seeds
+    /// of shrinking have needed is dropped first.
+    fn sample_needed_moves(
+        self,
+        runner: &mut Runner<'_>,
+        attempt: &Attempt,
+    ) -> Result<(Sample, Vec<Sample>), Stopped> {
+        let mut sample = self.sample(runner, attempt.clone())?;
+        loop {
+            let count = sample.attempt.moves.len();
+            let mut without = Vec::new();
+            for index in (0..count).filter(|_| count > 1) {
+                without.push(self.sample(runner, sample.attempt.without_move(index))?);
+            }
+            match without.iter().position(|it| it.damage >= nearly(sample.damage)) {
+                Some(index) => sample = without.swap_remove(index),
+                None => return Ok((sample, without)),
+            }
+        }
     }
 
     /// The attack of an entry, told by one of its runs and one without it.

@@ -36,6 +36,9 @@ pub(crate) fn cast(target: &Target, attempt: &Attempt) -> Vec<String> {
         let verb = if faulty.len() == 1 { "is" } else { "are" };
         all.push(format!("{} {verb} {kind}.", nodes(faulty.iter().copied())));
     }
+    if attempt.has_twins && attempt.moves.is_empty() {
+        all.push("The twins need no move. Who hears which of them first is chance.".to_owned());
+    }
     if target.goal == Goal::Safety && !attempt.moves.is_empty() {
         all.push(
             match faulty.is_empty() {

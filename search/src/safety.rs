@@ -88,7 +88,7 @@ fn attack(
     is_shrunk: bool,
 ) -> Attack {
     Attack {
-        scenario: replay(target, fork, fork.attempt.moves.is_empty()),
+        scenario: replay(target, fork, fork.attempt.moves.is_empty() && !fork.attempt.has_twins),
         found_at: fork.number,
         faulty: fork.attempt.faulty.clone(),
         cast: explain::cast(target, &fork.attempt),

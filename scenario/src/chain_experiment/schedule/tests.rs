@@ -41,7 +41,8 @@ fn a_move_lasts_for_its_rounds_and_repeats_without_a_gap() {
         ("leader = 0, round = 4", "+4"),
         ("leader = 1", ""),
     ] {
-        let ran = run(&format!("schedule = [{{ do = 'mute', peers = [3], {timing} }}]"));
+        let step = "do = 'mute', peers = [3], messages = ['commit']";
+        let ran = run(&format!("schedule = [{{ {step}, {timing} }}]"));
         assert_eq!(changes(&ran.world), expected, "{timing}");
         assert_eq!(ran.world.net().stats().lost > 0, !expected.is_empty(), "{timing}");
     }
