@@ -42,7 +42,7 @@ pub(in crate::cli) struct CensorArgs {
     #[arg(value_parser = Name::new)]
     item: Name,
     /// The number of Sybils, on real nodes at most 50 [default: as many as a record has replicas]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=NODES_MAX))]
     sybils: Option<u32>,
     /// The number of searches in each overlay [default: one from each node, or 100 with --sim]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=SEARCHES_MAX))]
@@ -65,7 +65,7 @@ pub(in crate::cli) struct CensorArgs {
     sim: bool,
     /// With --sim: the number of honest nodes [default: 500]
     #[arg(long, value_name = "N", requires = "sim", help_heading = "Simulation")]
-    #[arg(value_parser = clap::value_parser!(u32).range(8..))]
+    #[arg(value_parser = clap::value_parser!(u32).range(8..=NODES_MAX))]
     nodes: Option<u32>,
     /// With --sim: the number of nodes that store a provider record [default: 20]
     #[arg(long, value_name = "N", requires = "sim", help_heading = "Simulation")]
@@ -81,6 +81,8 @@ pub(in crate::cli) struct CensorArgs {
     jobs: Option<u16>,
 }
 
+/// The maximum number of honest nodes, and of Sybils: each half of what a simulation can have.
+const NODES_MAX: i64 = 500_000;
 /// The maximum number of searches in one overlay.
 const SEARCHES_MAX: i64 = 100_000;
 
