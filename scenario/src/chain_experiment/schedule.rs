@@ -70,8 +70,7 @@ impl Schedule {
         }
     }
 
-    /// Whether there are moves. The alarm [`Alarm::Seal`] is then this schedule's timer.
-    pub(super) fn has_moves(&self) -> bool {
+    fn has_moves(&self) -> bool {
         !self.moves.is_empty()
     }
 
@@ -157,6 +156,7 @@ impl Trial {
         }
     }
 
+    /// Without miners, [`Alarm::Seal`] is the schedule's timer. It may ring after the last move.
     pub(super) fn on_schedule_timer(&mut self, net: &mut NetOf<Self>, number: u64) {
         if number == self.schedule.timer {
             self.end_moves(net, |step, _| !step.repeats());

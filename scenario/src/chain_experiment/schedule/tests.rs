@@ -100,6 +100,15 @@ fn healing_ends_the_schedule_and_the_oracles_accept_it() {
 }
 
 #[test]
+fn the_timer_of_a_healed_schedule_mines_no_block() {
+    let ran = run("checks = []
+        mining.miners = []
+        actions = [{ do = 'heal', at = '1 s' }]
+        schedule = [{ do = 'mute', peers = [0] }]");
+    assert_eq!(ran.broken.map(|broken| broken.reason), None);
+}
+
+#[test]
 fn a_fork_under_a_schedule_fails_the_check_of_agreement() {
     let split = |twins: &str, side: &str| {
         run(&format!(
