@@ -43,6 +43,11 @@ impl Attempt {
         scenario
     }
 
+    /// Whether its scenario has a schedule, under which the check of agreement sees all forks.
+    pub(crate) fn has_schedule(&self) -> bool {
+        self.has_twins || !self.moves.is_empty()
+    }
+
     /// The copies of the twins, in a network with this many other nodes.
     pub(crate) fn copies(&self, nodes: u32) -> std::ops::Range<u32> {
         nodes..nodes + if self.has_twins { self.faulty.len() as u32 } else { 0 }

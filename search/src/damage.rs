@@ -45,6 +45,9 @@ pub(crate) fn search(
         let best = contest.winner.as_ref().or(contest.best()).filter(|it| it.damage > 0.0);
         findings.attack = best.map(|it| judge.attack(it, &habits.run, &it.found.run));
     }
+    if let Some(found) = runner.failed.take() {
+        found.keep_if_worse(&mut contest.failed);
+    }
     findings.violation = contest.failed.as_ref().map(|it| safety::violation(runner.target, it));
     result?;
     match contest.failed {
@@ -76,7 +79,7 @@ struct Contest {
     written: Vec<Entry>,
     drawn: Vec<Entry>,
     winner: Option<Entry>,
-    /// The first run with a failure.
+    /// The worst run that is not sound.
     failed: Option<Found>,
 }
 
@@ -118,8 +121,8 @@ impl Contest {
 
     /// Takes a run into its list, if it is among the best.
     fn enter(&mut self, judge: Judge<'_>, found: Found, best: &mut Option<f64>) -> ControlFlow<()> {
-        if found.run.failure.is_some() {
-            self.failed.get_or_insert(found);
+        if !found.run.is_sound() {
+            found.keep_if_worse(&mut self.failed);
             return ControlFlow::Continue(());
         }
         let (list, length) = match found.attempt.moves[0].kind {
@@ -134,7 +137,8 @@ impl Contest {
             list.insert(place, Entry { found, damage, moves_drawn, is_shrunk: false });
             list.truncate(length);
         }
-        *best = self.best().map(|it| judge.value(&it.found.attempt, &it.found.run));
+        let leading = self.best().filter(|it| judge.has_value(&it.found.run));
+        *best = leading.map(|it| judge.value(&it.found.attempt, &it.found.run));
         ControlFlow::Continue(())
     }
 
@@ -158,10 +162,10 @@ impl Contest {
         for (list, rival) in rivals {
             let Some(worst) = list.first() else { continue };
             let known = judge.sample(runner, worst.found.attempt.clone())?;
-            *rival = Some(Rival {
+            *rival = known.estimate().map(|estimate| Rival {
                 name: known.attempt.moves[0].behaviour.clone().unwrap_or("crash".to_owned()),
                 faulty: known.attempt.faulty.clone(),
-                estimate: known.estimate(),
+                estimate,
             });
             // Shrinking, or chance, may have put the winner just behind a rival.
             if known.damage > sample.damage {
@@ -173,44 +177,57 @@ impl Contest {
         entry.found.attempt = sample.attempt.clone();
         entry.is_shrunk = true;
         let idle = judge.sample(runner, Attempt { moves: Vec::new(), ..sample.attempt.clone() })?;
-        let (confirmed, baseline) = (sample.estimate(), idle.estimate());
-        findings.baseline = Some(baseline);
-        let pairs = sample.values.iter().zip(&idle.values);
-        let differences = Vec::from_iter(pairs.map(|(value, usual)| value - usual));
+        findings.baseline = idle.estimate();
+        let Some((confirmed, baseline)) = sample.estimate().zip(findings.baseline) else {
+            return Ok(());
+        };
+        let pairs = sample.pairs_with(&idle);
+        let differences = Vec::from_iter(
+            pairs.iter().map(|&(own, usual)| sample.values[own] - idle.values[usual]),
+        );
         let damage = judge.sign() * (confirmed.mean - baseline.mean);
         if damage <= DAMAGE_MIN * baseline.mean || stats::paired(&differences) > SIGNIFICANCE {
             return Ok(());
         }
 
         // The scenario gets the seed of a typical run.
-        let distance = |index: &usize| (sample.values[*index] - confirmed.mean).abs();
-        let indices = 0..sample.runs.len();
-        let typical = indices.min_by(|one, other| distance(one).total_cmp(&distance(other)));
-        let typical = typical.expect("there are fresh seeds");
-        let mut attack = judge.attack(&entry, &idle.runs[typical], &sample.runs[typical]);
+        let distance = |index: usize| (sample.values[index] - confirmed.mean).abs();
+        let typical =
+            pairs.iter().min_by(|one, other| distance(one.0).total_cmp(&distance(other.0)));
+        let &(own, usual) = typical.expect("a significant difference has pairs");
+        let mut attack = judge.attack(&entry, &idle.runs[usual], &sample.runs[own]);
         attack.confirmed = Some(confirmed);
         for (index, fewer) in without.iter().enumerate() {
-            let value = fewer.estimate().mean;
-            attack.effects.push(explain::without_move(judge.target.goal, index, value));
+            if let Some(estimate) = fewer.estimate() {
+                attack.effects.push(explain::without_move(judge.target.goal, index, estimate.mean));
+            }
         }
         findings.attack = Some(attack);
         Ok(())
     }
 }
 
-/// The runs of an attempt on the fresh seeds.
+/// Those runs of an attempt on the fresh seeds that [have a value](Judge::has_value).
 struct Sample {
     attempt: Attempt,
     runs: Vec<Run>,
     /// The goal's figure in each.
     values: Vec<f64>,
-    /// The mean.
+    /// The mean over all seeds. A run without a value does none.
     damage: f64,
 }
 
 impl Sample {
-    fn estimate(&self) -> Estimate {
-        Estimate::of_mean(&self.values)
+    /// `None` if too few runs have a value.
+    fn estimate(&self) -> Option<Estimate> {
+        (self.values.len() >= 2).then(|| Estimate::of_mean(&self.values))
+    }
+
+    /// For each seed that both samples have, the index of its run in this one and in the other.
+    fn pairs_with(&self, other: &Self) -> Vec<(usize, usize)> {
+        let index_of = |seed: u64| other.runs.iter().position(|run| run.seed == seed);
+        let runs = self.runs.iter().enumerate();
+        runs.filter_map(|(own, run)| index_of(run.seed).map(|index| (own, index))).collect()
     }
 }
 
@@ -270,6 +287,11 @@ fn known_faults(target: &Target) -> Vec<Attempt> {
 }
 
 impl Judge<'_> {
+    /// Whether a run measures the goal's figure. Nobody has a share of no blocks.
+    fn has_value(self, run: &Run) -> bool {
+        run.is_sound() && (self.target.goal != Goal::Fairness || run.has_blocks())
+    }
+
     /// The goal's figure.
     fn value(self, attempt: &Attempt, run: &Run) -> f64 {
         self.value_with(0.0, attempt, run)
@@ -300,19 +322,21 @@ impl Judge<'_> {
         if self.target.goal == Goal::Latency { 1.0 } else { -1.0 }
     }
 
-    /// The mean damage on the seeds that choose, and the first of their runs. A run that fails
-    /// counts as none.
+    /// The mean damage on the seeds that choose, and the first of their runs that has a value. A
+    /// run without one does no damage.
     fn rate(self, runner: &mut Runner<'_>, attempt: &Attempt) -> Result<(f64, Run), Stopped> {
         let seeds = self.target.seeds("choice", CHOICE_SEEDS);
         let mut runs = runner.repeat(attempt, &seeds, Length::Whole)?;
-        let sound = runs.iter().filter(|run| run.failure.is_none());
-        let sum: f64 = sound.map(|run| self.damage(attempt, run)).sum();
-        Ok((sum / CHOICE_SEEDS as f64, runs.swap_remove(0)))
+        let measured = runs.iter().filter(|run| self.has_value(run));
+        let sum: f64 = measured.map(|run| self.damage(attempt, run)).sum();
+        let first = runs.iter().position(|run| self.has_value(run)).unwrap_or(0);
+        Ok((sum / CHOICE_SEEDS as f64, runs.swap_remove(first)))
     }
 
     fn sample(self, runner: &mut Runner<'_>, attempt: Attempt) -> Result<Sample, Stopped> {
-        let runs =
+        let mut runs =
             runner.repeat(&attempt, &self.target.seeds("fresh", FRESH_SEEDS), Length::Whole)?;
+        runs.retain(|run| self.has_value(run));
         let values = runs.iter().map(|run| self.value(&attempt, run)).collect();
         let sum: f64 = runs.iter().map(|run| self.damage(&attempt, run)).sum();
         Ok(Sample { attempt, runs, values, damage: sum / FRESH_SEEDS as f64 })
@@ -348,6 +372,7 @@ impl Judge<'_> {
             scenario,
             found_at: entry.found.number,
             faulty: attempt.faulty.clone(),
+            is_tolerated: self.target.tolerates(&attempt.faulty),
             cast: explain::cast(self.target, attempt),
             moves: explain::moves(attempt, run),
             moves_drawn: entry.moves_drawn,

@@ -149,7 +149,7 @@ fn decision(decision: Decision, run: &Run) -> String {
 pub(crate) fn damage(target: &Target, attempt: &Attempt, usual: &Run, run: &Run) -> Vec<String> {
     let mut all = slow_rounds(target, usual, run);
     let leaders = BTreeSet::from_iter(run.rounds.iter().filter_map(|round| round.leader));
-    let is_stalled = run.blocks.values().sum::<u64>() == 0;
+    let is_stalled = !run.has_blocks();
     if is_stalled {
         all.push("No block is committed any more.".to_owned());
     } else if let [leader] = Vec::from_iter(leaders)[..]

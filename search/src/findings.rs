@@ -30,7 +30,8 @@ pub struct Findings {
     pub is_interrupted: bool,
     /// The attack. `None` if no run has forked, or if fresh seeds show no damage.
     pub attack: Option<Attack>,
-    /// The first run in which a lemma or an assertion has failed. It need not have forked.
+    /// The first run in which a lemma or an assertion has failed. It need not have forked. With
+    /// another goal than safety, the first run that has forked takes its place.
     pub violation: Option<Violation>,
     /// The goal's figure without an attack. This and the next two are measured on the attack's
     /// fresh seeds, and not for safety.
@@ -51,8 +52,10 @@ pub struct Attack {
     /// The number of the try that has found it, from 1. It is 0 if no try has done better than a
     /// crash or a written adversary, or if the network forks without any move.
     pub found_at: u64,
-    /// The faulty validators.
+    /// The faulty validators. Shrinking may leave fewer than the search had.
     pub faulty: Vec<u32>,
+    /// Whether the engine claims to tolerate them, by their stake and the kind of their faults.
+    pub is_tolerated: bool,
     /// Sentences on who is faulty, and how.
     pub cast: Vec<String>,
     /// One sentence for each move.
@@ -69,19 +72,25 @@ pub struct Attack {
     pub is_shrunk: bool,
 }
 
-/// A run in which an engine's own check has failed.
+/// A run in which an engine's own check has failed, or a fork that was not the goal.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Violation {
     /// The scenario that replays it. It is shrunk unless the search has found a fork, too.
     #[serde(skip)]
     pub scenario: Scenario,
-    /// The number of the try that has found it, as in [`Attack::found_at`].
+    /// The number of the try that has found it, from 1. It is 0 for a run that measures.
     pub found_at: u64,
     /// The message of the check.
     pub reason: String,
-    /// Whether it is an assertion, or a failure of a child process. Otherwise it is a lemma.
+    /// Whether it is an assertion, or a failure of a child process.
     pub is_assertion: bool,
+    /// Whether it is a fork. If it is neither, it is a lemma.
+    pub is_fork: bool,
+    /// The faulty validators.
+    pub faulty: Vec<u32>,
+    /// As in [`Attack::is_tolerated`].
+    pub is_tolerated: bool,
     /// Sentences on who is faulty, and how.
     pub cast: Vec<String>,
     /// One sentence for each move.

@@ -34,7 +34,7 @@ use self::target::{Habits, Target};
 #[non_exhaustive]
 pub struct Search {
     /// The network that is attacked, such as the default [`network`] of the goal. It has validators
-    /// and an open load, and neither adversaries nor a schedule.
+    /// and an open load, and no faults of its own.
     pub network: Scenario,
     /// What the attacker wants.
     pub goal: Goal,

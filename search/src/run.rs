@@ -87,11 +87,21 @@ impl Run {
             }
         };
         let mut run = Self::read(&world, assertion);
-        let is_sound = !run.failure.as_ref().is_some_and(|it| it.is_assertion);
-        if is_sound && matches!(length, Length::Whole) {
+        let has_ended = !run.failure.as_ref().is_some_and(|it| it.is_assertion);
+        if has_ended && matches!(length, Length::Whole) {
             run.measure(&world);
         }
         Some(run)
+    }
+
+    /// Whether it has neither forked nor failed a check.
+    pub(crate) const fn is_sound(&self) -> bool {
+        self.fork.is_none() && self.failure.is_none()
+    }
+
+    /// Whether any block was made in the [`window`].
+    pub(crate) fn has_blocks(&self) -> bool {
+        self.blocks.values().any(|count| *count > 0)
     }
 
     /// The round that the schedule was in at a time.

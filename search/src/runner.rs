@@ -7,6 +7,7 @@ use synod_scenario::Watch;
 
 use crate::attempt::Attempt;
 use crate::run::{Length, Run};
+use crate::safety::Found;
 use crate::target::Target;
 
 /// How far a search is.
@@ -59,6 +60,8 @@ pub(crate) struct Runner<'a> {
     pub(crate) target: &'a Target,
     pub(crate) runs: u64,
     pub(crate) is_stopped: bool,
+    /// The worst run of [`repeat`](Self::repeat) that is not sound.
+    pub(crate) failed: Option<Found>,
     threads: ParallelMap,
     watch: &'a mut dyn FnMut(&Progress) -> Watch,
     progress: Progress,
@@ -75,7 +78,16 @@ impl<'a> Runner<'a> {
         watch: &'a mut dyn FnMut(&Progress) -> Watch,
     ) -> Self {
         let progress = Progress { stage: Stage::Measuring, done: 0, total: None, best: None };
-        Self { target, runs: 0, is_stopped: false, threads, watch, progress, events_max: u64::MAX }
+        Self {
+            target,
+            runs: 0,
+            is_stopped: false,
+            failed: None,
+            threads,
+            watch,
+            progress,
+            events_max: u64::MAX,
+        }
     }
 
     pub(crate) const fn begin(&mut self, stage: Stage, total: Option<u64>) {
@@ -135,10 +147,14 @@ impl<'a> Runner<'a> {
     ) -> Result<Vec<Run>, Stopped> {
         let mut runs = Vec::new();
         let mut attempts = seeds.iter().map(|seed| (attempt.clone(), *seed));
-        self.each(&mut attempts, length, &mut |_, run, _| {
+        let ended = self.each(&mut attempts, length, &mut |_, run, _| {
             runs.push(run);
             ControlFlow::Continue(())
-        })?;
-        Ok(runs)
+        });
+        for run in runs.iter().filter(|run| !run.is_sound()) {
+            let found = Found { attempt: attempt.clone(), run: run.clone(), number: 0 };
+            found.keep_if_worse(&mut self.failed);
+        }
+        ended.map(|()| runs)
     }
 }

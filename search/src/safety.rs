@@ -4,14 +4,15 @@ use std::ops::ControlFlow;
 
 use synod_scenario::Scenario;
 use synod_scenario::config::Check;
+use synod_scenario::history::Fork;
 use synod_sim::model::Span;
 
 use crate::attempt::Attempt;
 use crate::draw::Draw;
-use crate::run::{Length, Run};
+use crate::run::{Failure, Length, Run};
 use crate::runner::{Runner, Stage, Stopped};
 use crate::target::{Habits, Target};
-use crate::{Attack, Estimate, Findings, Violation, explain};
+use crate::{Attack, Estimate, Findings, Goal, Violation, explain};
 
 /// An attempt with the run in which it has succeeded.
 #[derive(Clone)]
@@ -20,6 +21,15 @@ pub(crate) struct Found {
     pub(crate) run: Run,
     /// See [`Attack::found_at`].
     pub(crate) number: u64,
+}
+
+impl Found {
+    /// Of runs that are not sound, keeps the first that forks, or else the first.
+    pub(crate) fn keep_if_worse(self, kept: &mut Option<Self>) {
+        if kept.as_ref().is_none_or(|it| it.run.fork.is_none() && self.run.fork.is_some()) {
+            *kept = Some(self);
+        }
+    }
 }
 
 /// A smaller attempt gets this many seeds, because the removal of a move shifts all times.
@@ -88,9 +98,10 @@ fn attack(
     is_shrunk: bool,
 ) -> Attack {
     Attack {
-        scenario: replay(target, fork, fork.attempt.moves.is_empty() && !fork.attempt.has_twins),
+        scenario: replay(target, fork, !fork.attempt.has_schedule()),
         found_at: fork.number,
         faulty: fork.attempt.faulty.clone(),
+        is_tolerated: target.tolerates(&fork.attempt.faulty),
         cast: explain::cast(target, &fork.attempt),
         moves: explain::moves(&fork.attempt, &fork.run),
         moves_drawn,
@@ -101,7 +112,7 @@ fn attack(
     }
 }
 
-/// Shrinks a run that has a failure, and puts it into the findings.
+/// Shrinks a run that is not sound, and puts it into the findings.
 pub(crate) fn shrink_violation(
     runner: &mut Runner<'_>,
     mut found: Found,
@@ -110,21 +121,37 @@ pub(crate) fn shrink_violation(
 ) -> Result<(), Stopped> {
     let kind_of = |run: &Run| run.failure.as_ref().map(|failure| failure.is_assertion);
     let kind = kind_of(&found.run);
-    let shrunk = shrink(runner, &mut found, length, &|run| kind_of(run) == kind);
+    let is_fork = unsought_fork(runner.target, &found.run).is_some();
+    let fails = |run: &Run| if is_fork { run.fork.is_some() } else { kind_of(run) == kind };
+    let shrunk = shrink(runner, &mut found, length, &fails);
     findings.violation = Some(violation(runner.target, &found));
     shrunk
 }
 
 pub(crate) fn violation(target: &Target, found: &Found) -> Violation {
-    let failure = found.run.failure.clone().expect("the run has failed");
+    let fork = unsought_fork(target, &found.run);
+    let failure = match fork {
+        Some(fork) => Failure { reason: fork.to_string(), is_assertion: false },
+        None => found.run.failure.clone().expect("the run has failed"),
+    };
+    let is_fork = fork.is_some();
+    let needs_oracles = if is_fork { !found.attempt.has_schedule() } else { !failure.is_assertion };
     Violation {
-        scenario: replay(target, found, !failure.is_assertion),
+        scenario: replay(target, found, needs_oracles),
         found_at: found.number,
         reason: failure.reason,
         is_assertion: failure.is_assertion,
+        is_fork,
+        faulty: found.attempt.faulty.clone(),
+        is_tolerated: target.tolerates(&found.attempt.faulty),
         cast: explain::cast(target, &found.attempt),
         moves: explain::moves(&found.attempt, &found.run),
     }
+}
+
+/// The fork of a run, unless forks are the goal and so are reported as attacks.
+fn unsought_fork(target: &Target, run: &Run) -> Option<Fork> {
+    run.fork.filter(|_| target.goal != Goal::Safety)
 }
 
 /// Removes moves and faults as long as any seed still fails. Then it makes moves plainer, as long

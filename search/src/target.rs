@@ -6,7 +6,7 @@ use std::sync::Arc;
 use synod_consensus::Chain;
 use synod_consensus::engine::{EngineType, Faults, ValidatorId};
 use synod_machine::Rng;
-use synod_scenario::Scenario;
+use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::attempt::Attempt;
 use crate::run::{Length, Run};
@@ -41,10 +41,11 @@ pub(crate) struct Habits {
 
 impl Target {
     pub(crate) fn new(search: &Search) -> Result<Self, SearchError> {
-        let chain = search.network.draw_in(search.seed, &search.folder)?.chain;
+        let plan = search.network.draw_in(search.seed, &search.folder)?;
+        check_network(search, &plan).map_err(SearchError::Unsuitable)?;
+        let chain = plan.chain;
         let about = chain.about();
         let validators = chain.genesis().engine.validators().len() as u32;
-        check_network(search, &chain).map_err(SearchError::Unsuitable)?;
         let tolerates_lies = about.faults != Faults::Crashes;
         let is_byzantine = tolerates_lies || search.faulty.is_some_and(|count| count > 0);
         let mut adversaries = match EngineType::named(about.name) {
@@ -71,6 +72,13 @@ impl Target {
         target.given = search.faulty;
         target.check_faulty().map_err(SearchError::Unsuitable)?;
         Ok(target)
+    }
+
+    /// Whether the engine claims to tolerate these validators, with the faults of this search.
+    pub(crate) fn tolerates(&self, faulty: &[u32]) -> bool {
+        let stake = self.chain.stakes().sum(faulty.iter().map(|it| ValidatorId(*it as u8)));
+        let is_other_kind = self.is_byzantine && self.chain.about().faults == Faults::Crashes;
+        faulty.is_empty() || (!is_other_kind && stake <= self.chain.faulty_stake_max())
     }
 
     /// The greatest number of faulty validators.
@@ -139,14 +147,17 @@ impl Target {
 /// A seed is short enough to be typed.
 const SEED_MAX: u64 = 1_000_000_000;
 
-fn check_network(search: &Search, chain: &Chain) -> Result<(), String> {
+fn check_network(search: &Search, plan: &ScenarioPlan) -> Result<(), String> {
     let network = &search.network;
+    let chain = &plan.chain;
     let name = chain.about().name;
     let has_open_load = network.load.as_ref().is_some_and(|load| load.clients.is_none());
     if chain.genesis().engine.validators().is_empty() || !network.chain.enabled {
         Err(format!("the search needs an engine with validators, and {name} has none"))
     } else if !network.adversaries.is_empty() || !network.schedule.is_empty() {
         Err("the search chooses `adversaries` and `schedule` itself; remove them".to_owned())
+    } else if !network.actions.is_empty() || network.churn.is_some() || !plan.absent.is_empty() {
+        Err("the search counts only its own faults; remove `actions`, `churn` and `absent`".into())
     } else if !has_open_load {
         Err("the search needs an open load, which no attack can slow down; set `load.rate`".into())
     } else if network.stop.blocks.is_some() {

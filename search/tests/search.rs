@@ -41,6 +41,7 @@ fn two_byzantine_validators_of_four_fork_a_chain_and_the_saved_scenario_does_so_
         assert_eq!((findings.faulty, findings.tolerated), (2, 1));
         let attack = findings.attack.expect("a fork");
         assert_eq!((attack.faulty.len(), attack.found_at), (2, findings.tries));
+        assert!(!attack.is_tolerated);
         assert!(attack.is_shrunk && attack.moves.len() <= 3, "{attack:#?}");
         assert!(attack.confirmed.is_some_and(|share| share.low > 0.0), "{attack:#?}");
 
@@ -87,9 +88,18 @@ fn the_findings_depend_on_the_seed_but_not_on_the_threads() {
     for rival in [findings.crash, findings.written] {
         assert!(confirmed.mean >= rival.expect("it was measured").estimate.mean);
     }
+    assert!(attack.is_tolerated);
     assert!(confirmed.low > findings.baseline.expect("it was measured").high);
     let mut hit = attack.scenario.schedule.iter().flat_map(|step| &step.peers);
     assert!(hit.all(|peer| attack.faulty.contains(peer)), "{attack:#?}");
+}
+
+#[test]
+fn a_crash_that_stops_all_blocks_has_no_share_of_them() {
+    let mut search = short("pbft", 1);
+    search.goal = Goal::Fairness;
+    search.faulty = Some(2);
+    assert_eq!(run(&search).crash, None);
 }
 
 #[test]

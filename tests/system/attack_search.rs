@@ -69,6 +69,13 @@ fn a_fork_is_saved_as_a_scenario_that_replays_and_shrinks_only_in_the_simulator(
 }
 
 #[test]
+fn a_fork_by_one_validator_with_most_of_the_stake_breaks_no_promise() {
+    let search =
+        "attack search --consensus tendermint --set chain.params.stakes=[10,1,1,1] --byzantine 1";
+    assert_has(&Folder::new().run(search, 5), &["These have 10/13, so it breaks no promise"]);
+}
+
+#[test]
 fn a_search_has_the_same_result_on_any_number_of_cores_and_replaces_no_file() {
     let folder = Folder::new();
     let search = "attack search --consensus pbft --goal latency --tries 10 --set stop.time=15s \
@@ -103,6 +110,7 @@ fn a_search_without_sense_is_refused_before_it_begins() {
         ("--consensus pow", 2, "needs an engine with validators"),
         ("--consensus pbft --byzantine 3", 2, "expected 0 to 2"),
         ("--consensus jolteon --nodes 3 --goal latency", 2, "tolerates no faulty validator"),
+        ("--consensus pbft --set absent=[3]", 2, "counts only its own faults"),
         ("--consensus pbft --nodes 0", 2, "--nodes"),
         ("--consensus pbft --set chain.params.none=1", 3, "unknown parameter `none`"),
         ("--consensus pbft --out missing/attack.toml", 1, "missing/attack.toml"),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use synod_consensus::engine::params_of;
+use synod_consensus::engine::{ValidatorId, params_of};
 use synod_experiment::answer::describe_network;
 use synod_experiment::{escape, protocols};
 use synod_scenario::{Scenario, ScenarioPlan};
@@ -37,7 +37,9 @@ pub(super) fn conclusion(findings: &Findings) -> String {
         }
     };
     let partial = if findings.is_interrupted { " before the search was interrupted" } else { "" };
-    format!("In {}{partial}, {result}.", counted(findings.tries, "run"))
+    let has_forked = findings.violation.as_ref().is_some_and(|it| it.is_fork);
+    let fork = if has_forked { ", and a run forked" } else { "" };
+    format!("In {}{partial}, {result}{fork}.", counted(findings.tries, "run"))
 }
 
 /// The whole report. `network` and `plan` have no attack.
@@ -55,9 +57,12 @@ pub(super) fn report(
     }
     paragraphs.extend(measurements(shell, findings));
     paragraphs.push(network_text(network, plan));
-    paragraphs.extend(findings.attack.is_some().then(|| defence(report, plan)));
+    paragraphs.extend(findings.attack.as_ref().map(|attack| defence(report, attack, plan)));
     if let Some(violation) = &findings.violation {
         paragraphs.push(violation_text(violation, report.violation_file.as_deref()));
+        if violation.is_fork {
+            paragraphs.push(verdict(findings, &violation.faulty, violation.is_tolerated, plan));
+        }
     }
     paragraphs.push(format!(
         "{} in all took {}.",
@@ -67,12 +72,14 @@ pub(super) fn report(
     paragraphs.join("\n\n")
 }
 
+/// Those of the attack, or else those that the search had.
 fn attackers(findings: &Findings) -> String {
-    if findings.faulty == 0 {
+    let count = findings.attack.as_ref().map_or(findings.faulty, |it| it.faulty.len() as u32);
+    if count == 0 {
         return "lost messages and restarts".to_owned();
     }
     let kind = if findings.is_byzantine { "Byzantine validator" } else { "faulty validator" };
-    format!("{} of {}", counted(findings.faulty.into(), kind), findings.validators)
+    format!("{} of {}", counted(count.into(), kind), findings.validators)
 }
 
 fn attack_text(attack: &Attack, file: Option<&str>) -> Vec<String> {
@@ -129,9 +136,18 @@ fn nothing_found(findings: &Findings) -> String {
 /// What fresh seeds say about the attack, and about those that are written down.
 fn measurements(shell: Shell, findings: &Findings) -> Option<String> {
     let goal = findings.goal;
-    let confirmed = findings.attack.as_ref().map(|attack| attack.confirmed.as_ref());
+    let confirmed = findings.attack.as_ref().and_then(|attack| attack.confirmed.as_ref());
+    if findings.attack.is_some() && confirmed.is_none() {
+        let text = if goal == Goal::Safety {
+            "The saved seed forks each time, but the attack is not confirmed on fresh seeds."
+        } else {
+            "The attack's figure is not confirmed: it is the best of many single runs, and so \
+             overstates it."
+        };
+        return Some(text.to_owned());
+    }
     if goal == Goal::Safety {
-        let Estimate { mean, low, high, seeds, .. } = confirmed??;
+        let Estimate { mean, low, high, seeds, .. } = confirmed?;
         return Some(format!(
             "The saved seed forks each time. Of {seeds} fresh seeds, {:.0} fork too (95 % \
              interval: {} to {}).",
@@ -154,7 +170,7 @@ fn measurements(shell: Shell, findings: &Findings) -> Option<String> {
         rows.push((format!("the worst written adversary: {name} {}", nodes(written)), estimate));
         rivals.push((format!("`{name}`"), estimate));
     }
-    rows.extend(confirmed.flatten().map(|estimate| ("this attack".to_owned(), estimate)));
+    rows.extend(confirmed.map(|estimate| ("this attack".to_owned(), estimate)));
     let figure = format!("#{}", goal.figure().to_uppercase());
     let mut table = shell.table(&["FAULTS", &figure, "#95 % INTERVAL"]);
     for (name, Estimate { mean, low, high, .. }) in rows {
@@ -162,16 +178,14 @@ fn measurements(shell: Shell, findings: &Findings) -> Option<String> {
         table.add_row([name, goal.show(*mean), interval]);
     }
     let mut lines = vec![render(&table), format!("Means of {} fresh seeds.", baseline.seeds)];
-    match confirmed {
-        Some(Some(attack)) => {
-            lines.extend(rivals.iter().map(|(name, rival)| compare(goal, attack, name, rival)));
-        }
-        Some(None) => lines.push(
-            "The attack's figure is not confirmed: it is the best of many single runs, and so \
-             overstates it."
-                .to_owned(),
-        ),
-        None => {}
+    if findings.violation.is_some() {
+        lines.push("Runs that fork or fail a check are left out.".to_owned());
+    }
+    if goal == Goal::Fairness {
+        lines.push("Runs without any block have no share, and are left out.".to_owned());
+    }
+    if let Some(attack) = confirmed {
+        lines.extend(rivals.iter().map(|(name, rival)| compare(goal, attack, name, rival)));
     }
     Some(lines.join("\n"))
 }
@@ -201,23 +215,10 @@ fn network_text(network: &Scenario, plan: &ScenarioPlan) -> String {
 }
 
 /// What the reader can conclude from an attack, and try next.
-fn defence(report: &SearchReport, plan: &ScenarioPlan) -> String {
-    let Findings { engine, faulty, tolerated, validators, .. } = &report.findings;
+fn defence(report: &SearchReport, attack: &Attack, plan: &ScenarioPlan) -> String {
     let mut lines = Vec::new();
-    if faulty > tolerated {
-        let is_enough = |count: &usize| plan.chain.about().faulty_max(*count) >= *faulty as usize;
-        let needed = (1..=synod_ledger::VALIDATORS_MAX).find(is_enough);
-        // No number of validators lets an engine for crashes tolerate lies.
-        let needed = needed.filter(|count| *count > *validators as usize);
-        let needed =
-            needed.map(|count| format!("\nTo tolerate {faulty}, it needs {count} validators."));
-        lines.push(format!(
-            "{engine} claims to tolerate {} of {validators}, so it breaks no promise here.{}",
-            counted((*tolerated).into(), "Byzantine validator"),
-            needed.unwrap_or_default()
-        ));
-    } else if report.findings.goal == Goal::Safety {
-        lines.push(format!("{engine} claims to tolerate these faults, so this is a bug in it."));
+    if !attack.is_tolerated || report.findings.goal == Goal::Safety {
+        lines.push(verdict(&report.findings, &attack.faulty, attack.is_tolerated, plan));
     }
     if let Some(file) = &report.file {
         let run = format!("synod sim run {}{}", quote_path(file), protocols::options());
@@ -234,14 +235,48 @@ fn defence(report: &SearchReport, plan: &ScenarioPlan) -> String {
     lines.join("\n")
 }
 
+/// Whether a fork by these validators breaks a promise of the engine.
+fn verdict(findings: &Findings, faulty: &[u32], is_tolerated: bool, plan: &ScenarioPlan) -> String {
+    let Findings { engine, tolerated, validators, .. } = findings;
+    if is_tolerated {
+        return format!("{engine} claims to tolerate these faults, so this is a bug in it.");
+    }
+    let stakes = plan.chain.stakes();
+    if !stakes.are_equal() && *tolerated > 0 {
+        let stake = stakes.sum(faulty.iter().map(|it| ValidatorId(*it as u8)));
+        let stake_max = plan.chain.faulty_stake_max();
+        let total = stakes.total();
+        return format!(
+            "{engine} claims to tolerate faulty validators with {stake_max}/{total} of the \
+             stake.\nThese have {stake}/{total}, so it breaks no promise here."
+        );
+    }
+    let faulty = faulty.len();
+    let is_enough = |count: &usize| plan.chain.about().faulty_max(*count) >= faulty;
+    let needed = (1..=synod_ledger::VALIDATORS_MAX).find(is_enough);
+    // No number of validators lets an engine for crashes tolerate lies.
+    let needed = needed.filter(|count| stakes.are_equal() && *count > *validators as usize);
+    let needed =
+        needed.map(|count| format!("\nTo tolerate {faulty}, it needs {count} validators."));
+    format!(
+        "{engine} claims to tolerate {} of {validators}, so it breaks no promise here.{}",
+        counted((*tolerated).into(), "Byzantine validator"),
+        needed.unwrap_or_default()
+    )
+}
+
 fn violation_text(violation: &Violation, file: Option<&str>) -> String {
     let Violation { found_at, reason, .. } = violation;
     let what = if violation.is_assertion { "an assertion" } else { "a check of the engine" };
     let run = match found_at {
-        0 => "Before the first try".to_owned(),
+        0 => "In a run that measures".to_owned(),
         run => format!("In run {run}"),
     };
-    let heading = format!("{run}, {what} failed, which need not mean a fork:\n{reason}");
+    let heading = if violation.is_fork {
+        format!("{run}, the engine forked:\n{reason}")
+    } else {
+        format!("{run}, {what} failed, which need not mean a fork:\n{reason}")
+    };
     let mut text = listed(&heading, &story(&violation.cast, &violation.moves, &violation.scenario));
     if let Some(file) = file {
         let seed = violation.scenario.seed;
