@@ -17,15 +17,14 @@ export function balances({ model, moment }) {
     last.is_undone || steps.some(({ time_ms }) => time_ms > sent && confirmations(time_ms) >= last.confirmations);
   const paid = confirmations(moment.time);
   const isGone = moment.confirmations(last.rival, moment.tips[merchant]) > 0;
-  const state = isGone
-    ? "the payment is void"
-    : sent > moment.time
-      ? "no payment yet"
-      : `payment: ${count(paid, "confirmation")}`;
+  const state =
+    paid > 0
+      ? `payment: ${count(paid, "confirmation")}; delivers at ${last.confirmations}`
+      : "no payment in a block yet";
   return {
     merchant: `${coins(paid > 0 ? price : 0)}, ${hasDelivered ? "no goods" : "the goods"}`,
     attacker: `${coins(paid > 0 ? 0 : price)}, ${hasDelivered ? "the goods" : "no goods"}`,
-    state: isGone ? state : `${state}; delivers at ${last.confirmations}`,
+    state: isGone ? "the payment is void" : state,
     isCheated: hasDelivered && isGone,
     step: last,
   };

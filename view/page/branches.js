@@ -108,6 +108,8 @@ export function branches(page, scene, [width, height]) {
     const maker = model.maker(block);
     const notes = { tip: "", fork: "", stale: "dropped", secret: "secret" };
     const note = payee ? `${coins(price)} to the ${payee}` : "";
+    // The arrow to a parent in another row passes on the left.
+    const shift = rows.get(block.id) ? Math.min(48, width - 125 - place(block)[0]) : 0;
     const who = holders.length > 3 ? count(holders.length, "node") : model.names(holders);
     return svg(
       "g",
@@ -122,14 +124,14 @@ export function branches(page, scene, [width, height]) {
         "middle inside",
         [maker !== undefined && `by ${clipped(model.name(maker), 8)}`, notes[standing]].filter(Boolean).join(", "),
       ),
-      note && text([0, -BOX.height / 2 - 10], "middle strong value", note),
+      note && text([shift, -BOX.height / 2 - 10], "middle strong value", note),
       who && text([0, BOX.height / 2 + 28], "middle large value", `▲ ${who}`),
     );
   });
   const colours = have
     ? "blue: what the honest nodes follow · purple: the secret branch"
     : "blue: the longest chain, or the first of two · orange: another branch";
-  const key = `${hasRing ? "#: a block's number · " : ""}${colours} · ▲ who builds on a block`;
+  const key = `${hasRing ? "#: height · white: lags behind · " : ""}${colours} · ▲ who builds on a block`;
   return [
     ...(have ? purses(page, have, width) : []),
     ...(hasRing ? ring(page, top + 4, height - 32, standingOf) : []),

@@ -126,6 +126,13 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
   const committed = graph.commits.last(2 * ROUNDS_MAX, moment.time).map((mark) => mark.id);
   const ordered = graph.history(committed, lowest);
   const witnesses = new Set(commit?.witnesses);
+  // Each commit orders what is new by round, and then by maker. Places can be counted only from the first round.
+  const byRule = (/** @type {string} */ id) =>
+    [...graph.history([id], lowest)]
+      .flatMap((it) => graph.byId.get(it) ?? [])
+      .sort((one, other) => one.round - other.round || one.author - other.author)
+      .flatMap((it) => (it.round > 0 ? it.id : []));
+  const order = graph.isDag && lowest === 1 ? [...new Set(committed.flatMap(byRule))] : [];
 
   const edges = [...shown.values()].flatMap((vertex) =>
     vertex.parents.map((id) => {
@@ -147,9 +154,15 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
     const isCommitted = labels.includes("committed");
     const lockers = graph.lockers(id, moment.time);
     const words = labels.filter((label) => label !== "certified" && label !== "committed");
-    const notes = [isCommitted && "committed", ...words, lockers.length > 0 && `${lockers.length} locked`].filter(
-      Boolean,
-    );
+    // Between the edges of a DAG there is room for one short word, on the side with fewer rows.
+    const isAbove = graph.isDag && author !== nodes[0] && nodes.indexOf(author) < nodes.length / 2;
+    const notes = [
+      isCommitted && !graph.isDag && "committed",
+      ...words,
+      lockers.length > 0 && `${lockers.length} locked`,
+    ].filter(Boolean);
+    const sign = order.includes(id) ? `${order.indexOf(id) + 1}` : labels.includes("certified") && "✓";
+    const noteY = (/** @type {number} */ index) => (isAbove ? -radius - 8 - 18 * index : radius + 17 + 18 * index);
     const classes = [
       "vertex",
       isCommitted ? "committed" : ordered.has(id) && "ordered",
@@ -160,29 +173,29 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
       { class: classes.filter(Boolean).join(" "), transform: `translate(${x(round)},${y(author)})` },
       svg("title", {}, `${model.name(author)}, ${model.round} ${round}`),
       svg("circle", { r: radius }),
-      labels.includes("certified") && text([0, 7], "middle tick", "✓"),
+      sign && text([0, 7], "middle tick", sign),
       ...notes
         .slice(0, row > 90 ? 2 : 1)
-        .map((note, index) => text([0, radius + 17 + 18 * index], "middle strong value", String(note))),
+        .map((note, index) => text([0, noteY(index)], "middle strong value", String(note))),
     );
   });
   const rounds = Array.from({ length: columns }, (_, index) =>
     text([x(lowest + index), 18], "middle soft", `${model.round} ${lowest + index}`),
   );
-  const key = "✓ certified · tinted: ordered by a commit · orange: the reason";
+  const key = "✓ certified · blue: committed · tinted: ordered by it · orange: the reason";
   return [...rounds, ...edges, ...circles, text([right, bottom - 6], "end soft", key)];
 }
 
 /** The messages of a picture: the last to have arrived, and those of a classic that are on their way. @param {Page["model"]} model @param {Scene} scene @param {number[]} nodes */
 function messagesOf(model, { line, end }, nodes) {
-  // Beside logs there is room for one exchange, and heartbeats would hide it.
+  // Beside logs there is room for one exchange, and heartbeats would hide it. They are drawn if there is no other.
   const isHeartbeat = (/** @type {Message} */ it) => model.hasLogs && it.kind.startsWith("heartbeat");
-  const isShown = (/** @type {Message} */ it) =>
-    nodes.includes(it.from) && nodes.includes(it.to) && !isMinor(it) && !isHeartbeat(it);
-  const last = model.messages.all
+  const isShown = (/** @type {Message} */ it) => nodes.includes(it.from) && nodes.includes(it.to) && !isMinor(it);
+  const recent = model.messages.all
     .last(40 * MESSAGES_MAX, end)
-    .filter((it) => isShown(it) && it.arrived > (line?.clearedAt ?? -Infinity))
-    .slice(model.hasChain ? -MESSAGES_MAX : -MESSAGES_MAX / 2);
+    .filter((it) => isShown(it) && it.arrived > (line?.clearedAt ?? -Infinity));
+  const telling = recent.filter((it) => !isHeartbeat(it));
+  const last = (telling.length > 0 ? telling : recent).slice(model.hasChain ? -MESSAGES_MAX : -MESSAGES_MAX / 2);
   const exchange = [...new Set(last.map((it) => it.arrived))].slice(-2);
   const coming = model.hasChain ? [] : model.messages.all.between(end, end + UNDER_WAY.ms);
   return {
@@ -206,7 +219,7 @@ function lastMessages({ model, moment }, scene, frame) {
     (line?.clearedAt === undefined || (kind !== "lost" && text.length <= LETTERS_MAX));
   const events = happenings(model, nodes, from, end).filter(isNoted).slice(-MESSAGES_MAX);
   const times = [...[...messages, ...underWay].flatMap((it) => [it.sent, it.arrived]), ...events.map((it) => it.time)];
-  const { x } = inOrder(times, box[0] + 50, box[2] - 50);
+  const { x } = inOrder(times, box[0] + 50, box[2] - 50, model.hasChain ? 0 : 0.4);
   const newest = messages.at(-1);
   /** What the step is about stands out: its message, or else the last kind. @param {Message} it */
   const opacity = (it) => {

@@ -24,11 +24,15 @@ export class Ids {
     this.ofNode = model.nodes.map((_, node) => BigInt(`0x${model.tables(node, time)?.id ?? 0}`));
     this.ofKey = key === undefined ? undefined : BigInt(`0x${key}`);
     const all = new Set([...this.ofNode, this.ofKey ?? 0n].filter(Boolean));
-    /** @param {number} from */
+    /** @param {number} from @param {number} to */
+    const ahead = (from, to) => (this.of(to) - this.of(from) + 2 ** this.bits) % 2 ** this.bits;
+    /** Rounding must not move a finger past the next, nor another node in front of it. @param {number} from */
     const hasRightFingers = (from) =>
-      (model.tables(from, time)?.roles.finger ?? []).every(
-        (to) => (this.of(to) - this.of(from) + 2 ** this.bits) % 2 ** this.bits < 2 * this.finger(from, to),
-      );
+      (model.tables(from, time)?.roles.finger ?? []).every((to) => {
+        const [aim, distance] = [this.finger(from, to), ahead(from, to)];
+        const isBetween = (/** @type {number} */ it) => ahead(from, it) >= aim && ahead(from, it) < distance;
+        return distance < 2 * aim && !this.ofNode.some((id, node) => id > 0n && isBetween(node));
+      });
     const suffice = () =>
       new Set([...all].map((id) => this.#shown(id))).size === all.size && choosers.every(hasRightFingers);
     this.bits = Math.max(BITS.min, model.idBits);

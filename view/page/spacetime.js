@@ -49,14 +49,21 @@ export function happenings(model, nodes, from, to) {
   return all.sort((one, other) => one.time - other.time);
 }
 
-/** A scale on which some times are equally far apart, whatever lies between them. @param {number[]} times @param {number} left @param {number} right */
-export function inOrder(times, left, right) {
+/**
+ * A scale on which some times are equally far apart, whatever lies between them.
+ * @param {number[]} times @param {number} left @param {number} right
+ * @param {number} stagger Every second time is later by this share of a step, so that a broadcast's arrows fan out.
+ */
+export function inOrder(times, left, right, stagger = 0) {
   const sorted = [...new Set(times)].sort((one, other) => one - other);
   const step = (right - left) / Math.max(1, sorted.length - 1);
+  const place = (/** @type {number} */ index) =>
+    left + step * (index + (index % 2 === 1 && index < sorted.length - 1 ? stagger : 0));
   const x = (/** @type {number} */ time) => {
     const next = sorted.findIndex((it) => it >= time);
     if (next <= 0) return next < 0 ? right : left;
-    return left + step * (next - (sorted[next] - time) / (sorted[next] - sorted[next - 1]));
+    const early = (sorted[next] - time) / (sorted[next] - sorted[next - 1]);
+    return place(next) - early * (place(next) - place(next - 1));
   };
   return { x, sorted };
 }

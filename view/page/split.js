@@ -2,7 +2,7 @@
 
 import { svg, text } from "./dom.js";
 import { arrow } from "./spacetime.js";
-import { clipped, coins, number } from "./words.js";
+import { clipped, coins, count, number } from "./words.js";
 
 /** With more validators on a side, they are counted and not drawn. */
 const CARDS_MAX = 5;
@@ -45,7 +45,8 @@ export function sides({ model }, step, split, [width, height]) {
   const halves = split.sides.map((side, index) => {
     const [title, payee] = index === 0 ? ["The merchant's side", "merchant"] : ["The other side", "attacker"];
     const isFinal = side.final_height !== null;
-    const votes = `${number(side.votes)} ${is_weighted ? "units of stake" : "votes"} here, ${number(quorum)} needed`;
+    const present = is_weighted ? `${number(side.votes)} units of stake` : count(side.votes, "voter");
+    const votes = `${present} here, ${number(quorum)} needed`;
     const standing = !isFinal ? "stale" : index === 0 ? "tip" : "fork";
     const towards = index === 0 ? 1 : -1;
     /** @type {[Point, Point]} */

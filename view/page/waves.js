@@ -76,8 +76,18 @@ function panel(page, search, hops, [width, height]) {
   };
   const queries = queriesOf(search).filter(({ hop }) => hop <= hops);
   const isOver = hops === Infinity;
-  const answers = isOver ? search.path.filter(([, , kind]) => !/_(query|walk)$/.test(kind)) : [];
-  const asked = new Set(queries.map(({ to }) => to).filter((node) => node !== search.node));
+  const others = isOver ? search.path.filter(([, , kind]) => !/_(query|walk)$/.test(kind)) : [];
+  const checked = others.filter(([, , kind]) => kind === "content_ask").map(([, to]) => to);
+  const asked = new Set([...queries.map(({ to }) => to), ...checked].filter((node) => node !== search.node));
+  // Messages on the same way bend apart, so that each can be counted.
+  const lastArrows = others.map(([from, to, kind], index) => {
+    const earlier = others.slice(0, index).filter((it) => it[0] === from && it[1] === to).length;
+    return svg(
+      "path",
+      { d: way(from, to, 24 + 36 * earlier), class: `query ${kind === "content_ask" ? "check" : "answer"}` },
+      svg("title", {}, `from ${model.name(from)} to ${model.name(to)}${earlier > 0 ? " again" : ""}`),
+    );
+  });
   const dots = moment.present.map((node) => {
     const isHub = !isFlood && model.tables(node, moment.time)?.is_superpeer;
     const isHolder = search.holders.includes(node);
@@ -100,7 +110,7 @@ function panel(page, search, hops, [width, height]) {
     text([width / 2, 24], "middle large strong", TITLES.get(search.mode)),
     svg("path", { d: links.map(({ from, to }) => way(from, to)).join(""), class: "tie faint" }),
     ...arrows,
-    ...answers.map(([from, to]) => svg("path", { d: way(from, to, 24), class: "query answer" })),
+    ...lastArrows,
     ...dots,
     hops > 0 && text([width / 2, height - 34], "middle large strong", costs),
   ];

@@ -29,12 +29,24 @@ function isShown(claim, parts) {
   return parts.some((part) => new RegExp(`${pieces.join(".*")}(?!(?<=\\d)\\d)`).test(part));
 }
 
+/** The fingers of a picture that are not the first node from their aim on, by the ids that it shows. */
+function wrongFingers(parts) {
+  const all = parts.join("\n");
+  const from = Number(/The fingers of \S+ \((\d+)\)/.exec(all)?.[1]);
+  const size = Number(/ids from 0 to (\d+)/.exec(all)?.[1]) + 1;
+  const ids = [...all.matchAll(/p\d+ \((\d+)\)/g)].map(([, id]) => Number(id));
+  const past = (aim, id) => (id - from - aim + 2 * size) % size;
+  return [...all.matchAll(/^finger: \+(\d+) → \S+ \((\d+)\)/gm)]
+    .filter(([, aim, to]) => ids.some((id) => past(aim, id) < past(aim, to)))
+    .map(([finger]) => finger);
+}
+
 /** What a step claims or names, but its picture does not show. A claim that begins with `!` must not be shown. */
 function disagreements({ shows }, { sentence, parts }) {
   const named = sentence.match(/\bp\d+( \(\d+\))?|\b(ballot|block|entry|round|term|view) \d+/gi) ?? [];
   const isNamed = (name) => [name, name.replace(" ", ": ")].some((it) => isShown(it.toLowerCase(), parts));
   const holds = (claim) => (claim.startsWith("!") ? !isShown(claim.slice(1), parts) : isShown(claim, parts));
-  return [...shows.filter((claim) => !holds(claim)), ...named.filter((name) => !isNamed(name))];
+  return [...shows.filter((claim) => !holds(claim)), ...named.filter((name) => !isNamed(name)), ...wrongFingers(parts)];
 }
 
 test("the tour has these lessons", () => assert.deepEqual([...texts.keys()], LESSONS));
@@ -60,6 +72,8 @@ test("a claim that the picture does not bear out is found", () => {
   const slide = { sentence: "p1 has block 2, and p2 (7) has not.", parts: ["box tip: block 21 by p1", "dot: p2 (70)"] };
   const shows = ["box tip: … by p1", "box secret", "!dot", "!box stale"];
   assert.deepEqual(disagreements({ shows }, slide), ["box secret", "!dot", "block 2", "p2 (7)"]);
+  const ring = [": ids from 0 to 127", ": The fingers of p2 (1)", "dot: p7 (65)", "finger: +64 → p0 (76)"];
+  assert.deepEqual(wrongFingers(ring), ["finger: +64 → p0 (76)"]);
 });
 
 test("a text whose event is gone gives way to generated sentences, and says so", async () => {
