@@ -91,7 +91,7 @@ fn a_found_attack_meets_only_its_engine_and_on_the_network_of_its_search() {
         let stored = Scenario::parse(&text).expect(engine);
         let parts = |it: &Scenario| {
             let network = (it.peers, it.links.clone(), it.load.as_ref().map(|load| load.rate));
-            (network, it.chain.engine.clone(), it.adversaries.clone(), it.schedule.clone())
+            (network, it.chain.engine.about().name, it.adversaries.clone(), it.schedule.clone())
         };
         assert_eq!(cell.scenario().map(parts), Some(parts(&stored)));
     }

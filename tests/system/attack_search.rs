@@ -82,7 +82,7 @@ fn a_search_has_the_same_result_on_any_number_of_cores_and_replaces_no_file() {
                   --set load.rate=3";
     let text = folder.run(&format!("{search} --jobs 1"), 0);
     let conclusion = "In 10 runs, 1 Byzantine validator of 4 raised the median latency of pbft";
-    let parts = ["the worst crash", "this attack", "3 tx/s", "synod sim run attack.toml --view"];
+    let parts = ["the worst crash", "slow p", "3 tx/s", "synod sim run attack.toml --view"];
     assert_has(&text, &[&[conclusion][..], &parts].concat());
 
     let report = folder.json(&format!("{search} --jobs 3"), 0);
