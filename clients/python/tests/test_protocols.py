@@ -85,7 +85,7 @@ def test_a_new_file_replaces_no_file_and_no_engine() -> None:
 @pytest.mark.parametrize("example", ["dag", "jolteon"])
 def test_a_new_file_can_begin_with_another_example(example: str) -> None:
     Path("mine.py").unlink()
-    synod(f"new engine --python mine --from {example}")
+    synod(f"new engine --python mine --example {example}")
     assert synod_json(f"{MINE} sim run small.toml")["outcome"]["chain"]["height"] > 0
 
 

@@ -38,7 +38,7 @@ pub(super) enum NewCommand {
         python: bool,
         /// With --python: the protocol to begin with
         #[arg(long, value_name = "EXAMPLE", default_value = "baton", requires = "python")]
-        from: PythonExample,
+        example: PythonExample,
     },
     /// Create a crate with a working search protocol, a test and a README
     #[command(after_help = "Example:\n  synod new overlay whisper\n  cd whisper && cargo run -- \
@@ -46,7 +46,7 @@ pub(super) enum NewCommand {
     Overlay(NewArgs),
 }
 
-/// The values of `--from`.
+/// The values of `--example`.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(super) enum PythonExample {
     /// A small chained protocol, in which all send their votes to all
@@ -125,8 +125,8 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
             )));
         }
         NewCommand::Classic(args) => (args.unlike_types_of(&CLASSIC)?, CLASSIC),
-        NewCommand::Engine { args, python: true, from, .. } => {
-            return python(context, &args.name, *from);
+        NewCommand::Engine { args, python: true, example, .. } => {
+            return python(context, &args.name, *example);
         }
         NewCommand::Engine { args, ordering: false, .. } => (args, ENGINE),
         NewCommand::Engine { args, ordering: true, .. } => {
@@ -182,7 +182,7 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
     Ok(())
 }
 
-fn python(context: &Context, name: &str, from: PythonExample) -> Result<(), CommandError> {
+fn python(context: &Context, name: &str, example: PythonExample) -> Result<(), CommandError> {
     // A program that has loaded the protocol has its name, too.
     if engine::find(name).is_some() && synod_child::find(name).is_none() {
         return Err(CommandError::usage(format!(
@@ -191,7 +191,7 @@ fn python(context: &Context, name: &str, from: PythonExample) -> Result<(), Comm
     }
     // The suffix keeps the class from hiding a name of the library, such as `Chain`.
     let class = camel_case(name) + "Protocol";
-    let example = match from {
+    let example = match example {
         PythonExample::Baton => Example::BATON,
         PythonExample::Dag => Example::DAG,
         PythonExample::Jolteon => Example::JOLTEON,
