@@ -154,8 +154,8 @@ fn unsought_fork(target: &Target, run: &Run) -> Option<Fork> {
     run.fork.filter(|_| target.goal != Goal::Safety)
 }
 
-/// Removes moves and faults as long as any seed still fails. Then it makes moves plainer, as long
-/// as no fewer seeds fail.
+/// Removes moves and faults as long as half as many seeds still fail. Then it makes moves plainer,
+/// as long as no fewer seeds fail.
 fn shrink(
     runner: &mut Runner<'_>,
     found: &mut Found,
@@ -172,7 +172,7 @@ fn shrink(
         let plainer = found.attempt.plainer().into_iter();
         let count_min = count.max(1);
         for (attempt, count_min) in
-            smaller.map(|it| (it, 1)).chain(plainer.map(|it| (it, count_min)))
+            smaller.map(|it| (it, count_min.div_ceil(2))).chain(plainer.map(|it| (it, count_min)))
         {
             if runner.done() >= SHRINK_RUNS_MAX || !runner.is_valid(&attempt) {
                 continue;
