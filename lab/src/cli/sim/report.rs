@@ -1,7 +1,7 @@
 //! Prints the results of simulated runs as text or JSON, and failures with the commands that replay
 //! them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -34,6 +34,9 @@ pub(super) struct RunReport {
     /// A sentence for each move of the scenario's schedule.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) moves: Vec<String>,
+    /// The kinds of messages that the moves name.
+    #[serde(skip)]
+    pub(super) named_kinds: BTreeSet<String>,
     /// The failed check or broken invariant, if any.
     pub(super) failed: Option<RunFailure>,
     /// The measurements. `None` if the run failed or was interrupted before it began.
@@ -99,6 +102,7 @@ impl RunReport {
             commit: COMMIT,
             interrupted: true,
             moves: file.scenario.schedule.iter().map(ToString::to_string).collect(),
+            named_kinds: file.scenario.schedule.iter().flat_map(|it| it.messages.clone()).collect(),
             failed: None,
             outcome: None,
             stalled: None,
@@ -197,6 +201,12 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
         format!("trace      {}", outcome.trace_hash),
     ];
     lines.extend(run.move_lines());
+    // Engines do not declare all their kinds, so only a run shows that one is misspelt.
+    for kind in &run.named_kinds {
+        if !outcome.messages.iter().any(|sent| sent.kind == kind) {
+            lines.push(format!("warning    a move names {kind:?}, but no such message was sent"));
+        }
+    }
     lines.push(String::new());
     lines.extend(run.has_chain.then(|| chain_lines(outcome)).into_iter().flatten());
     lines.extend([
