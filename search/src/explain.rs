@@ -46,7 +46,7 @@ pub(crate) fn cast(target: &Target, attempt: &Attempt) -> Vec<String> {
                     "All validators are honest: the moves are accidents that safety must survive."
                 }
                 false => {
-                    "The others are honest: their moves are accidents that safety must survive."
+                    "The others are honest: what happens to them is an accident of the network."
                 }
             }
             .to_owned(),

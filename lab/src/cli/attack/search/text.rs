@@ -65,7 +65,7 @@ pub(super) fn report(
         }
     }
     paragraphs.push(format!(
-        "{} in all took {}.",
+        "{} in all, with those that shrink and confirm, took {}.",
         counted(findings.runs, "run"),
         format_duration(Duration::from_secs_f64(report.wall_seconds))
     ));
@@ -227,11 +227,14 @@ fn defence(report: &SearchReport, attack: &Attack, plan: &ScenarioPlan) -> Strin
             lines.push(format!("To see what a commit waits for: {run} --explain"));
         }
     }
-    lines.push(
-        "To try a defence, search again with `--set chain.params.NAME=VALUE`;\n\
-         docs/reference/parameters.md lists the names."
-            .to_owned(),
-    );
+    // Other parameters could only hide a fork.
+    if report.findings.goal != Goal::Safety {
+        lines.push(
+            "To try a defence, search again with `--set chain.params.NAME=VALUE`;\n\
+             docs/reference/parameters.md lists the names."
+                .to_owned(),
+        );
+    }
     lines.join("\n")
 }
 
