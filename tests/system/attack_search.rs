@@ -70,7 +70,7 @@ fn a_fork_is_saved_as_a_scenario_that_replays_and_shrinks_only_in_the_simulator(
 
 #[test]
 fn a_run_warns_of_a_kind_of_message_that_only_a_move_names() {
-    let run = "sim run pbft-faults --set stop.time=5s --set actions=[] --set \
+    let run = "sim run pbft-faults --set stop.time=5s --set actions=[] --set checks=[] --set \
                schedule=[{do='mute',peers=[1],messages=['commit','comit']}]";
     let text = Folder::new().run(run, 0);
     assert_has(&text, &["a move names \"comit\""]);

@@ -278,7 +278,7 @@ async fn a_machine_of_another_kind_runs_the_named_program_also_after_restarts() 
 
 #[tokio::test]
 async fn the_programs_in_a_network_of_somebody_else_are_not_started() {
-    let racks = Racks::new(&format!("rack1 1 program={:?}\n", program()));
+    let racks = Racks::new(&format!("rack1 1 program={}\n", program().display()));
     racks.run("up --hosts hosts.txt --consensus raft --detach");
     racks.kill("rack1");
     racks.wait_empty("rack1").await;
@@ -316,7 +316,7 @@ async fn the_programs_in_a_network_of_somebody_else_are_not_started() {
 #[test]
 fn the_programs_in_results_of_somebody_else_are_not_started() {
     // The host cannot be reached, so the only run fails, and each `--resume` tries it again.
-    let racks = Racks::new(&format!("rack1 program={:?}\n", program()));
+    let racks = Racks::new(&format!("rack1 program={}\n", program().display()));
     racks.write_script("ssh", TELLTALE);
     let is_started = |line: &str, exit, message| {
         racks.assert_fails(line, exit, message);
