@@ -5,7 +5,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{self, Child, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::command::Command;
 use crate::{Mode, mode};
@@ -15,6 +15,8 @@ const LINE_BYTES_MAX: u64 = 4 << 20;
 /// How long a child may be silent. A step takes far less than a millisecond, but an interpreter
 /// starts slowly on a busy machine.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// A few steps of a protocol in Python.
+const POLL_TIME_MAX: Duration = Duration::from_micros(500);
 
 #[derive(Debug)]
 pub(crate) struct Process {
@@ -48,6 +50,7 @@ impl Process {
     }
 
     pub(crate) fn read(&mut self) -> Result<String, String> {
+        self.poll_briefly().map_err(|error| self.explain(&error))?;
         let mut line = Vec::new();
         let result = self.stream.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
         match result {
@@ -58,6 +61,20 @@ impl Process {
             Ok(_) => Err(self.explain(&ErrorKind::UnexpectedEof.into())),
             Err(error) => Err(self.explain(&error)),
         }
+    }
+
+    /// Stays awake until the answer begins, if that is soon. A core that has gone to sleep takes
+    /// about as long to wake as a step takes, above all in a virtual machine.
+    fn poll_briefly(&mut self) -> io::Result<()> {
+        let deadline = Instant::now() + POLL_TIME_MAX;
+        self.stream.get_ref().set_nonblocking(true)?;
+        while self.stream.fill_buf().is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+            && Instant::now() < deadline
+        {
+            // The child may need this core.
+            std::thread::yield_now();
+        }
+        self.stream.get_ref().set_nonblocking(false)
     }
 
     fn spawn(mut command: process::Command) -> io::Result<Self> {
