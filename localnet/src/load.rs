@@ -10,7 +10,9 @@
 mod batches;
 mod client;
 mod coins;
+mod cores;
 mod follow;
+mod loan;
 mod machines;
 mod part;
 mod prepare;
@@ -34,8 +36,10 @@ use synod_scenario::padding;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use self::loan::Loan;
 use self::machines::Site;
 use self::part::{ClientCoins, ReadyPart};
+use self::report::Counts;
 use self::signing::Payers;
 use crate::error::LocalnetError;
 use crate::machines::Machines;
@@ -47,6 +51,7 @@ use crate::witness::{self, Candidate};
 
 pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
+pub use cores::CoreWatch;
 pub(crate) use machines::{LoadPart, serve};
 pub use report::{Latencies, LoadLimit, LoadReport, MachineLoad};
 pub use schedule::Schedule;
@@ -65,7 +70,11 @@ pub struct LoadPlan {
     /// The number of clients, which submit transactions in parallel. They are fewer if the payers
     /// have too few UTXOs.
     pub clients: usize,
-    /// The amount of each transaction.
+    /// The number of temporary keys that pay, with money that the wallets lend them. With `None`,
+    /// the wallets pay each other.
+    #[serde(default)]
+    pub payers: Option<usize>,
+    /// The amount of each transaction; see [`AMOUNT_DEFAULT`].
     pub amount: Amount,
     /// The fee of each transaction.
     pub fee: Amount,
@@ -74,6 +83,10 @@ pub struct LoadPlan {
     /// The maximum time after `duration` for clients to send late transactions, and then the
     /// maximum time to wait until accepted transactions are confirmed.
     pub settle: Duration,
+    /// For how long the chain may confirm nothing before the report calls it stalled. With `None`,
+    /// that is `settle`.
+    #[serde(default)]
+    pub patience: Option<Duration>,
     /// Whether a transaction counts as confirmed only when it is final, if the engine makes blocks
     /// final.
     pub waits_for_finality: bool,
@@ -82,7 +95,18 @@ pub struct LoadPlan {
     pub has_timeline: bool,
 }
 
+/// The smallest amount. An output that a load has paid cannot pay that amount and a fee again, so a
+/// larger one soon grinds the wallets' money into outputs that must be combined.
+pub const AMOUNT_DEFAULT: Amount = Amount(1);
+/// The maximum of [`LoadPlan::payers`].
+pub const PAYERS_MAX: u16 = 10_000;
+
 impl LoadPlan {
+    /// Whether an output of this amount is not worth spending.
+    fn is_dust(&self, amount: Amount) -> bool {
+        amount <= self.fee.max(AMOUNT_DEFAULT)
+    }
+
     fn schedule(&self) -> Option<Schedule> {
         self.rate.map(|rate| Schedule::new(rate, self.duration))
     }
@@ -214,7 +238,7 @@ struct LoadContext {
 pub async fn run(
     mut plan: LoadPlan,
     targets: Vec<Target>,
-    payers: Vec<UnlockedWallet>,
+    wallets: Vec<UnlockedWallet>,
     reservations: &Reservations,
     out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
@@ -224,30 +248,64 @@ pub async fn run(
         let message = "`--amount 0`: the amount must be more than 0".to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
+    if wallets.is_empty() {
+        let message = "the network has no test wallets; name some with `--wallets`".to_owned();
+        return Err(LocalnetError::InvalidRequest { message });
+    }
     let peer = unless_stopped(witness_of(&targets), stop.clone()).await??;
-    let mut workers = machines::workers(&targets);
+    let workers = machines::workers(&targets);
     plan.clients = plan.clients.next_multiple_of(workers.len().max(1));
-    let reserving =
-        prepare::reserve_coins(&plan, &peer, &targets, &payers, reservations, stop.clone());
-    let (claim, groups) = unless_stopped(reserving, stop.clone()).await??;
-    plan.clients = plan.clients.min(groups.len());
-    let clients = ClientCoins::new(distribute(groups, plan.clients), &payers);
-    let running = async {
+    let Some(payers) = plan.payers else {
+        let reserving =
+            prepare::reserve_coins(&plan, &peer, &targets, &wallets, reservations, stop.clone());
+        let (claim, groups) = unless_stopped(reserving, stop.clone()).await??;
+        plan.clients = plan.clients.min(groups.len());
+        let clients = ClientCoins::new(distribute(groups, plan.clients), &wallets, &[]);
+        let funded = Funded { plan: &plan, clients, witness: peer, targets, workers };
+        let result = tokio::select! {
+            result = funded.send(out, stop, on_progress) => result,
+            never = reservations.renew(&claim) => match never {},
+        };
+        // Otherwise the claim ends by itself.
+        let _ = reservations.end_load(&claim).await;
+        return result.map(|(counts, machines)| LoadReport { machines, ..counts.report(&plan) });
+    };
+    let loan = Loan::new(&plan, payers, &wallets, &peer, &targets, stop.clone());
+    let groups = loan.pay_out(reservations).await?.into_iter().map(|coin| vec![coin]).collect();
+    let clients = ClientCoins::new(distribute(groups, plan.clients), &wallets, loan.keys());
+    let funded =
+        Funded { plan: &plan, clients, witness: peer.clone(), targets: targets.clone(), workers };
+    let (counts, machines) = funded.send(out, stop, on_progress).await?;
+    let unreturned = Some(loan.pay_back(&counts.spending.left).await);
+    Ok(LoadReport { machines, unreturned, ..counts.report(&plan) })
+}
+
+/// A load whose clients have their UTXOs.
+struct Funded<'a> {
+    plan: &'a LoadPlan,
+    clients: ClientCoins,
+    witness: ReachablePeer,
+    targets: Vec<Target>,
+    workers: Vec<machines::Worker>,
+}
+
+impl Funded<'_> {
+    /// Runs the clients on the network's machines, or else in this process.
+    async fn send(
+        self,
+        out: Option<&mut (dyn Write + Send)>,
+        stop: watch::Receiver<bool>,
+        on_progress: impl FnMut(LoadProgress),
+    ) -> Result<(Counts, Vec<MachineLoad>), LocalnetError> {
+        let Self { plan, clients, witness, targets, mut workers } = self;
         if workers.is_empty() {
-            let ready = ReadyPart::sign(plan.clone(), clients, peer, &stop).await;
+            let ready = ReadyPart::sign(plan.clone(), clients, witness, &stop).await;
             let preferred = targets.len();
             return Ok((ready.run(targets, preferred, out, stop, on_progress).await?, Vec::new()));
         }
-        machines::hand_out(&mut workers, &plan, &clients, out.is_some())?;
-        machines::follow(workers, &plan, out, stop, on_progress).await
-    };
-    let result = tokio::select! {
-        result = running => result,
-        never = reservations.renew(&claim) => match never {},
-    };
-    // Otherwise the claim ends by itself.
-    let _ = reservations.end_load(&claim).await;
-    result.map(|(counts, machines)| LoadReport { machines, ..counts.report(&plan) })
+        machines::hand_out(&mut workers, plan, &clients, out.is_some())?;
+        machines::follow(workers, plan, out, stop, on_progress).await
+    }
 }
 
 impl LoadContext {

@@ -150,7 +150,9 @@ impl Reservations {
     /// Ends a load's claim.
     pub(crate) async fn end_load(&self, claim: &LoadClaim) -> Result<(), LocalnetError> {
         self.change(|reserved| {
-            reserved.coins.retain(|coin, _| !claim.coins.contains(coin));
+            for coin in &claim.coins {
+                reserved.coins.remove(coin);
+            }
             reserved.loads.retain(|(_, first), _| *first != claim.coins[0]);
         })
         .await

@@ -32,6 +32,7 @@ ENGINES = [
 UP = "up --consensus {engine} --nodes 4"
 LIGHT_LOAD = "load --rate 500 --duration 2s"
 FULL_LOAD = "load --rate max --duration 8s"
+MANY_PAYERS = f"{FULL_LOAD} --payers 1000"
 NODE_BENCHMARKS = [
     "bench grind --duration 1s",
     "bench connect",
@@ -113,9 +114,11 @@ def measure_loads(program: Program) -> Json:
         with devnet(program, engine) as (directory, pids):
             measured[engine] = {
                 "light": program.run(f"{LIGHT_LOAD} --dir {directory}"),
-                "full": program.run(f"{FULL_LOAD} --dir {directory}"),
+                "full": program.run(f"{MANY_PAYERS} --dir {directory}"),
                 "memory_bytes": max(map(peak_memory_bytes, pids)),
             }
+        with devnet(program, engine) as (directory, _):
+            measured[engine]["five"] = program.run(f"{FULL_LOAD} --dir {directory}")
     return measured
 
 
@@ -145,6 +148,7 @@ def load_blocks(measured: Json) -> list[str]:
         [
             f"`{engine}`",
             number(loads["full"]["confirmed_rate"], "tx/s"),
+            number(loads["five"]["confirmed_rate"], "tx/s"),
             number(loads["light"]["confirmation"]["p50_ms"], "ms", digits=2),
             megabytes(loads["memory_bytes"]),
         ]
@@ -154,11 +158,13 @@ def load_blocks(measured: Json) -> list[str]:
     method = """Four node processes on loopback share the machine with the load. Each of them
         checks, executes and stores every transaction, which has about 200 bytes. The latency is the
         median time to a confirmation under the first load, and the throughput is that of the
-        second. Each engine runs once, on a new network."""
+        second. Without `--payers`, five wallets pay, whose signatures are cheaper to check in
+        batches. Each throughput is measured once, on a new network."""
+    head = ["Engine", "Throughput", "With five payers", "Latency at a light load", "Largest node"]
     return [
-        commands(*(f"synod {line}" for line in (up, LIGHT_LOAD, FULL_LOAD, "down"))),
+        commands(*(f"synod {line}" for line in (up, LIGHT_LOAD, MANY_PAYERS, "down"))),
         paragraph(method),
-        table(["Engine", "Throughput", "Latency at a light load", "Largest node"], rows),
+        table(head, rows),
     ]
 
 

@@ -7,11 +7,17 @@ use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
+use serde::Serialize;
 use synod_experiment::escape;
+use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_ledger::Amount;
-use synod_localnet::load::{self, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Target};
+use synod_localnet::load::{
+    self, CoreWatch, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Target,
+};
+use synod_localnet::network::Network;
 use synod_localnet::wallets::UnlockedWallet;
 use synod_scenario::config::Action;
+use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
 use tokio::sync::watch;
 
@@ -22,7 +28,7 @@ use super::timeline::TimelineFiles;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{format_figure, render};
+use crate::shell::{format_figure, render, write_remark};
 use crate::units;
 
 /// `synod load`.
@@ -30,7 +36,7 @@ use crate::units;
 #[command(after_help = "\
 Example:
   synod load --rate 50 --duration 60s
-  synod load --rate max --duration 60s
+  synod load --rate max --duration 60s --payers 1000
   synod load --rate 50 --duration 60s --timeline load
   synod load --rate 100 --duration 60s --transaction-bytes 512
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
@@ -39,8 +45,8 @@ Transactions are sent on a fixed schedule, even if the network is slow, and late
 scheduled time. Throughput counts what is confirmed within --duration, so a run should last many
 block times. A transaction without an answer counts as `unknown`, not as `accepted`.
 
-Small UTXOs are combined. If the wallets have too few UTXOs for the clients and the rate, they are
-split first.")]
+A transaction has one input and two outputs, unless a large --amount needs several UTXOs. If the
+wallets have too few UTXOs for the clients and the rate, they are split first.")]
 pub(super) struct LoadArgs {
     /// The number of transactions per second (tx/s), or `max` to saturate the network
     #[arg(long, value_parser = rate, allow_negative_numbers = true)]
@@ -59,8 +65,13 @@ pub(super) struct LoadArgs {
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
     #[arg(help_heading = "Transactions")]
     wallets: Vec<String>,
+    /// Pay from this many temporary keys, which borrow from the wallets; the signatures of many
+    /// keys cost more to check [default: the wallets pay]
+    #[arg(long, value_name = "N", help_heading = "Transactions")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=i64::from(load::PAYERS_MAX)))]
+    payers: Option<u16>,
     /// The amount of each transaction, in coins
-    #[arg(long, default_value = "0.01", allow_negative_numbers = true)]
+    #[arg(long, default_value_t = load::AMOUNT_DEFAULT, allow_negative_numbers = true)]
     #[arg(value_parser = units::positive_amount, help_heading = "Transactions")]
     amount: Amount,
     /// The fee of each transaction, in coins [default: the network's minimum]
@@ -104,21 +115,25 @@ fn transaction_bytes(text: &str) -> Result<u32, String> {
 
 pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, CommandError> {
     let targets = targets(context, &context.by_name(&args.peer))?;
-    let payers = payers(context, &args)?;
+    let wallets = wallets(context, &args)?;
     let fee = match args.fee {
         Some(fee) => fee,
         None => context.reach(&args.peer).await?.status.chain.fee_min,
     };
+    let network = own_network(context, &args.peer)?;
+    let chain = network.as_ref().and_then(|network| network.chain().ok());
     let plan = LoadPlan {
         rate: args.rate.0,
         batch_max: usize::from(args.batch),
         coins: load::coins_for(args.rate.0),
         duration: args.duration,
         clients: usize::from(args.clients),
+        payers: args.payers.map(usize::from),
         amount: args.amount,
         fee,
         transaction_bytes: args.transaction_bytes,
         settle: args.settle,
+        patience: chain.map(|chain| Stall::patience(&chain, 1)),
         waits_for_finality: false,
         has_timeline: args.timeline.is_some(),
     };
@@ -131,7 +146,11 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let bar = context.shell.bar(scheduled.unwrap_or(plan.duration.as_secs()));
     bar.set_message("preparing UTXOs and signatures");
     let start = OnceLock::new();
+    let mut cores = network.map(|network| CoreWatch::new(network, plan.duration));
     let on_progress = |progress: load::LoadProgress| {
+        if let Some(cores) = &mut cores {
+            cores.on_progress();
+        }
         let seconds = start.get_or_init(SystemTime::now).elapsed().unwrap_or_default().as_secs();
         bar.set_position(scheduled.map_or(seconds, |_| progress.done));
         bar.set_message(format!(
@@ -140,17 +159,12 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         ));
     };
     let reservations = context.reservations();
-    let running = load::run(plan, targets, payers, &reservations, out, stop, on_progress);
-    tokio::pin!(running);
-    let report = tokio::select! {
-        result = &mut running => result?,
-        () = wait_for_signal() => {
-            stop_sender.send_replace(true);
-            running.await?
-        }
-    };
+    let running = load::run(plan, targets, wallets, &reservations, out, stop, on_progress);
+    let report = until_signal(running, &stop_sender).await?;
     bar.finish_and_clear();
-    context.shell.result(&report, || text(context, &report));
+    let measured = MeasuredLoad::new(&report, cores.and_then(CoreWatch::wait_share));
+    context.shell.result(&measured, || text(context, &report));
+    measured.warn();
     if let Some((files, timeline)) = timeline_files.zip(report.timeline.clone()) {
         let faults = faults_since(context, &args.peer, start.get().copied())?;
         files.write(&timeline.with_faults(&faults))?;
@@ -164,14 +178,67 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     })
 }
 
-/// The actions of the network's journal. A node that is named by its address has none.
+/// Runs a load to its end. A signal tells it to stop.
+async fn until_signal<T>(running: impl Future<Output = T>, stop: &watch::Sender<bool>) -> T {
+    tokio::pin!(running);
+    tokio::select! {
+        result = &mut running => result,
+        () = wait_for_signal() => {
+            stop.send_replace(true);
+            running.await
+        }
+    }
+}
+
+/// A load's report, and whether the nodes had enough processor time.
+#[derive(Serialize)]
+struct MeasuredLoad<'a> {
+    #[serde(flatten)]
+    report: &'a LoadReport,
+    core_wait_share: Option<f64>,
+    lacked_cores: bool,
+}
+
+impl<'a> MeasuredLoad<'a> {
+    fn new(report: &'a LoadReport, core_wait_share: Option<f64>) -> Self {
+        let lacked_cores = core_wait_share.is_some_and(|share| share > CORE_WAIT_SHARE_MAX);
+        Self { report, core_wait_share, lacked_cores }
+    }
+
+    fn warn(&self) {
+        let LoadReport { accepted, combined, unreturned, .. } = *self.report;
+        if self.lacked_cores {
+            let text = "the machine lacked processor time: nodes waited for a core, so these \
+                        figures show its limit. Use fewer nodes, a lower rate or an idle machine";
+            write_remark("warning", text);
+        }
+        if combined > 0 {
+            let text = format!(
+                "{combined} of {accepted} transactions needed several inputs, which cost the nodes \
+                 more; use a smaller --amount or richer wallets"
+            );
+            write_remark("warning", &text);
+        }
+        if let Some(amount) = unreturned.filter(|amount| *amount > Amount::ZERO) {
+            let text = format!("no node acknowledged the return of {amount} coins to the wallets");
+            write_remark("warning", &text);
+        }
+    }
+}
+
+/// The network under load, unless its node is named by an address.
+fn own_network(context: &Context, peer: &PeerArg) -> Result<Option<Network>, CommandError> {
+    context.by_name(peer).address().is_none().then(|| context.network()).transpose()
+}
+
+/// The actions of the network's journal.
 fn faults_since(
     context: &Context,
     peer: &PeerArg,
     start: Option<SystemTime>,
 ) -> Result<Vec<Action>, CommandError> {
-    match start.filter(|_| context.by_name(peer).address().is_none()) {
-        Some(start) => Ok(context.network()?.actions_since(start)?),
+    match own_network(context, peer)?.zip(start) {
+        Some((network, start)) => Ok(network.actions_since(start)?),
         None => Ok(Vec::new()),
     }
 }
@@ -188,7 +255,7 @@ fn targets(context: &Context, peer: &PeerArg) -> Result<Vec<Target>, CommandErro
     Ok(vec![Target::of(&network, index)])
 }
 
-fn payers(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, CommandError> {
+fn wallets(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, CommandError> {
     let mut names = args.wallets.clone();
     if names.is_empty() {
         let network = context.network()?;
@@ -214,6 +281,7 @@ fn text(context: &Context, report: &LoadReport) -> String {
             report.accepted_rate,
             report.elapsed_ms as f64 / 1_000.0
         ),
+        format!("payers      {}", report.payers),
         format!("refused     {refused}"),
     ];
     lines.extend(report.refused.iter().map(|(code, count)| format!("  {code}  {count}")));
@@ -225,6 +293,7 @@ fn text(context: &Context, report: &LoadReport) -> String {
     lines.push(format!("confirmed   {}", report.confirmed));
     lines.push(format!("throughput  {:.1} tx/s confirmed while sending", report.confirmed_rate));
     lines.extend(report.machines.iter().map(machine_line));
+    lines.extend(report.stall.map(|stall| stall.to_string()));
     lines.extend(report.limit.map(|limit| limit_text(limit).to_owned()));
     lines.extend(report.interrupted.then(|| "interrupted before the load's end".to_owned()));
     let mut table = context.shell.table(&["LATENCY (ms)", "#P50", "#P95", "#P99", "#MAX", "#MEAN"]);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::Makers;
-use synod_ledger::{Amount, BLOCK_BYTES_MAX, STAKE_BLOCK_TIME_MIN_MS};
+use synod_ledger::{BLOCK_BYTES_MAX, STAKE_BLOCK_TIME_MIN_MS};
 use tokio::sync::watch;
 
 use super::signature_limit::{NODES, SignatureLimit};
@@ -48,10 +48,12 @@ pub async fn load(
         coins: load::coins_for(rate),
         duration,
         clients: 8,
-        amount: Amount(Amount::COIN / 10_000),
+        payers: None,
+        amount: load::AMOUNT_DEFAULT,
         fee: settings.ledger.fee_min,
         transaction_bytes: None,
         settle: Duration::from_secs(30),
+        patience: None,
         waits_for_finality: false,
         has_timeline: false,
     };

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::batches::Queued;
 use super::coins::{CoinPool, CreatedCoins, SelectedCoins};
 use super::follow::ChainStep;
+use super::report::Spending;
 use super::signing::SignedAhead;
 use super::{LoadContext, Schedule, unless_stopped};
 
@@ -95,6 +96,7 @@ struct Sender {
     common: Arc<LoadContext>,
     pool: CoinPool,
     signed: SignedAhead,
+    spending: Spending,
     /// Due transactions that wait for a UTXO or for an earlier transaction's answer.
     waiting: VecDeque<Due>,
     /// When the client last had no UTXO although all its transactions were answered.
@@ -125,12 +127,13 @@ pub(super) async fn run(
     steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
     stop: watch::Receiver<bool>,
-) {
+) -> Spending {
     let (schedule, clients) = (common.schedule, common.plan.clients);
-    let sender = Sender {
+    let mut sender = Sender {
         common,
         pool,
         signed,
+        spending: Spending::default(),
         waiting: VecDeque::new(),
         lacked_coin_at: None,
         refused_at: None,
@@ -144,11 +147,15 @@ pub(super) async fn run(
         Some(schedule) => sender.follow(schedule, schedule.of_client(client_index, clients)).await,
         None => sender.saturate((client_index as u64..).step_by(clients)).await,
     }
+    if sender.common.plan.payers.is_some() {
+        sender.spending.left = sender.pool.into_unspent();
+    }
+    sender.spending
 }
 
 impl Sender {
     /// Sends the transactions with these numbers when the schedule says so.
-    async fn follow(mut self, schedule: Schedule, numbers: impl Iterator<Item = u64>) {
+    async fn follow(&mut self, schedule: Schedule, numbers: impl Iterator<Item = u64>) {
         let start = self.common.start;
         let deadline = start + self.common.plan.duration + self.common.plan.settle;
         let due = |number| Due { number, at: start + schedule.due(number) };
@@ -175,7 +182,7 @@ impl Sender {
     }
 
     /// Sends as many transactions as it can, for the load's duration.
-    async fn saturate(mut self, mut numbers: impl Iterator<Item = u64>) {
+    async fn saturate(&mut self, mut numbers: impl Iterator<Item = u64>) {
         let end = self.common.start + self.common.plan.duration;
         let mut next = self.common.start;
         while self.wait_until(next).await && Instant::now() < end {
@@ -256,6 +263,8 @@ impl Sender {
         let result = match answer {
             Answer::Accepted { peer, at } => {
                 self.pool.accepted(&selected, created, peer);
+                self.spending.payers.insert(selected.wallet());
+                self.spending.combined += u64::from(selected.coins.len() > 1);
                 SubmissionResult::Accepted { id, peer, at }
             }
             Answer::Refused { code } => {

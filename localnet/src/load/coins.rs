@@ -62,7 +62,7 @@ impl SelectedCoins {
 /// The outputs of a load's transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CreatedCoins {
-    /// What the recipient got.
+    /// What the recipient got. Its amount is zero if the load does not spend it.
     pub received: OwnCoin,
     /// The payer's change.
     pub change: OwnCoin,
@@ -156,6 +156,18 @@ impl CoinPool {
     /// The confirmed UTXOs that have not been found too small.
     pub(super) fn confirmed_coins(&self) -> Vec<OwnCoin> {
         self.confirmed.iter().copied().collect()
+    }
+
+    /// All UTXOs that the client's transactions have left as change, confirmed or not, and those
+    /// that it has never spent.
+    pub(super) fn into_unspent(self) -> Vec<OwnCoin> {
+        let mut coins = Vec::from(self.confirmed);
+        coins.extend(self.unconfirmed.values().map(|unconfirmed| unconfirmed.coin));
+        for (wallet, mut small) in self.small {
+            coins.extend(small.take(usize::MAX, wallet));
+        }
+        coins.retain(|coin| coin.amount > Amount::ZERO);
+        coins
     }
 
     /// Takes UTXOs of at least `amount`, to spend at `peer` if possible and otherwise at another

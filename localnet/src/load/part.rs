@@ -35,11 +35,16 @@ pub(super) struct ClientCoins {
 
 impl ClientCoins {
     /// Those of all clients.
-    pub(super) fn new(pools: Vec<CoinPool>, payers: &[UnlockedWallet]) -> Self {
+    pub(super) fn new(
+        pools: Vec<CoinPool>,
+        wallets: &[UnlockedWallet],
+        temporary: &[SecretKey],
+    ) -> Self {
+        let keys = wallets.iter().map(|wallet| &wallet.secret).chain(temporary);
         Self {
             clients: 0..pools.len(),
             coins: pools.iter().map(CoinPool::confirmed_coins).collect(),
-            keys: payers.iter().map(|payer| *payer.secret.to_bytes()).collect(),
+            keys: keys.map(|key| *key.to_bytes()).collect(),
         }
     }
 
@@ -175,7 +180,12 @@ async fn run_clients(
         interrupted_after: stop.borrow().then(|| common.start.elapsed()),
         processor: processor_time_used().saturating_sub(processor_time),
     };
-    Ok(tally.counts(&common.plan, common.plan.scheduled_for(common.clients.clone()), times))
+    let mut counts =
+        tally.counts(&common.plan, common.plan.scheduled_for(common.clients.clone()), times);
+    for spending in tasks.join_all().await {
+        counts.spending.add(spending);
+    }
+    Ok(counts)
 }
 
 /// The processor time that this process has used.

@@ -2,10 +2,11 @@
 //! transaction.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use synod_ledger::{Amount, Height, OUTPUTS_MAX, OutPoint, PaymentBuilder};
+use synod_ledger::{Amount, Height, OUTPUTS_MAX, OutPoint, PaymentBuilder, TxId};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressInfo, AddressQuery, CoinInfo};
 use tokio::sync::watch;
@@ -32,7 +33,10 @@ pub(super) async fn reserve_coins(
 ) -> Result<(LoadClaim, Vec<Vec<OwnCoin>>), LocalnetError> {
     let needed = plan.cost_max();
     let reserve = async |groups_min| {
-        let lists = coins_of(&peer.client, payers).await.map_err(|error| peer.error(error))?;
+        let mut lists = coins_of(&peer.client, payers).await.map_err(|error| peer.error(error))?;
+        for list in &mut lists {
+            list.coins.retain(|coin| !plan.is_dust(coin.amount));
+        }
         let others = targets.iter().filter(|target| target.name != peer.name).take(OTHERS_MAX);
         let others = others.map(|target| coins_of(&target.client, payers));
         let others = join_all(others).await.into_iter().flatten();
@@ -137,7 +141,7 @@ struct Division {
 async fn divide(
     spender: Spender<'_>,
     Division { count, amount_min: needed, amount }: Division,
-    mut stop: watch::Receiver<bool>,
+    stop: watch::Receiver<bool>,
 ) -> Result<(), LocalnetError> {
     let Spender { peer, wallet, fee, .. } = spender;
     let owner = wallet.secret.address();
@@ -164,14 +168,25 @@ async fn divide(
         }
         Ok(builder.build(owner)?)
     };
-    let mut stopped = std::pin::pin!(async move {
-        if stop.wait_for(|stop| *stop).await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    });
-    let id = spender.spend(build, stopped.as_mut()).await?.id();
+    let id = spender.spend(build, pin!(stopped(stop.clone()))).await?.id();
+    await_block(peer, id, stop).await
+}
+
+/// Waits until a transaction that prepares the load is confirmed.
+pub(super) async fn await_block(
+    peer: &ReachablePeer,
+    id: TxId,
+    stop: watch::Receiver<bool>,
+) -> Result<(), LocalnetError> {
     let wait = ConfirmationWait { confirmations: 1, timeout: CONFIRMATION_TIMEOUT };
-    wait_unless_interrupted(peer, id, Some(wait), stopped, |_| {}).await.map(drop)
+    wait_unless_interrupted(peer, id, Some(wait), pin!(stopped(stop)), |_| {}).await.map(drop)
+}
+
+/// Completes when `stop` becomes true.
+pub(super) async fn stopped(mut stop: watch::Receiver<bool>) {
+    if stop.wait_for(|stop| *stop).await.is_err() {
+        std::future::pending::<()>().await;
+    }
 }
 
 async fn coins_of(
@@ -209,7 +224,7 @@ fn unspent_everywhere(
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of UTXOs for each client after a division. As many transactions can be on their way
 /// at once, and each UTXO can pay several times before a block.
-const COINS_PER_CLIENT: usize = 8;
+pub(super) const COINS_PER_CLIENT: usize = 8;
 /// The number of other nodes that are asked which UTXOs are spent.
 const OTHERS_MAX: usize = 16;
 /// How deep a reorganisation may be that moves the load's transactions to blocks below its start.

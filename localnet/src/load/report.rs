@@ -1,14 +1,15 @@
 //! The results of a load: counts and latencies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_experiment::timeline::Timeline;
-use synod_scenario::measure::LatencyHistogram;
+use synod_ledger::Amount;
+use synod_scenario::measure::{LatencyHistogram, Stall};
 
-use super::{LoadPlan, LoadProgress};
+use super::{LoadPlan, LoadProgress, OwnCoin};
 use crate::machines::ClockOffset;
 
 /// The results of a load. Every scheduled transaction is counted in exactly one of `accepted`,
@@ -21,6 +22,13 @@ pub struct LoadReport {
     pub duration_ms: u64,
     /// The number of clients.
     pub clients: usize,
+    /// The number of keys that have signed accepted transactions.
+    pub payers: usize,
+    /// Accepted transactions that needed more than one input, and so cost the nodes more.
+    pub combined: u64,
+    /// With [`LoadPlan::payers`]: the rest of the borrowed money whose return no node has accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unreturned: Option<Amount>,
     /// The number of scheduled transactions.
     pub scheduled: u64,
     /// Transactions that a node acknowledged, after it stored them on disk.
@@ -45,6 +53,9 @@ pub struct LoadReport {
     pub confirmed_rate: f64,
     /// What the load itself lacked, if the network could have taken more.
     pub limit: Option<LoadLimit>,
+    /// Since when nothing was confirmed, if the load ended that way.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stall: Option<Stall>,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: Latencies,
     /// Latencies from the scheduled time until the transaction was observed in a block.
@@ -91,11 +102,32 @@ pub(super) struct Counts {
     pub(super) elapsed: Duration,
     pub(super) confirmed_rate: f64,
     pub(super) limit: Option<LoadLimit>,
+    pub(super) stall: Option<Stall>,
     pub(super) acceptance: LatencyHistogram,
     pub(super) confirmation: LatencyHistogram,
     pub(super) interrupted: bool,
     #[serde(default)]
     pub(super) timeline: Option<Timeline>,
+    #[serde(default)]
+    pub(super) spending: Spending,
+}
+
+/// How clients have used their UTXOs.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Spending {
+    /// The signers of accepted transactions, numbered as in [`OwnCoin::wallet`].
+    pub(super) payers: BTreeSet<usize>,
+    pub(super) combined: u64,
+    /// The UTXOs that temporary keys have left.
+    pub(super) left: Vec<OwnCoin>,
+}
+
+impl Spending {
+    pub(super) fn add(&mut self, other: Self) {
+        self.payers.extend(other.payers);
+        self.combined += other.combined;
+        self.left.extend(other.left);
+    }
 }
 
 impl Counts {
@@ -127,8 +159,10 @@ impl Counts {
         self.elapsed = self.elapsed.max(other.elapsed);
         self.confirmed_rate += other.confirmed_rate;
         self.limit = self.limit.or(other.limit);
+        self.stall = self.stall.into_iter().chain(other.stall).reduce(Stall::joined);
         self.acceptance += other.acceptance;
         self.confirmation += other.confirmation;
+        self.spending.add(other.spending);
         self.interrupted |= other.interrupted;
         match (&mut self.timeline, other.timeline) {
             (Some(own), Some(other)) => own.add(&other),
@@ -145,6 +179,9 @@ impl Counts {
             rate: plan.rate,
             duration_ms: u64::try_from(plan.duration.as_millis()).unwrap_or(u64::MAX),
             clients: plan.clients,
+            payers: self.spending.payers.len(),
+            combined: self.spending.combined,
+            unreturned: None,
             scheduled: self.scheduled,
             accepted: self.accepted,
             refused: self.refused,
@@ -156,6 +193,7 @@ impl Counts {
             accepted_rate: self.accepted as f64 / elapsed.as_secs_f64(),
             confirmed_rate: self.confirmed_rate,
             limit: self.limit,
+            stall: self.stall,
             acceptance: Latencies::of(&self.acceptance),
             confirmation: Latencies::of(&self.confirmation),
             unmeasured,

@@ -29,7 +29,12 @@ const RESERVE: f64 = 1.1;
 /// The wallets of a load, and what they pay.
 pub(super) struct Payers {
     chain: ChainId,
+    /// The user's wallets, and then the temporary keys.
     wallets: Vec<(Output, SecretKey)>,
+    /// The number of the user's wallets. Only they are paid.
+    recipients: usize,
+    /// Whether the load spends what it has paid to a wallet.
+    spends_received: bool,
     fee: Amount,
     /// The size to which transactions are padded.
     bytes: Option<u32>,
@@ -44,6 +49,8 @@ impl Payers {
         let with_output = |key: SecretKey| (Output::plain(plan.amount, key.address()), key);
         Self {
             chain,
+            recipients: keys.len() - plan.payers.unwrap_or(0),
+            spends_received: plan.payers.is_none() && !plan.is_dust(plan.amount),
             wallets: keys.into_iter().map(with_output).collect(),
             fee: plan.fee,
             bytes: plan.transaction_bytes,
@@ -109,8 +116,8 @@ impl Payers {
         let TxId(draw) = coins[0].point.tx;
         let draw =
             usize::from(u16::from_le_bytes([draw.0[0], draw.0[1]])) + coins[0].point.index as usize;
-        let offset = draw.checked_rem(self.wallets.len() - 1).map_or(0, |other| other + 1);
-        let recipient = (payer + offset) % self.wallets.len();
+        let offset = draw.checked_rem(self.recipients - 1).map_or(0, |other| other + 1);
+        let recipient = (payer + offset) % self.recipients;
         let (paid, _) = self.wallets[recipient];
         let sum = Amount::checked_sum(coins.iter().map(|coin| coin.amount))?;
         let mut change = sum.checked_sub(paid.amount)?.checked_sub(self.fee)?;
@@ -132,10 +139,9 @@ impl Payers {
         let tx = payment.digest();
         let coin =
             |index, amount, wallet| OwnCoin { point: OutPoint { tx, index }, amount, wallet };
-        let created = CreatedCoins {
-            received: coin(0, paid.amount, recipient),
-            change: coin(1, change, payer),
-        };
+        let received = if self.spends_received { paid.amount } else { Amount::ZERO };
+        let created =
+            CreatedCoins { received: coin(0, received, recipient), change: coin(1, change, payer) };
         Some((payment, created))
     }
 
@@ -182,6 +188,8 @@ mod tests {
         let payers = Payers {
             chain: ChainId::default(),
             wallets: vec![wallet(1), wallet(2)],
+            recipients: 2,
+            spends_received: true,
             fee: Amount(1),
             bytes: None,
         };

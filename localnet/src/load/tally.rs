@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::client::{PaymentOutcome, SubmissionResult};
 use super::follow::ChainStep;
-use super::report::{Counts, LoadLimit};
+use super::report::{Counts, LoadLimit, Spending};
 use super::{Acknowledged, LoadPlan, LoadProgress, Target};
 use crate::error::LocalnetError;
 
@@ -189,11 +189,14 @@ impl LoadTally {
             elapsed,
             confirmed_rate,
             limit,
+            stall: log
+                .stall(Time::ZERO + self.start.elapsed(), plan.patience.unwrap_or(plan.settle)),
             acceptance: log.acceptance_latencies(),
             confirmation: log.client_latencies(),
             refused: self.refused.clone(),
             interrupted: interrupted_after.is_some(),
             timeline,
+            spending: Spending::default(),
         }
     }
 
@@ -246,10 +249,12 @@ mod tests {
             coins: 1,
             duration,
             clients: 1,
+            payers: None,
             amount: Amount(5),
             fee: Amount(1),
             transaction_bytes: None,
             settle,
+            patience: None,
             waits_for_finality: false,
             has_timeline: false,
         }

@@ -1,0 +1,82 @@
+//! Measures whether the nodes lacked processor time during a load.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use crate::network::Network;
+
+/// Reads how long the nodes have waited for a core, at the start and the end of a load's schedule.
+#[derive(Debug)]
+pub struct CoreWatch {
+    network: Network,
+    duration: Duration,
+    first: Option<Reading>,
+    last: Option<Reading>,
+}
+
+#[derive(Debug)]
+struct Reading {
+    at: Instant,
+    /// By the node's index.
+    wait_seconds: BTreeMap<usize, f64>,
+}
+
+impl CoreWatch {
+    /// For a load that sends for `duration`.
+    pub const fn new(network: Network, duration: Duration) -> Self {
+        Self { network, duration, first: None, last: None }
+    }
+
+    /// To be called whenever the load reports its progress.
+    pub fn on_progress(&mut self) {
+        match &self.first {
+            None => self.first = Some(self.read()),
+            Some(first) if self.last.is_none() && first.at.elapsed() >= self.duration => {
+                self.last = Some(self.read());
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// The metric `core_wait_share`, where the system reports it.
+    pub fn wait_share(mut self) -> Option<f64> {
+        let last = self.last.take().unwrap_or_else(|| self.read());
+        last.share_since(&self.first?)
+    }
+
+    fn read(&self) -> Reading {
+        let usages = self.network.usage_of(&self.network.indices()).into_iter();
+        let waits = usages.filter_map(|(index, usage)| Some((index, usage.core_wait_seconds?)));
+        Reading { at: Instant::now(), wait_seconds: waits.collect() }
+    }
+}
+
+impl Reading {
+    /// Leaves out nodes that have stopped, and those whose counter shows a restart.
+    fn share_since(&self, first: &Self) -> Option<f64> {
+        let waited =
+            |(index, seconds): (&usize, &f64)| Some(seconds - first.wait_seconds.get(index)?);
+        let waits: Vec<f64> =
+            self.wait_seconds.iter().filter_map(waited).filter(|wait| *wait >= 0.0).collect();
+        let node_seconds = waits.len() as f64 * (self.at - first.at).as_secs_f64();
+        (node_seconds > 0.0).then(|| waits.iter().sum::<f64>() / node_seconds)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_nodes_that_ran_throughout_count() {
+        let start = Instant::now();
+        let reading = |seconds, waits: &[(usize, f64)]| Reading {
+            at: start + Duration::from_secs(seconds),
+            wait_seconds: waits.iter().copied().collect(),
+        };
+        let first = reading(0, &[(0, 1.0), (1, 2.0), (2, 9.0), (3, 9.0)]);
+        let last = reading(10, &[(0, 2.0), (1, 6.0), (2, 0.5), (4, 7.0)]);
+        assert_eq!(last.share_since(&first), Some(0.25));
+        assert_eq!(reading(10, &[]).share_since(&first), None);
+    }
+}

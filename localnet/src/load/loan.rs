@@ -1,0 +1,192 @@
+//! Lends the wallets' money to temporary keys, so that a load has many payers, and takes back what
+//! they have left. A batch of signatures is cheaper to check if few keys have made them.
+//!
+//! The keys get only what the load can spend, because a load that is killed pays nothing back.
+
+use std::pin::pin;
+
+use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, Tx, digest};
+use synod_node::api::types::CoinInfo;
+use tokio::sync::watch;
+
+use super::prepare::{COINS_PER_CLIENT, await_block, stopped};
+use super::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin, Target, unless_stopped};
+use crate::error::LocalnetError;
+use crate::payments::{ConfirmationWait, wait_unless_interrupted};
+use crate::reach::ReachablePeer;
+use crate::reservations::Reservations;
+use crate::spending::{Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::wallets::UnlockedWallet;
+
+/// The temporary keys of a load. In [`OwnCoin::wallet`], they are numbered after the wallets.
+pub(super) struct Loan<'a> {
+    plan: &'a LoadPlan,
+    keys: Vec<SecretKey>,
+    wallets: &'a [UnlockedWallet],
+    peer: &'a ReachablePeer,
+    targets: &'a [Target],
+    stop: watch::Receiver<bool>,
+}
+
+impl<'a> Loan<'a> {
+    /// Derives each of `payers` keys from the wallet that lends to it.
+    pub(super) fn new(
+        plan: &'a LoadPlan,
+        payers: usize,
+        wallets: &'a [UnlockedWallet],
+        peer: &'a ReachablePeer,
+        targets: &'a [Target],
+        stop: watch::Receiver<bool>,
+    ) -> Self {
+        let derive = |(number, lender): (u64, &UnlockedWallet)| {
+            SecretKey::from_bytes(digest("load-payer", &(&*lender.secret.to_bytes(), number)).0)
+        };
+        let keys = (0..).zip(wallets.iter().cycle()).take(payers).map(derive).collect();
+        Self { plan, keys, wallets, peer, targets, stop }
+    }
+
+    pub(super) fn keys(&self) -> &[SecretKey] {
+        &self.keys
+    }
+
+    /// Gives the keys confirmed UTXOs, and lists these so that the keys take turns.
+    pub(super) async fn pay_out(
+        &self,
+        reservations: &Reservations,
+    ) -> Result<Vec<OwnCoin>, LocalnetError> {
+        let mut numbered = Vec::new();
+        let result = self.lend_all(reservations, &mut numbered).await;
+        numbered.sort_unstable_by_key(|(number, _)| *number);
+        let coins: Vec<OwnCoin> = numbered.into_iter().map(|(_, coin)| coin).collect();
+        if result.is_err() {
+            self.pay_back(&coins).await;
+        }
+        result.map(|()| coins)
+    }
+
+    /// Pays these UTXOs to their lenders. Returns the sum that no node has accepted.
+    pub(super) async fn pay_back(&self, coins: &[OwnCoin]) -> Amount {
+        // Each has a transaction of its own: an unconfirmed one may be known to one node only.
+        let mut owed: Vec<Tx> = coins.iter().filter_map(|coin| self.repayment(coin)).collect();
+        let mut last = None;
+        for target in self.targets {
+            let mut is_answering = true;
+            for batch in std::mem::take(&mut owed).chunks(BATCH_MAX) {
+                let mut results = Vec::new();
+                if is_answering {
+                    let submitting = target.client.submit_batch(batch);
+                    match unless_stopped(submitting, self.stop.clone()).await {
+                        Ok(Ok(answers)) => results = answers,
+                        Ok(Err(_)) | Err(_) => is_answering = false,
+                    }
+                }
+                for (index, tx) in batch.iter().enumerate() {
+                    match results.get(index) {
+                        Some(Ok(_)) => last = Some(tx.id()),
+                        Some(Err(_)) | None => owed.push(tx.clone()),
+                    }
+                }
+            }
+        }
+        if let Some(id) = last {
+            let wait = ConfirmationWait { confirmations: 1, timeout: self.plan.settle };
+            let stopped = pin!(stopped(self.stop.clone()));
+            // The nodes keep what they have accepted. The wait only spares the next load this work.
+            let _ = wait_unless_interrupted(self.peer, id, Some(wait), stopped, |_| {}).await;
+        }
+        Amount(owed.iter().map(|tx| tx.outputs[0].amount.0).sum())
+    }
+
+    /// UTXO number `n` belongs to key `n`, modulo the number of keys.
+    async fn lend_all(
+        &self,
+        reservations: &Reservations,
+        lent: &mut Vec<(usize, OwnCoin)>,
+    ) -> Result<(), LocalnetError> {
+        let mut ids = Vec::new();
+        for (index, wallet) in self.wallets.iter().enumerate() {
+            let is_own = |number: &usize| number % self.keys.len() % self.wallets.len() == index;
+            let numbers: Vec<usize> = (0..self.coin_count()).filter(is_own).collect();
+            let spender = Spender { peer: self.peer, wallet, reservations, fee: self.plan.fee };
+            for chunk in numbers.chunks(OUTPUTS_PER_TX) {
+                let build = |coins: &[CoinInfo]| self.lending(wallet, coins, chunk, numbers.len());
+                let tx = spender.spend(build, pin!(stopped(self.stop.clone()))).await?;
+                for (index, &number) in chunk.iter().enumerate() {
+                    let coin = OwnCoin {
+                        point: OutPoint { tx: tx.id(), index: index as u32 },
+                        amount: tx.outputs[index].amount,
+                        wallet: self.wallets.len() + number % self.keys.len(),
+                    };
+                    lent.push((number, coin));
+                }
+                ids.push(tx.id());
+            }
+        }
+        for id in ids {
+            await_block(self.peer, id, self.stop.clone()).await?;
+        }
+        Ok(())
+    }
+
+    /// The transaction that makes the UTXOs with these numbers. The wallet makes `total` UTXOs, of
+    /// at most half its money unless it is poor.
+    fn lending(
+        &self,
+        wallet: &UnlockedWallet,
+        coins: &[CoinInfo],
+        numbers: &[usize],
+        total: usize,
+    ) -> Result<Tx, LocalnetError> {
+        let spendable = || coins.iter().filter(|coin| is_spendable(coin));
+        let sum: u64 = spendable().map(|coin| coin.amount.0).sum();
+        let cost = self.plan.cost_max().0;
+        let wanted = cost.saturating_mul(self.transactions_per_coin());
+        let each = wanted.min(sum / 2 / total as u64).max(cost.saturating_add(1));
+        let expected =
+            Amount(each.saturating_mul(numbers.len() as u64).saturating_add(self.plan.fee.0));
+        let chosen = take_until(spendable(), expected).map_err(|got| LocalnetError::Funds {
+            wallet: wallet.name.clone(),
+            expected,
+            got,
+        })?;
+        let owner = wallet.secret.address();
+        let mut builder = PaymentBuilder::new(self.peer.status.chain.id).fee(self.plan.fee);
+        for coin in chosen {
+            builder = builder.spend(outpoint(coin), to_coin(coin, owner), &wallet.secret);
+        }
+        for number in numbers {
+            builder = builder.pay(self.keys[number % self.keys.len()].address(), Amount(each));
+        }
+        Ok(builder.build(owner)?)
+    }
+
+    /// `None` if the fee would take all of the UTXO.
+    fn repayment(&self, coin: &OwnCoin) -> Option<Tx> {
+        if coin.amount <= self.plan.fee {
+            return None;
+        }
+        let number = coin.wallet.checked_sub(self.wallets.len())?;
+        let key = self.keys.get(number)?;
+        let output = Output::plain(coin.amount, key.address());
+        PaymentBuilder::new(self.peer.status.chain.id)
+            .fee(self.plan.fee)
+            .spend(coin.point, Coin { output, height: Height::default(), coinbase: false }, key)
+            .build(self.wallets[number % self.wallets.len()].secret.address())
+            .ok()
+    }
+
+    fn coin_count(&self) -> usize {
+        self.plan.coins.max(self.keys.len()).max(self.plan.clients * COINS_PER_CLIENT)
+    }
+
+    /// Twice the mean and one more chain, because UTXOs are not spent equally often.
+    fn transactions_per_coin(&self) -> u64 {
+        let count = self.plan.rate.unwrap_or(RATE_MAX) * self.plan.duration.as_secs_f64();
+        (2.0 * count / self.coin_count() as f64 + f64::from(DEPTH_MAX)).ceil() as u64
+    }
+}
+
+/// A transaction with this many outputs has about 7 kB, so it also fits into small blocks.
+const OUTPUTS_PER_TX: usize = 250;
+/// The throughput, in tx/s, for which a load without a rate borrows.
+const RATE_MAX: f64 = 100_000.0;

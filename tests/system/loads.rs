@@ -1,0 +1,70 @@
+//! `synod load` sends the transactions that it says it sends.
+
+use serde_json::Value;
+use synod_ledger::Amount;
+use synod_localnet::settings::Consensus;
+
+use crate::support::{Net, wait};
+
+/// Four validators, and two wallets with this amount each.
+async fn network(amount: Amount) -> Net {
+    Net::up(4, |settings| {
+        settings.consensus = Consensus::Pbft;
+        settings.wallets.truncate(2);
+        for wallet in &mut settings.wallets {
+            wallet.amount = amount;
+            wallet.coins = 4;
+        }
+    })
+    .await
+}
+
+/// Sends 40 transactions, which must all be confirmed.
+fn load(net: &Net, options: &str) -> Value {
+    let line =
+        format!("load --rate 40 --duration 1s --clients 1 --settle 90s --peer peer1 {options}");
+    let report = net.synod_json(&Vec::from_iter(line.split_whitespace()));
+    assert_eq!(report["confirmed"], 40, "{report:#}");
+    report
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn transactions_keep_their_shape_or_the_report_counts_the_others() {
+    let net = network(Amount(Amount::COIN / 10)).await;
+    for _ in 0..2 {
+        let report = load(&net, "");
+        assert_eq!(report["combined"], 0, "{report:#}");
+        assert_eq!(report["payers"], 2, "{report:#}");
+        assert_eq!(report["core_wait_share"].is_number(), cfg!(target_os = "linux"));
+    }
+    // The wallets can pay this amount fewer than twenty times before they spend what they got.
+    let report = load(&net, "--amount 0.01");
+    assert!(report["combined"].as_u64() > Some(0), "{report:#}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn temporary_payers_sign_the_load_and_cost_the_wallets_only_fees() {
+    let net = network(Amount(Amount::COIN)).await;
+    let report = load(&net, "--payers 30");
+    assert_eq!(report["payers"], 30, "{report:#}");
+    assert_eq!(report["unreturned"], 0, "{report:#}");
+    // Two loans, the load, and a repayment by each payer.
+    let fees = (2 + 40 + 30) * 1_000;
+    let balance = |name| {
+        let shown = net.synod_json(&["wallet", "balance", name]);
+        shown["wallets"][0]["peers"][0]["balance"].as_u64().expect("a balance")
+    };
+    wait("the repayments", async || balance("alice") + balance("bob") == 2 * Amount::COIN - fees)
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_load_without_a_quorum_says_since_when_it_has_stalled() {
+    let mut net = Net::create(4, |settings| settings.consensus = Consensus::Pbft);
+    net.start(&[0]).await;
+    let line = "load --rate 5 --duration 1s --settle 4s --wallets alice --peer peer1";
+    let output = net.synod(&Vec::from_iter(line.split(' ')));
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(text.contains("stalled since"), "{output:?}");
+    assert!(text.contains("5 transactions are pending"), "{text}");
+}
