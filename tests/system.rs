@@ -65,6 +65,8 @@ mod joining;
 mod light;
 #[path = "system/limits.rs"]
 mod limits;
+#[path = "system/loads.rs"]
+mod loads;
 #[path = "system/machines.rs"]
 mod machines;
 #[path = "system/metrics.rs"]
@@ -75,6 +77,8 @@ mod output;
 mod outside;
 #[path = "system/overlays.rs"]
 mod overlays;
+#[path = "system/overwriting.rs"]
+mod overwriting;
 #[path = "system/partition.rs"]
 mod partition;
 #[path = "system/payments.rs"]
@@ -99,6 +103,10 @@ mod sim;
 mod snapshots;
 #[path = "system/spend_by_hand.rs"]
 mod spend_by_hand;
+#[path = "system/stalls.rs"]
+mod stalls;
+#[path = "system/states.rs"]
+mod states;
 #[path = "system/statistics.rs"]
 mod statistics;
 #[path = "system/strained_overlays.rs"]

@@ -358,7 +358,7 @@ pub(crate) fn to_json<T: Serialize>(value: &T) -> String {
 const RUNS_DIR: &str = "cells";
 /// The processes that run the experiment lock this file.
 const LOCK_FILE: &str = ".lock";
-const EXPERIMENT_FILE: &str = "experiment.toml";
-const MANIFEST_FILE: &str = "manifest.json";
+pub(crate) const EXPERIMENT_FILE: &str = "experiment.toml";
+pub(crate) const MANIFEST_FILE: &str = "manifest.json";
 /// The file name of the summary.
 pub const SUMMARY_FILE: &str = "summary.json";

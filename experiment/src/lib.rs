@@ -18,6 +18,7 @@ mod error;
 pub mod escape;
 pub mod folder;
 pub mod grid;
+pub mod idle_fields;
 pub mod inputs;
 pub mod knee;
 mod latex;
@@ -47,8 +48,9 @@ pub mod words;
 
 pub use config::Experiment;
 pub use error::ExperimentError;
+pub use latex::tables_warning;
 pub use notebook::render_notebook;
-pub use outputs::{REPORT_FILE, run_label, write_results};
+pub use outputs::{REPORT_FILE, is_part_of_results, run_label, write_results};
 pub use page::page;
 pub use sample::estimate;
 pub use summarise::summarise;

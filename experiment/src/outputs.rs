@@ -1,7 +1,9 @@
 //! The files that are made from an experiment's results.
 
+use std::path::Path;
+
 use crate::answer::Table;
-use crate::folder::{ExperimentFolder, SUMMARY_FILE, to_json};
+use crate::folder::{EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, SUMMARY_FILE, to_json};
 use crate::grid::GridCell;
 use crate::notebook::render_notebook;
 use crate::page::page_in_folder;
@@ -62,6 +64,14 @@ pub fn write_results(
         folder.write(&figure_file(index, "csv"), plot.csv().as_bytes())?;
     }
     Ok(summary)
+}
+
+/// Whether `folder` has results, and the path `inner` within it belongs to them. Users may keep
+/// pages of their own beside the report.
+pub fn is_part_of_results(folder: &Path, inner: &Path) -> bool {
+    let is_own_page = inner.iter().count() == 1 && inner.extension() == Some("html".as_ref());
+    let is_taken = inner == Path::new(REPORT_FILE) || folder.join(inner).exists() && !is_own_page;
+    is_taken && folder.join(MANIFEST_FILE).is_file() && folder.join(EXPERIMENT_FILE).is_file()
 }
 
 /// The LaTeX file of a table, relative to the folder.

@@ -24,6 +24,7 @@ mod merchant;
 mod new;
 mod node;
 mod obstacles;
+mod outputs;
 mod overlay;
 mod play;
 mod protocols;
@@ -55,6 +56,7 @@ use crate::exit::Exit;
 use crate::hints;
 use crate::shell::{Color, Shell, error_value, pretty, unwritten, write_line, write_remark};
 use context::Context;
+use outputs::Outputs;
 use signals::unless_interrupted;
 
 /// Run, attack and compare peer-to-peer overlays and blockchains, on real sockets or in a simulator
@@ -67,6 +69,8 @@ struct Cli {
     global: Global,
     #[command(subcommand)]
     command: Command,
+    #[arg(skip)]
+    outputs: Outputs,
 }
 
 const EXAMPLES: &str = "\
@@ -300,11 +304,13 @@ fn definition() -> clap::Command {
 fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
     let mut program = definition();
     let mut matches = program.try_get_matches_from_mut(arguments)?;
-    Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))
+    let outputs = Outputs::of(&matches);
+    let cli = Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))?;
+    Ok(Cli { outputs, ..cli })
 }
 
 fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
-    let context = Context { shell, dir: cli.global.dir };
+    let context = Context { shell, dir: cli.global.dir, outputs: cli.outputs.check()? };
     match cli.command {
         // A node creates its own runtime.
         Command::Node(args) => node::run(&context, args)?,

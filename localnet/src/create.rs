@@ -20,6 +20,7 @@ use std::path::Path;
 use synod_consensus::{Chain, PaymentRoute};
 use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Amount, Balance, ChainId, PublicKey, SecretKey, Validator, VersionedGenesis};
+use synod_node::api::TOKEN_FILE;
 use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind,
 };
@@ -28,13 +29,13 @@ use synod_scenario::Scenario;
 use synod_scenario::config::Founders;
 
 use crate::deployment::Deployment;
-use crate::episode::now_unix_ms;
+use crate::episode::{EPISODE, now_unix_ms};
 use crate::error::LocalnetError;
 use crate::files;
 use crate::lock::{LOCK, NetworkLock};
 use crate::manifest::{MANIFEST, Manifest, PeerEntry, SCHEMA};
 use crate::ports;
-use crate::scenario::{Layout, RealScenario};
+use crate::scenario::{INPUTS, Layout, RealScenario, SCENARIO};
 use crate::settings::{Settings, Transport, peer_name};
 use crate::wallets::{Wallets, new_key};
 
@@ -48,6 +49,16 @@ pub const LOG: &str = "node.log";
 pub const DATA: &str = "data";
 /// Where nodes listen, unless their network spans machines.
 pub const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+/// Whether `dir` has a network, and the path `inner` within it belongs to that. Users may keep
+/// files of their own beside the network's.
+pub fn is_part_of_network(dir: &Path, inner: &Path) -> bool {
+    let Some(first) = inner.iter().next().and_then(|name| name.to_str()) else { return false };
+    let is_file = [EPISODE, GENESIS, LOCK, MANIFEST, SCENARIO, TOKEN_FILE].contains(&first);
+    let is_folder = [INPUTS, "machines", "snapshots", "wallets"].contains(&first)
+        || dir.join(first).join(CONFIG).is_file();
+    dir.join(MANIFEST).is_file() && (is_file || is_folder && dir.join(inner).exists())
+}
 
 /// Creates a network in `dir`, which must be new or empty, and returns its lock. The directory
 /// appears complete or not at all.

@@ -28,7 +28,7 @@ use crate::machines::Request;
 use crate::network::{Network, PeerState};
 
 /// The file in a network's directory, with an [`Entry`] in each line.
-const EPISODE: &str = "episode.jsonl";
+pub(crate) const EPISODE: &str = "episode.jsonl";
 /// How long a scenario goes on after its last action.
 const AFTERMATH: Span = Span::from_millis(30_000);
 

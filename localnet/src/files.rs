@@ -71,7 +71,12 @@ impl Drop for ScratchDir {
 }
 
 fn write_with_mode(path: &Path, bytes: &[u8], mode: u32) -> Result<(), LocalnetError> {
-    let name = path.file_name().expect("a file has a name").to_string_lossy();
+    // A device or a pipe must not be replaced, and a folder gives the system's error.
+    let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
+    let Some(name) = path.file_name().filter(|_| !is_special) else {
+        return fs::write(path, bytes).map_err(|error| LocalnetError::io(path, error));
+    };
+    let name = name.to_string_lossy();
     let draft = path.with_file_name(format!(".{name}.{}", std::process::id()));
     let written = File::options()
         .create(true)
@@ -93,6 +98,16 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
+
+    #[test]
+    fn a_device_is_not_replaced_and_a_path_without_a_name_is_an_error() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let link = dir.path().join("null");
+        std::os::unix::fs::symlink("/dev/null", &link).expect("a writable directory");
+        write(&link, b"text").expect("the device takes all");
+        assert!(link.is_symlink());
+        assert!(write(&dir.path().join("missing/.."), b"text").is_err());
+    }
 
     #[test]
     fn a_written_file_replaces_the_old_file_and_leaves_no_temporary_file() {

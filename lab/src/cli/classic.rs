@@ -15,6 +15,7 @@ use synod_classics::{
 };
 use synod_localnet::{LocalnetError, files};
 use synod_scenario::Watch;
+use synod_scenario::input;
 use synod_view::{Source, recording};
 
 use super::context::Context;
@@ -65,7 +66,7 @@ pub(super) struct ClassicArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
     /// Check and draw a history: lines such as `P1: W(x)a R(x)b`, or a table of process, operation,
-    /// key, value, begin and end
+    /// key, value, begin and end. `FILE#begin=COLUMN` chooses a column
     #[arg(long, alias = "check", value_name = "FILE", conflicts_with = "protocols")]
     history: Option<PathBuf>,
     #[command(flatten)]
@@ -165,7 +166,7 @@ pub(super) async fn run(context: &Context, args: ClassicArgs) -> Result<Exit, Co
         ));
     }
     match (&args.name, &args.history) {
-        (Some(name), _) => one(context.shell, find(name)?, &args).await,
+        (Some(name), _) => one(context, find(name)?, &args).await,
         (None, Some(path)) => check(context.shell, path, &args.output),
         (None, None) if args.all => all(context.shell, &args),
         (None, None) => {
@@ -176,7 +177,7 @@ pub(super) async fn run(context: &Context, args: ClassicArgs) -> Result<Exit, Co
 }
 
 async fn one(
-    shell: Shell,
+    context: &Context,
     classic: &'static Classic,
     args: &ClassicArgs,
 ) -> Result<Exit, CommandError> {
@@ -187,6 +188,7 @@ async fn one(
             classic.name
         )));
     }
+    let shell = context.shell;
     let mut setup = args.setup(classic)?;
     let mut effort = args.effort();
     if let Some(subject) = &args.run.of {
@@ -195,7 +197,7 @@ async fn one(
                 "--of goes with lamport-clocks, vector-clocks or matrix-clocks, and with no faults",
             ));
         }
-        setup.subject = Some(Arc::new(subject_named(subject, setup.seed)?));
+        setup.subject = Some(Arc::new(subject_named(context, subject, setup.seed)?));
         effort.seeds = 0;
     }
     if plot.is_some() && (args.is_broken || args.run.is_own() || !classic.has_costs()) {
@@ -262,7 +264,8 @@ fn all(shell: Shell, args: &ClassicArgs) -> Result<Exit, CommandError> {
 }
 
 fn check(shell: Shell, path: &Path, output: &OutputArgs) -> Result<Exit, CommandError> {
-    let history = History::parse(&files::read(path)?);
+    let (file, choices) = input::split_table_name(path);
+    let history = History::parse_with(&files::read(file)?, choices);
     let history = history.map_err(|error| LocalnetError::Toml {
         path: path.to_owned(),
         reason: error.to_string(),
@@ -313,9 +316,9 @@ fn find(name: &str) -> Result<&'static Classic, CommandError> {
     })
 }
 
-fn subject_named(name: &str, seed: u64) -> Result<Subject, CommandError> {
+fn subject_named(context: &Context, name: &str, seed: u64) -> Result<Subject, CommandError> {
     let Some(classic) = synod_classics::find(name) else {
-        let trace = super::sim::first_events(Path::new(name), seed, diagram::LANES_MAX)?;
+        let trace = super::sim::first_events(context, Path::new(name), seed, diagram::LANES_MAX)?;
         let peers = trace.iter().map(|event| event.peer.0 + 1).max().unwrap_or(1);
         return Ok(Subject { names: (0..peers).map(|peer| format!("p{peer}")).collect(), trace });
     };

@@ -9,9 +9,10 @@ use synod_localnet::reach::{ReachablePeer, UnreachablePeer};
 use synod_localnet::reservations::Reservations;
 use synod_localnet::wallets::{UnlockedWallet, Wallets};
 
+use super::outputs::Outputs;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
-use crate::shell::Shell;
+use crate::shell::{Shell, warn_once};
 
 /// The context that a command runs in.
 pub(super) struct Context {
@@ -19,6 +20,8 @@ pub(super) struct Context {
     pub(super) shell: Shell,
     /// The network's directory.
     pub(super) dir: PathBuf,
+    /// The paths of the command line.
+    pub(super) outputs: Outputs,
 }
 
 /// The option that selects a node.
@@ -41,7 +44,9 @@ impl Context {
     /// Opens the network in the directory.
     pub(super) fn network(&self) -> Result<Network, CommandError> {
         process::raise_open_files(); // Some commands connect to every node at once.
-        Ok(Network::open(&self.dir, &program()?)?)
+        let network = Network::open(&self.dir, &program()?)?;
+        warn_once(network.ignored_settings());
+        Ok(network)
     }
 
     /// The wallets of the network's directory.

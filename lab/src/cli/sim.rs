@@ -87,11 +87,11 @@ impl Overrides {
 pub(super) async fn run(context: &Context, command: SimCommand) -> Result<Exit, CommandError> {
     match command {
         SimCommand::List { folder } => list(context, folder.as_deref()),
-        SimCommand::Replay(args) => replay::run(context.shell, args),
+        SimCommand::Replay(args) => replay::run(context, args),
         SimCommand::Run(args) if args.is_real() => run::run_real(context.shell, &args).await,
-        SimCommand::Run(args) if args.is_viewed() => run::run_viewed(context.shell, &args).await,
-        SimCommand::Run(args) => run::run(context.shell, args),
-        SimCommand::Shrink(args) => shrink::run(context.shell, &args),
+        SimCommand::Run(args) if args.is_viewed() => run::run_viewed(context, &args).await,
+        SimCommand::Run(args) => run::run(context, args),
+        SimCommand::Shrink(args) => shrink::run(context, &args),
         SimCommand::Schema => {
             let schema = config::schema();
             context.shell.result(&schema, || config::reference().trim_end().to_owned());
@@ -147,11 +147,14 @@ fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
 
 /// The beginning of a scenario's trace: the events of its first `peers` nodes.
 pub(super) fn first_events(
+    context: &Context,
     path: &Path,
     seed: u64,
     peers: usize,
 ) -> Result<Vec<TraceEvent>, CommandError> {
-    let plan = ScenarioFile::read(path, &Overrides::default())?.plan(seed)?;
+    let file = ScenarioFile::read(path, &Overrides::default())?;
+    file.protect(&context.outputs)?;
+    let plan = file.plan(seed)?;
     let peers = (0..plan.graph.peer_count()).take(peers).map(PeerId).collect();
     let stop_soon =
         |progress: Progress| if progress.events > 1_000_000 { Watch::Stop } else { Watch::GoOn };

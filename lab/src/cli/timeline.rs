@@ -15,15 +15,27 @@ pub(super) struct TimelineFiles {
     stem: PathBuf,
 }
 
+const ENDINGS: [&str; 5] =
+    [".csv", "-throughput.svg", "-throughput.pdf", "-latency.svg", "-latency.pdf"];
+
 impl TimelineFiles {
-    /// Checks that the files can be written. An ending that names one of their formats is dropped.
+    /// Checks that the files can be written.
     pub(super) fn new(name: &Path) -> Result<Self, CommandError> {
+        let files = Self::named(name);
+        check_writable(&files.path(ENDINGS[0]))?;
+        Ok(files)
+    }
+
+    /// All files of the timeline with this name.
+    pub(super) fn paths(name: &Path) -> [PathBuf; 5] {
+        ENDINGS.map(|ending| Self::named(name).path(ending))
+    }
+
+    /// An ending that names one of the formats is dropped.
+    fn named(name: &Path) -> Self {
         let has_format =
             name.extension().is_some_and(|it| it == "csv" || it == "pdf" || it == "svg");
-        let stem = if has_format { name.with_extension("") } else { name.to_path_buf() };
-        let files = Self { stem };
-        check_writable(&files.path(".csv"))?;
-        Ok(files)
+        Self { stem: if has_format { name.with_extension("") } else { name.to_path_buf() } }
     }
 
     /// Writes the plots of throughput and latency as SVG and PDF, and their numbers as CSV.
@@ -31,14 +43,13 @@ impl TimelineFiles {
         if timeline.is_empty() {
             write_remark("warning", "`--timeline`: no transaction was sent in a whole second");
         }
-        let write = |ending: &str, bytes: &[u8]| {
+        let mut contents = vec![timeline.csv().into_bytes()];
+        for plot in timeline.plots() {
+            contents.extend([plot.svg().into_bytes(), plot.pdf()]);
+        }
+        for (ending, bytes) in ENDINGS.into_iter().zip(contents) {
             let path = self.path(ending);
-            fs::write(&path, bytes).map_err(|error| CommandError::io(&path, error))
-        };
-        write(".csv", timeline.csv().as_bytes())?;
-        for (name, plot) in ["throughput", "latency"].into_iter().zip(timeline.plots()) {
-            write(&format!("-{name}.svg"), plot.svg().as_bytes())?;
-            write(&format!("-{name}.pdf"), &plot.pdf())?;
+            fs::write(&path, bytes).map_err(|error| CommandError::io(&path, error))?;
         }
         Ok(())
     }

@@ -441,7 +441,11 @@ mod tests {
     use crate::shell::Shell;
 
     fn context(dir: &Path) -> Context {
-        Context { shell: Shell { json: true, terminal: false, color: false }, dir: dir.to_owned() }
+        Context {
+            shell: Shell { json: true, terminal: false, color: false },
+            dir: dir.to_owned(),
+            outputs: Default::default(),
+        }
     }
 
     #[test]

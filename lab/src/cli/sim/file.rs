@@ -16,6 +16,7 @@ use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;
 
 use super::{Overrides, fields};
+use crate::cli::outputs::Outputs;
 use crate::cli::{choices, swarm};
 use crate::error::CommandError;
 use crate::quote::quote_path;
@@ -127,6 +128,13 @@ impl ScenarioFile {
         self.path.parent().unwrap_or(Path::new(""))
     }
 
+    /// Adds the scenario's file and its data files to the inputs of a command, and checks that no
+    /// output replaces one.
+    pub(in crate::cli) fn protect(&self, outputs: &Outputs) -> Result<Outputs, CommandError> {
+        let data = self.scenario.file_paths().into_iter().map(|name| self.folder().join(name));
+        outputs.clone().reading(data).reading([self.path.clone()]).check()
+    }
+
     /// `text` is the scenario as the user wrote it, unless it was generated.
     fn apply_overrides(mut self, text: Option<&str>) -> Result<Self, CommandError> {
         // The other fields are checked against the number of nodes, and it may be among them.
@@ -204,7 +212,7 @@ impl ScenarioFile {
     ) -> Result<usize, CommandError> {
         let bound = MemoryBound::of_process();
         let links = plan.graph.link_count();
-        let mut need = MemoryNeed::of_scenario(&self.scenario, links);
+        let mut need = MemoryNeed::of_plan(&self.scenario, plan);
         let stop = self.scenario.stop;
         if stop.blocks.is_none() && stop.time >= OPEN_END && bound.check(&need).is_err() {
             write_remark(

@@ -11,6 +11,7 @@ use super::batch::single;
 use super::file::{ScenarioFile, SeededScenario};
 use super::report::{RunReport, run_text};
 use super::trace::{self, TraceArgs};
+use crate::cli::context::Context;
 use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -57,10 +58,12 @@ struct ReplayReport {
     last: Vec<String>,
 }
 
-pub(super) fn run(shell: Shell, args: ReplayArgs) -> Result<Exit, CommandError> {
+pub(super) fn run(context: &Context, args: ReplayArgs) -> Result<Exit, CommandError> {
     let args = Arc::new(args);
     let seed = args.scenario.seed;
+    let shell = context.shell;
     let file = args.scenario.read()?;
+    file.protect(&context.outputs)?;
     let plan = file.plan(seed)?;
     // A large network is only recorded if --trace-nodes selects some of its nodes.
     let filter = match args.trace.filter(file.scenario.peers) {

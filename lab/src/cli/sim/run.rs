@@ -22,6 +22,8 @@ use super::report::{self, RunReport};
 use super::trace::{self, TraceArgs};
 use super::{Overrides, parse_seeds};
 use crate::cli::choices;
+use crate::cli::context::Context;
+use crate::cli::outputs::Outputs;
 use crate::cli::signals::workers;
 use crate::cli::timeline::TimelineFiles;
 use crate::cli::view::{self, PageArgs};
@@ -107,6 +109,25 @@ impl RunArgs {
     pub(super) const fn is_viewed(&self) -> bool {
         self.view
     }
+
+    /// The files that `--out` gets for a seed, if the scenario selects them: outcome and blocks.
+    fn out_files(&self, scenario: &Scenario, seed: u64) -> [Option<PathBuf>; 2] {
+        let path = |ending: &str, is_selected: bool| {
+            let folder = self.out.as_ref().filter(|_| is_selected)?;
+            Some(folder.join(format!("{}-{seed}.{ending}", scenario.name)))
+        };
+        [path("json", scenario.outputs.outcome), path("blocks.csv", scenario.outputs.blocks)]
+    }
+
+    fn check_outputs(
+        &self,
+        others: &Outputs,
+        scenario: &Scenario,
+        seed: u64,
+    ) -> Result<(), CommandError> {
+        let files = self.out_files(scenario, seed).into_iter().flatten();
+        others.clone().writing("--out", files).check().map(drop)
+    }
 }
 
 /// The result of a run, and whether its files were written.
@@ -123,17 +144,19 @@ pub(super) async fn run_real(shell: Shell, args: &RunArgs) -> Result<Exit, Comma
 }
 
 /// Computes the run while a page shows it.
-pub(super) async fn run_viewed(shell: Shell, args: &RunArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run_viewed(context: &Context, args: &RunArgs) -> Result<Exit, CommandError> {
     let file = ScenarioFile::read(&args.file, &args.overrides)?;
+    file.protect(&context.outputs)?;
     let plan = file.plan(args.seed.unwrap_or(file.scenario.seed))?;
     let recorder = Recorder::new(&file.scenario, &plan)?;
     let record = args.record.as_deref().map(|path| (path, recorder.feed()));
     let run = LiveRun::start(&file.scenario, plan, recorder.clone());
-    view::show(shell, Source::Simulation(run), &args.page, record).await?;
+    view::show(context.shell, Source::Simulation(run), &args.page, record).await?;
     Ok(Exit::Ok)
 }
 
-pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
+pub(super) fn run(context: &Context, args: RunArgs) -> Result<Exit, CommandError> {
+    let shell = context.shell;
     let args = Arc::new(args);
     let file = Arc::new(ScenarioFile::read(&args.file, &args.overrides)?);
     let seeds = args.seed_range.clone().unwrap_or_else(|| {
@@ -152,6 +175,8 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
             message: "`--port` and `--no-open` need `--view`".to_owned(),
         });
     }
+    let outputs = file.protect(&context.outputs)?;
+    args.check_outputs(&outputs, &file.scenario, *seeds.start())?;
     args.record.iter().chain(&args.spread).try_for_each(|path| view::check_writable(path))?;
     if let Some(folder) = &args.out {
         fs::create_dir_all(folder).map_err(|error| CommandError::io(folder, error))?;
@@ -173,6 +198,7 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
         let recorder = recorder.clone();
         let bar = bar.clone();
         move |seed: u64| {
+            args.check_outputs(&outputs, &file.scenario, seed)?;
             let plan = if seed == first_plan.seed { first_plan.clone() } else { file.plan(seed)? };
             let watch = |progress| {
                 if is_single {
@@ -277,6 +303,8 @@ fn run_one(
     if report.failed.is_none() {
         report.stalled = run.world.experiment().stall(run.world.net());
         report.measure(&run.world);
+    } else {
+        report.find_stall(&run.world);
     }
     let is_measured = report.failed.is_none();
     if args.explain && is_measured {
@@ -297,21 +325,15 @@ fn write_files(
     report: &RunReport,
     world: &synod_sim::World<synod_scenario::Trial>,
 ) -> Result<(), CommandError> {
-    if let Some(folder) = &args.out {
-        let outputs = file.scenario.outputs;
-        let stem = format!("{}-{}", file.scenario.name, report.seed);
-        let write_text = |path: &Path, text: &str| {
-            fs::write(path, text).map_err(|error| CommandError::io(path, error))
-        };
-        if outputs.outcome {
-            write_text(&folder.join(format!("{stem}.json")), &report.json())?;
-        }
-        if outputs.blocks {
-            write_text(
-                &folder.join(format!("{stem}.blocks.csv")),
-                &blocks_csv(world.experiment().observed()),
-            )?;
-        }
+    let write_text = |path: &Path, text: &str| {
+        fs::write(path, text).map_err(|error| CommandError::io(path, error))
+    };
+    let [outcome, blocks] = args.out_files(&file.scenario, report.seed);
+    if let Some(path) = outcome {
+        write_text(&path, &report.json())?;
+    }
+    if let Some(path) = blocks {
+        write_text(&path, &blocks_csv(world.experiment().observed()))?;
     }
     if let Some(path) = &args.spread {
         let no_block = || {

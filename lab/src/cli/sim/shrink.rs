@@ -13,10 +13,11 @@ use synod_scenario::shrink::shrink;
 use super::Overrides;
 use super::batch::single;
 use super::file::{ScenarioFile, SeededScenario, name_files_from_anywhere};
+use crate::cli::context::Context;
 use crate::cli::signals::{is_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, path_text};
+use crate::shell::path_text;
 
 /// `synod sim shrink`.
 #[derive(Debug, Args)]
@@ -60,9 +61,11 @@ struct ShrinkReport {
     replay: String,
 }
 
-pub(super) fn run(shell: Shell, args: &ShrinkArgs) -> Result<Exit, CommandError> {
+pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandError> {
     let seed = args.scenario.seed;
+    let shell = context.shell;
     let file = args.scenario.read()?;
+    file.protect(&context.outputs)?;
     let Some(reason) = failure_reason(file.clone(), seed)? else {
         if is_interrupted() {
             return Err(LocalnetError::Interrupted.into());
