@@ -5,7 +5,6 @@ from __future__ import annotations
 import codecs
 import os
 import re
-import select
 import subprocess
 import sys
 import tempfile
@@ -19,6 +18,8 @@ Option = str | int | os.PathLike[str] | Sequence[str] | None
 
 DRAW_INTERVAL = 0.2
 """The seconds between two pictures of the progress bar. A notebook may keep each of them."""
+READ_INTERVAL = 0.02
+"""The seconds between two reads while the program prints nothing."""
 
 
 class ProgramError(RuntimeError):
@@ -99,6 +100,8 @@ class _Terminal:
 
     def __init__(self, shows_bar: bool) -> None:
         self._reader, self.end = os.openpty()
+        # `select` fails in a process with many open files, and on macOS `poll` takes no terminal.
+        os.set_blocking(self._reader, False)
         self.error: list[str] = []
         self._shows_bar = shows_bar
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
@@ -118,10 +121,16 @@ class _Terminal:
         """Reads until the process has ended."""
         while True:
             has_ended = process.poll() is not None
-            if select.select([self._reader], [], [], 0 if has_ended else 0.05)[0]:
-                self._take(self._decoder.decode(os.read(self._reader, 1 << 16)))
+            try:
+                piece = os.read(self._reader, 1 << 16)
+            except BlockingIOError:
+                piece = b""
+            if piece:
+                self._take(self._decoder.decode(piece))
             elif has_ended:
                 return
+            else:
+                time.sleep(READ_INTERVAL)
 
     def say(self, line: str) -> None:
         """Prints a line in the place of the bar."""

@@ -10,7 +10,7 @@ from http.client import HTTPException
 import pytest
 from conftest import Mock
 
-from synod_client import ApiError, Network, Node, Wallet, transport
+from synod_client import ApiError, Network, Node, Wallet, simulate, transport
 
 ALICE = Wallet.seeded(1, "alice")
 STATUS = Mock.answer({"height": 3, "tip": "aa", "chain": {"id": "00" * 8, "fee_min": 1}})
@@ -181,3 +181,5 @@ def test_a_process_may_have_many_open_files(synod_network: Network) -> None:
         synod_network.node.mine()
         synod_network.node.mine()
         assert synod_network.node.height() == 2
+        scenario = {"peers": 2, "topology": {"kind": "complete"}, "stop": {"time": "1 s"}}
+        assert "outcome" in simulate({**scenario, "links": {"delay": "1 ms"}}, progress=False)
