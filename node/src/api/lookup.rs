@@ -5,10 +5,11 @@
 //! memory, too, and reports a transaction as unknown only while the ledger is settled.
 
 use std::iter;
+use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::TxStatus;
-use synod_ledger::{Amount, Block, BlockId, BlockNode, BlockStatus, Height, Tx, TxId};
+use synod_ledger::{Amount, Block, BlockId, BlockNode, BlockStatus, Height, Tx, TxId, Undo};
 
 use super::client::ErrorCode;
 use super::error::Failure;
@@ -95,6 +96,22 @@ impl BlockPosition {
         }
     }
 
+    /// The block's undo data, from which amounts and fees follow. A block is confirmed before that
+    /// is on disk, so this waits for it.
+    pub(super) async fn undo(&self, api: &Api) -> Result<Option<Arc<Undo>>, Failure> {
+        let is_expected = self.confirmations > 0 && self.height > Height(0) && !self.is_old();
+        let id = self.id;
+        for _ in 0..ATTEMPTS_MAX {
+            let archive = api.handle.archive();
+            let undo = api.read(move || Ok(archive.undo(&id)?)).await?;
+            if undo.is_some() || !is_expected {
+                return Ok(undo);
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+        Ok(None)
+    }
+
     /// Whether the block is so old that it must be on disk, unless it was pruned.
     pub(super) const fn is_old(&self) -> bool {
         self.confirmations > RECENT_BLOCKS as u64
@@ -179,8 +196,9 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
             }
             Some(FoundTx::InBlock { block, index }) if settled || block.confirmations > 0 => {
                 let archive = api.handle.archive();
-                if let Some(info) = api.read(move || in_block(&*archive, &block, id, index)).await?
-                {
+                let undo = block.undo(api).await?;
+                let describe = move || in_block(&*archive, &block, undo.as_deref(), id, index);
+                if let Some(info) = api.read(describe).await? {
                     return Ok(Some(TransactionInfo { replies, taken_back, ..info }));
                 }
                 // The block is still being written to disk.
@@ -318,6 +336,7 @@ pub(super) fn conflicted(tx: &Tx) -> TransactionInfo {
 fn in_block(
     archive: &dyn Archive,
     position: &BlockPosition,
+    undo: Option<&Undo>,
     id: TxId,
     index: u32,
 ) -> Result<Option<TransactionInfo>, Failure> {
@@ -354,9 +373,8 @@ fn in_block(
     else {
         return Ok(Some(info));
     };
-    let undo = archive.undo(&position.id)?;
     let amounts =
-        undo.and_then(|undo| views::spent_amounts(&block, &undo, index)).unwrap_or_default();
+        undo.and_then(|undo| views::spent_amounts(&block, undo, index)).unwrap_or_default();
     Ok(Some(info.with_amounts(tx, &amounts)))
 }
 

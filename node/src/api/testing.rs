@@ -2,6 +2,7 @@
 //! without sockets.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
@@ -106,6 +107,8 @@ pub(super) struct Disk {
     records: Mutex<BTreeMap<Key, Record>>,
     /// The position of each transaction in each block that contains it.
     index: Mutex<BTreeMap<(TxId, BlockId), u32>>,
+    /// Whether the next read of undo data comes before its write.
+    is_undo_late: AtomicBool,
 }
 
 impl Disk {
@@ -177,6 +180,9 @@ impl Archive for Disk {
     }
 
     fn undo(&self, id: &BlockId) -> Result<Option<Arc<Undo>>, StoreError> {
+        if self.is_undo_late.swap(false, Ordering::Relaxed) {
+            return Ok(None);
+        }
         Ok(self
             .get(Record::undo_key(*id))
             .and_then(|record| if let Record::Undo(it) = record { Some(it) } else { None }))
@@ -350,6 +356,7 @@ pub(crate) fn node_info() -> NodeInfo {
         }],
         refused: Vec::new(),
         clock_wait: None,
+        clock_lead_ms: None,
         faults_allowed: true,
         faults: Faults::default(),
         mining_paused: false,
@@ -405,6 +412,11 @@ impl Node {
     pub(super) async fn receive(&self, block: Block) {
         self.inputs.send(DriverInput::Block(block)).expect("the driver runs");
         self.handle.query(|_| ()).await.expect("the driver runs");
+    }
+
+    /// Lets the next read of undo data find nothing, as if it were still being written.
+    pub(super) fn delay_undo(&self) {
+        self.disk.is_undo_late.store(true, Ordering::Relaxed);
     }
 
     /// Deletes the body and the undo data of a block from the disk.

@@ -125,11 +125,8 @@ pub(in crate::api) async fn block(
     PathParam(block_ref): PathParam<BlockRef>,
 ) -> Result<Json<BlockInfo>, Failure> {
     let FoundBlock { block, position, chain, is_remote } = find_block(&api, block_ref).await?;
-    let archive = api.handle.archive();
-    let info = api.read(move || {
-        let undo = if is_remote { None } else { archive.undo(&position.id)? };
-        Ok(views::block_info(&chain, &block, undo.as_deref(), &position))
-    });
+    let undo = if is_remote { None } else { position.undo(&api).await? };
+    let info = api.read(move || Ok(views::block_info(&chain, &block, undo.as_deref(), &position)));
     Ok(Json(info.await?))
 }
 

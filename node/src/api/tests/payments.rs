@@ -231,3 +231,17 @@ async fn the_mempool_lists_payments_by_fee_rate_and_double_spends() {
     let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", conflicting.id())).await;
     assert_eq!((info.status, info.confirmations), (TransactionStatus::Conflicted, 0));
 }
+
+#[tokio::test]
+async fn a_fee_is_known_although_its_block_is_still_being_written() {
+    let node = Node::start();
+    let tx = pay(ALICE, coin(ALICE, 0), 30);
+    node.submit(&tx).await;
+    node.mine().await;
+    node.delay_undo();
+    let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", tx.id())).await;
+    assert_eq!(info.fee, Some(Amount(5)));
+    let written = node.get("/v1/blocks/1").await;
+    node.delay_undo();
+    assert_eq!(node.get("/v1/blocks/1").await, written);
+}
