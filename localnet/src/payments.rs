@@ -11,7 +11,7 @@ use synod_ledger::{
     Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, Output, PaymentBuilder, Tx, TxId,
 };
 use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{CoinInfo, TransactionInfo, TransactionStatus};
+use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
 
 use crate::error::LocalnetError;
 use crate::network::Network;
@@ -63,7 +63,10 @@ pub struct PaymentReceipt {
     pub peer: String,
     /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the node does not
     /// have the block yet, but f + 1 validators replied that it contains the transaction.
+    /// A transaction that was confirmed before it was submitted is `confirmed` at once.
     pub status: &'static str,
+    /// Whether the node had the transaction already, so that nothing more is paid.
+    pub known: bool,
     /// The number of confirmations.
     pub confirmations: u64,
     /// The block that contains the transaction.
@@ -125,13 +128,27 @@ pub async fn submit(
     on_confirmations: impl FnMut(u64),
 ) -> Result<PaymentReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
-    tokio::select! {
+    let id = tx.id();
+    let Submitted { known, .. } = tokio::select! {
         accepted = spending::submit(peer, reservations, tx) => accepted?,
-        () = &mut interrupt => return Err(spending::unanswered(tx.id())),
+        () = &mut interrupt => return Err(spending::unanswered(id)),
     };
-    let fee = peer.client.transaction(tx.id()).await.ok().and_then(|info| info.fee);
-    let info = wait_unless_interrupted(peer, tx.id(), wait, interrupt, on_confirmations).await?;
-    Ok(PaymentReceipt { fee, ..PaymentReceipt::new(peer, tx, info) })
+    let found = tokio::select! {
+        found = peer.client.transaction(id) => found,
+        () = &mut interrupt => return Err(LocalnetError::InterruptedAfterSend { id }),
+    };
+    if matches!(&found, Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned)) {
+        // No reorganisation reaches its block, and no wait would learn more about it.
+        let receipt = PaymentReceipt::new(peer, tx, None);
+        return Ok(PaymentReceipt { status: "confirmed", known, confirmations: 1, ..receipt });
+    }
+    let found = found.ok();
+    let awaited = wait_unless_interrupted(peer, id, wait, interrupt, on_confirmations).await?;
+    let fee = found.iter().chain(&awaited).find_map(|info| info.fee);
+    // A new transaction is `accepted`, however fast its block comes. A light client cannot tell
+    // whether one is new.
+    let earlier = found.filter(|info| info.confirmations > 0 && (known || peer.status.light));
+    Ok(PaymentReceipt { fee, known, ..PaymentReceipt::new(peer, tx, awaited.or(earlier)) })
 }
 
 /// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
@@ -173,6 +190,7 @@ impl PaymentReceipt {
             fee: None,
             peer: peer.name.clone(),
             status: "accepted",
+            known: false,
             confirmations: 0,
             block: None,
             height: None,
@@ -374,6 +392,7 @@ mod tests {
             fee: Some(Amount(1_000)),
             peer: "peer1".into(),
             status: "confirmed",
+            known: false,
             confirmations: 3,
             block: Some(BlockId::default()),
             height: Some(Height(7)),

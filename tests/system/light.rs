@@ -208,6 +208,7 @@ async fn a_wait_at_a_light_peer_without_a_dht_fails_at_once() {
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(text.contains("peer2 has accepted it, but is a light client without a DHT"), "{text}");
     assert_eq!(output.status.code(), Some(9));
+    assert_eq!(net.synod_json(&["tx", "submit", file, "--peer", "peer2"])["known"], true);
 }
 
 /// Neither validators nor peers of a proof-of-stake chain can be light, and a network needs a full

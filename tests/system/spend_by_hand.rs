@@ -109,7 +109,8 @@ async fn signing_reserves_nothing_and_a_node_accepts_only_the_first_spend() {
     let sent = print(&net, "tx send --from alice --to bob --amount 5");
     let id = text(&signed["id"]);
     assert_eq!(sent, format!("5 coins from alice to bob, fee 0.00001: accepted by peer1\n{id}\n"));
-    assert_eq!(print(&net, "tx submit bob.tx"), sent, "it is the same transaction");
+    let known = "\npeer1 had this transaction already, so nothing more is paid\n";
+    assert_eq!(print(&net, "tx submit bob.tx"), sent.replacen('\n', known, 1));
     assert_eq!(run(&net, "tx show carol.tx")["conflict"]["id"], id);
     let (exit, error) = refuse(&net, "tx submit carol.tx");
     assert_eq!((exit, text(&error["code"])), (1, "tx_conflict"));

@@ -141,7 +141,17 @@ export class Node {
    * @returns {Promise<string>}
    */
   async submit(payment) {
-    return (await this.#submit(paymentRequest("/v1/transactions", payment))).id;
+    return (await this.submitWithReceipt(payment)).id;
+  }
+
+  /**
+   * Like `submit`, but also tells whether the node had the transaction already, pending or
+   * confirmed. Then nothing more is paid.
+   * @param {Payment} payment
+   * @returns {Promise<{ id: string, known: boolean }>}
+   */
+  submitWithReceipt(payment) {
+    return this.#submit(paymentRequest("/v1/transactions", payment));
   }
 
   async #submit(/** @type {Request} */ request) {

@@ -103,3 +103,15 @@ test("refusals have a code", async (context) => {
   });
   await assert.rejects(network.synod("snapshot", "revert", "end"), /no snapshot called/);
 });
+
+test("a transaction that is submitted again is known", async (context) => {
+  const network = await Network.forTest(context);
+  const { node } = network;
+  const alice = network.wallet("alice");
+  const { chain } = await node.status();
+  const [coin] = await node.coins(alice.address);
+  const payment = alice.pay(chain.id, [coin], alice.address, 1n, BigInt(chain.fee_min));
+  assert.deepEqual(await node.submitWithReceipt(payment), { id: payment.id, known: false });
+  await node.mine();
+  assert.deepEqual(await node.submitWithReceipt(payment), { id: payment.id, known: true });
+});

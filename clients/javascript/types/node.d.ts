@@ -53,6 +53,16 @@ export class Node {
      */
     submit(payment: Payment): Promise<string>;
     /**
+     * Like `submit`, but also tells whether the node had the transaction already, pending or
+     * confirmed. Then nothing more is paid.
+     * @param {Payment} payment
+     * @returns {Promise<{ id: string, known: boolean }>}
+     */
+    submitWithReceipt(payment: Payment): Promise<{
+        id: string;
+        known: boolean;
+    }>;
+    /**
      * Whether the node would accept a transaction (`accepted`), and why not (`reason`).
      * @param {Payment} payment
      */

@@ -120,7 +120,13 @@ class Node:
 
     def submit(self, payment: Payment) -> str:
         """Submits a transaction and returns its id. The node has it on its disk then."""
-        return str(self._submit(_payment_request("/v1/transactions", payment))["id"])
+        return str(self.submit_with_receipt(payment)["id"])
+
+    def submit_with_receipt(self, payment: Payment) -> dict[str, Any]:
+        """Like `submit`, but returns the `id` and whether the node had the transaction already
+        (`known`), pending or confirmed. Then nothing more is paid."""
+        answer: dict[str, Any] = self._submit(_payment_request("/v1/transactions", payment))
+        return answer
 
     def _submit(self, request: Request) -> Any:
         answer = self._transport.call(request)

@@ -125,3 +125,13 @@ def test_commands_work_on_the_network(synod_network):
     synod_network.node.mine()
     with pytest.raises(RuntimeError, match="no snapshot called"):
         synod_network.synod("snapshot", "revert", "end")
+
+
+def test_a_transaction_that_is_submitted_again_is_known(synod_network):
+    node, alice = synod_network.node, synod_network.wallet("alice")
+    chain = node.status()["chain"]
+    spent = node.coins(alice.address)[:1]
+    payment = alice.pay(chain["id"], spent, alice.address, 1, chain["fee_min"])
+    assert node.submit_with_receipt(payment) == {"id": payment.id, "known": False}
+    node.mine()
+    assert node.submit_with_receipt(payment) == {"id": payment.id, "known": True}

@@ -88,6 +88,12 @@ impl TxRelay {
 }
 
 impl Light {
+    /// Whether the transaction was submitted here, and is still being sent to full nodes.
+    #[doc(hidden)]
+    pub fn is_relaying(&self, id: &TxId) -> bool {
+        self.tx_relay.get(id).is_some()
+    }
+
     pub(super) fn submit(
         &mut self,
         now: Time,

@@ -386,6 +386,13 @@ fn receipt_text(receipt: &PaymentReceipt, recipient: &str) -> String {
         }
         None => {}
     }
+    if receipt.known {
+        let _ = write!(
+            text,
+            "\n{} had this transaction already, so nothing more is paid",
+            receipt.peer
+        );
+    }
     let _ = write!(text, "\n{}", receipt.id);
     text
 }
@@ -428,6 +435,7 @@ mod tests {
             fee: Some(Amount(1_000)),
             peer: "peer1".into(),
             status: "confirmed",
+            known: false,
             confirmations: 3,
             block: Some(BlockId::default()),
             height: Some(Height(7)),
