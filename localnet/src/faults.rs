@@ -39,6 +39,9 @@ pub struct PeerFaults {
     pub peer: String,
     /// The faults of the node and its links.
     pub faults: Faults,
+    /// How far the node's time is still ahead, after its clock was healed or set back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_lead_ms: Option<u64>,
 }
 
 /// The nodes with these indices, as an action names them.
@@ -120,8 +123,11 @@ impl Network {
     pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
         let requests = self.ready(&self.indices()).into_iter().map(async |index| {
             let peer = self.peers()[index].name.clone();
-            match self.client(index).faults().await {
-                Ok(faults) => Ok(PeerFaults { peer, faults }),
+            let client = self.client(index);
+            match futures::try_join!(client.faults(), client.status()) {
+                Ok((faults, status)) => {
+                    Ok(PeerFaults { peer, faults, clock_lead_ms: status.clock_lead_ms })
+                }
                 Err(error) => Err(LocalnetError::api(&peer, error)),
             }
         });

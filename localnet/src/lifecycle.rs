@@ -129,6 +129,7 @@ impl Network {
         network.complete_change()?;
         network.complete_return()?;
         network.check_files(&network.indices())?;
+        network.correct_settings()?;
         network.follow_ports()?;
         network.reconfigure(choose_checked(&network)?)?;
         network.wait_for_ports(&network.indices()).await;
@@ -174,8 +175,8 @@ impl Network {
         create::create(&with_parents(dir)?, settings)
     }
 
-    /// Starts all nodes and waits until they are connected and agree on a tip. `limit` applies to
-    /// starting and to connecting separately. The nodes end with this process if `attached`.
+    /// Starts all nodes and waits until they are connected, agree on a tip and have elected a
+    /// leader. `limit` applies to each step. The nodes end with this process if `attached`.
     ///
     /// After [`LocalnetError::StoresDamaged`], the other nodes have started as usual.
     pub async fn start_all(
@@ -184,10 +185,12 @@ impl Network {
         limit: Duration,
         on_progress: impl FnMut(StartProgress),
     ) -> Result<(), LocalnetError> {
-        self.start_peers(&self.indices(), attached, limit, on_progress).await
+        self.start_peers(&self.indices(), attached, limit, on_progress).await?;
+        self.wait_for_leader(limit).await
     }
 
-    /// Like [`start_all`](Self::start_all), for some nodes in this order.
+    /// Like [`start_all`](Self::start_all), for some nodes in this order. It waits for no leader,
+    /// because the first election is a part of a scenario, as it is in the simulator.
     pub async fn start_peers(
         &mut self,
         indices: &[usize],

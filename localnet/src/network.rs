@@ -87,6 +87,8 @@ impl PeerState {
 pub struct Network {
     dir: PathBuf,
     manifest: Manifest,
+    /// A warning for each setting in `net.toml` that the network does not have.
+    ignored_settings: Vec<String>,
     program: PathBuf,
     /// The child processes by node index. They must be waited for when they end.
     children: BTreeMap<usize, Child>,
@@ -120,8 +122,16 @@ impl Network {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing()),
             Err(error) => return Err(LocalnetError::io(dir, error)),
         };
-        let manifest = Manifest::load(&canonical)?.ok_or_else(missing)?;
+        let mut manifest = Manifest::load(&canonical)?.ok_or_else(missing)?;
+        let ignored_settings = match load_genesis(&canonical.join(GENESIS)) {
+            Ok(genesis) if genesis.chain_id().to_string() == manifest.chain_id => {
+                manifest.follow_genesis(&genesis)
+            }
+            // `check_files` reports that before a node starts.
+            Ok(_) | Err(_) => Vec::new(),
+        };
         Ok(Self {
+            ignored_settings,
             machines: Machines::of(&canonical),
             share_of: None,
             // Without it, the nodes say that it is missing.
@@ -166,6 +176,12 @@ impl Network {
     /// Its manifest.
     pub const fn manifest(&self) -> &Manifest {
         &self.manifest
+    }
+
+    /// A warning for each setting in `net.toml` that the network does not have. The
+    /// [manifest](Self::manifest) has the true values.
+    pub fn ignored_settings(&self) -> &[String] {
+        &self.ignored_settings
     }
 
     /// Its peers.

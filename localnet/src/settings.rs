@@ -2,6 +2,7 @@
 //! `net.toml`. Every setting has a default. To create a network, they are converted to a scenario
 //! and a deployment.
 
+mod actual;
 mod consensus;
 mod recording;
 mod scenario;
@@ -270,6 +271,13 @@ impl Settings {
             (true, 0) => self.full_count().min(VALIDATORS_MAX),
             (true, count) => count,
         }
+    }
+
+    /// Says so if all full nodes would be validators by default, but there are too many.
+    pub fn validators_warning(&self) -> Option<String> {
+        let is_default = self.consensus.has_validators() && self.validators == 0;
+        synod_scenario::config::validator_limit_warning(self.full_count(), "--validators")
+            .filter(|_| is_default)
     }
 
     /// Checks the settings of a new network.

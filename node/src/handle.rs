@@ -20,7 +20,7 @@ use synod_ledger::{
 use synod_machine::{Counters, PeerId as Handle, Time};
 use tokio::sync::{Semaphore, broadcast, oneshot};
 
-use crate::api::types::{ApiEvent, ClockWait, RefusedPeer, WaitingInfo};
+use crate::api::types::{ApiEvent, ClockWait, CommitsInfo, RefusedPeer, WaitingInfo};
 use crate::content_requests::ContentRequest;
 use crate::driver::OverlayTraffic;
 use crate::net::{Faults, PeerId};
@@ -89,6 +89,8 @@ pub struct View<'a> {
     pub tree: &'a BlockTree,
     /// Two certified blocks of the same height, if the peer has stopped because of them.
     pub violation: Option<&'a SafetyViolation>,
+    /// The commits that the chain does not show.
+    pub commits: Option<CommitsInfo>,
     /// Tells what the next block waits for, if the host knows.
     pub waiting: Option<&'a dyn Fn() -> Option<WaitingInfo>>,
 }
@@ -140,6 +142,7 @@ impl<'a> View<'a> {
             settled: replica.is_settled(),
             tree: replica.tree(),
             violation: replica.violation(),
+            commits: CommitsInfo::of(replica),
             waiting: None,
         }
     }
@@ -156,6 +159,7 @@ impl<'a> View<'a> {
             settled: true,
             tree: light.tree(),
             violation: light.violation(),
+            commits: None,
             waiting: None,
         }
     }
@@ -297,6 +301,8 @@ pub struct NodeInfo {
     pub refused: Vec<RefusedPeer>,
     /// Why no block can follow the newest one, if that lies ahead of the node's clock.
     pub clock_wait: Option<ClockWait>,
+    /// How far the node's time is ahead of a clock that was set back.
+    pub clock_lead_ms: Option<u64>,
     /// Whether the API may inject faults.
     pub faults_allowed: bool,
     /// The injected faults of links.

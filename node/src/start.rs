@@ -559,6 +559,7 @@ fn info(config: &Config, identity: &Identity, first: FirstFaults) -> NodeInfo {
         peers: Vec::new(),
         refused: Vec::new(),
         clock_wait: None,
+        clock_lead_ms: None,
         faults_allowed: config.faults,
         faults: first.faults,
         mining_paused: first.is_resting,

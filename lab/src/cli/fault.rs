@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Subcommand;
+use futures::future::join_all;
 use serde_json::json;
 use synod_localnet::faults::{PeerFaults, selection};
 use synod_localnet::network::{Network, PeerState};
@@ -15,6 +16,8 @@ use synod_sim::model::{ModelError, Rate, Span};
 
 use super::context::Context;
 use super::machines::warn_of_silent;
+use super::status::clock_lead_line;
+use super::up::{dir_option, wait_for_leader};
 use crate::error::CommandError;
 use crate::shell::{render, write_remark};
 use crate::units::{self, format_duration};
@@ -33,7 +36,12 @@ Example:
     },
     /// Remove all faults of links, clocks and behaviour, and restart suspended miners; killed and
     /// paused nodes stay so
-    #[command(after_help = "Example:\n  synod fault heal")]
+    #[command(after_help = "\
+Example:
+  synod fault heal
+
+A node's time never runs backwards. One whose clock was ahead stays ahead until the clock has caught
+up, or until `synod fault restart`. A warning says so.")]
     Heal {
         /// A comma-separated list of nodes, or all
         #[arg(value_name = "NODES", default_value = "all")]
@@ -250,7 +258,27 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         );
     }
     report(context, &network, name, &indices, &message);
+    if matches!(action, Action::Clock { .. } | Action::Repair { .. }) {
+        warn_of_clock_leads(context, &network, &indices).await;
+    }
     Ok(())
+}
+
+/// Warns of those of these nodes whose time has not followed their clock backwards.
+async fn warn_of_clock_leads(context: &Context, network: &Network, indices: &[usize]) {
+    let ready = network.ready(indices);
+    let answers = join_all(ready.into_iter().map(|index| network.reach(index))).await;
+    let mut names = Vec::new();
+    for peer in answers.into_iter().flatten() {
+        if let Some(lead_ms) = peer.status.clock_lead_ms {
+            write_remark("warning", &clock_lead_line(&peer.name, lead_ms));
+            names.push(peer.name);
+        }
+    }
+    if !names.is_empty() {
+        let restart = format!("synod fault restart {}{}", names.join(","), dir_option(context));
+        write_remark("hint", &format!("a node takes its clock's time when it starts: {restart}"));
+    }
 }
 
 impl FaultCommand {
@@ -351,6 +379,7 @@ async fn restart(
     let indices = network.parse_peers(peers)?;
     let bar = context.shell.spinner("restarting");
     network.restart(&indices, timeout).await?;
+    wait_for_leader(network, timeout).await;
     super::overlay::wait_formed(network, timeout).await;
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
@@ -398,7 +427,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
             "OTHER",
         ];
         let mut table = context.shell.table(&header);
-        for PeerFaults { peer, faults } in &peers {
+        for PeerFaults { peer, faults, clock_lead_ms } in &peers {
             let cut = network.peers().iter().filter(|entry| faults.cut.contains(&entry.peer_id));
             let cut: Vec<&str> = cut.map(|entry| entry.name.as_str()).collect();
             let Shape { delay_ms, jitter_ms, loss, bandwidth_bytes_per_s } = faults.default;
@@ -411,7 +440,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
                 bandwidth_bytes_per_s.to_string(),
                 faults.links.len().to_string(),
                 if faults.resting && !has_validators { "suspended" } else { "-" }.to_owned(),
-                other_faults(faults),
+                other_faults(faults, *clock_lead_ms),
             ]);
         }
         render(&table)
@@ -420,12 +449,13 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
 }
 
 /// The faults that have no column of their own.
-fn other_faults(faults: &Faults) -> String {
+fn other_faults(faults: &Faults, clock_lead_ms: Option<u64>) -> String {
     let has_lost_links = !faults.lost_to.is_empty() || !faults.lost_from.is_empty();
     let others = [
         has_lost_links.then_some("silent cut"),
         (faults.omit_sent + faults.omit_received > 0.0).then_some("omissions"),
         faults.clock.map(|_| "wrong clock"),
+        clock_lead_ms.map(|_| "ahead of its clock"),
         faults.behaviour.as_deref().and_then(behaviours::named).map(behaviours::name),
     ];
     let others: Vec<&str> = others.into_iter().flatten().collect();

@@ -36,6 +36,9 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
     if !args.watch {
         let status = network.status().await;
         context.shell.result(&status, || table(context.shell, &status));
+        if status.conflict.is_some() {
+            return Ok(Exit::Check);
+        }
         return Ok(violation::exit(status.violation().as_ref()));
     }
     let watching = async {
@@ -78,13 +81,26 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         }
         (_, None) => "no node answers".to_owned(),
     };
+    let agreement = match &network.conflict {
+        Some(conflict) if network.violation().is_none() => violation::conflict_text(conflict),
+        _ => agreement,
+    };
     let lines: Vec<String> = std::iter::once(agreement)
         .chain(network.cut.then(|| CUT.to_owned()))
+        .chain(network.peers.iter().filter_map(|peer| {
+            Some(clock_lead_line(&peer.name, peer.status.as_ref()?.clock_lead_ms?))
+        }))
         .chain(consensus_line(network))
         .chain(waiting::reasons(network))
         .chain(network.machines.iter().map(machines::status_line))
         .collect();
     violation::append(format!("{table}\n\n{}", lines.join("\n")), network.violation().as_ref())
+}
+
+/// Says that a node's time has not followed its clock backwards.
+pub(super) fn clock_lead_line(name: &str, lead_ms: u64) -> String {
+    let lead = format_duration(Duration::from_secs(lead_ms.saturating_add(500) / 1_000));
+    format!("{name} is still {lead} ahead of its clock, because its time never runs backwards")
 }
 
 /// The latest round with its leader, and how far the chain is final. `None` if the engine has
@@ -196,6 +212,7 @@ mod tests {
             chain_id: "00".to_owned(),
             consensus: Consensus::Pow,
             agree: false,
+            conflict: None,
             cut: false,
             tip: None,
             height_max: None,

@@ -206,7 +206,7 @@ pub(super) struct UpArgs {
     /// Stop the network when the parent process ends, even if it is killed
     #[arg(long, conflicts_with = "detach")]
     with_parent: bool,
-    /// How long to wait for the machines, for all nodes to start, and for them to connect
+    /// How long to wait for the machines, for all nodes to start and connect, and for a leader
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = units::duration)]
     timeout: Duration,
     #[command(flatten)]
@@ -257,6 +257,9 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             prepare(context.dir.clone(), program, placement.clone(), Arc::clone(&args), from_file)?
         }
     };
+    if created && real_scenario.is_none() {
+        warn_once(network.manifest().settings.validators_warning());
+    }
     let signal = wait_for_signal();
     if args.with_parent {
         tokio::spawn(stop_after(parent));
@@ -530,6 +533,7 @@ async fn start(
     real_scenario: Option<&RealScenario>,
 ) -> Result<Option<LocalnetError>, LocalnetError> {
     placement.warnings(network.manifest()).iter().for_each(|it| write_remark("warning", it));
+    warn_once(network.ignored_settings());
     let bar = context.shell.spinner("starting");
     let deadline = Deadline::new(args.timeout, stop_flag());
     let uncollected = network
@@ -554,6 +558,8 @@ async fn start(
     };
     // A scenario's clock runs already, and an overlay may wait for a damaged node in vain.
     if real_scenario.is_none() && damage.is_none() {
+        bar.set_message("the validators are electing a leader");
+        wait_for_leader(network, args.timeout).await;
         bar.set_message("the overlays are forming");
         overlay::wait_formed(network, args.timeout).await;
     }
@@ -568,6 +574,13 @@ async fn start(
     }
     network.start_scenario_player(!args.detach)?;
     Ok(damage)
+}
+
+/// Waits until validators that have just started have a leader, or warns that they have none.
+pub(super) async fn wait_for_leader(network: &Network, limit: Duration) {
+    if let Err(error) = network.wait_for_leader(limit).await {
+        write_remark("warning", &format!("{error}; transactions stay pending until there is one"));
+    }
 }
 
 /// The options that suggested commands need to use the network, each after a space; nothing for the
@@ -589,7 +602,7 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
         counted(network.peers().len() as u64, "node"),
         escape::line(&network.dir().to_string_lossy()),
         network.manifest().chain_id,
-        describe_consensus(settings),
+        describe_consensus(network),
     );
     let first = &network.peers()[0];
     text += &format!("The API of {} is at http://{}\n", first.name, first.api_address());
@@ -649,7 +662,8 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
 }
 
 /// Describes the block producers and the block time.
-fn describe_consensus(settings: &Settings) -> String {
+fn describe_consensus(network: &Network) -> String {
+    let settings = &network.manifest().settings;
     match settings.play.as_ref().map(|play| play.mine) {
         Some(MineWhen::OnDemand) => return "blocks on demand with `synod mine`".to_owned(),
         Some(MineWhen::Payments) => return "a block for each transaction".to_owned(),
@@ -659,9 +673,9 @@ fn describe_consensus(settings: &Settings) -> String {
     let makers = if settings.consensus.has_validators() {
         format!("{} validators", settings.validator_count())
     } else if settings.consensus.makers() == Makers::Stakers {
-        "equal stakes".to_owned()
+        describe_stakes(network).to_owned()
     } else {
-        format!("{} hashes/s per node", format_hash_rate(settings.hash_rate))
+        describe_miners(network)
     };
     let when = if settings.consensus.about().is_final() {
         "when transactions are pending".to_owned()
@@ -669,6 +683,23 @@ fn describe_consensus(settings: &Settings) -> String {
         format!("every {block_time}")
     };
     format!("{makers}, a block {when}")
+}
+
+fn describe_stakes(network: &Network) -> &'static str {
+    let Ok(chain) = network.chain() else { return "proof of stake" };
+    let stakes = chain.genesis().balances.iter().map(|balance| balance.stake);
+    let stakes = Vec::from_iter(stakes.filter(|stake| *stake > Amount::ZERO));
+    if stakes.iter().min() == stakes.iter().max() { "equal stakes" } else { "unequal stakes" }
+}
+
+/// A scenario or an edited `node.toml` can give each node a hash rate of its own.
+fn describe_miners(network: &Network) -> String {
+    let full = network.configs().unwrap_or_default().into_iter().filter(|config| !config.light);
+    let rates = Vec::from_iter(full.map(|it| it.mining.map_or(0, |mining| mining.hash_rate)));
+    let [min, max] = [rates.iter().min(), rates.iter().max()]
+        .map(|rate| format_hash_rate(rate.copied().unwrap_or_default()));
+    let range = if min == max { min } else { format!("{min} to {max}") };
+    format!("{range} hashes/s per node")
 }
 
 /// Shows the network's status until all nodes have stopped or one reports a safety violation. A
@@ -724,6 +755,7 @@ struct StatusKey {
     height_max: Option<Height>,
     tip: Option<BlockId>,
     is_halted: bool,
+    has_conflict: bool,
 }
 
 fn status_key(network: &NetworkStatus) -> StatusKey {
@@ -734,6 +766,7 @@ fn status_key(network: &NetworkStatus) -> StatusKey {
         height_max: network.height_max,
         tip: network.tip,
         is_halted,
+        has_conflict: network.conflict.is_some(),
     }
 }
 
@@ -742,6 +775,7 @@ fn summary(network: &NetworkStatus) -> String {
     let height = network.height_max.map_or("-".to_owned(), |height| height.to_string());
     let failed = network.machines.iter().filter(|machine| machine.error.is_some());
     let reasons = waiting::reasons(network).into_iter().chain(failed.map(machines::status_line));
+    let reasons = reasons.chain(network.conflict.as_deref().map(violation::conflict_text));
     let reasons: String = reasons.map(|reason| format!("; {reason}")).collect();
     format!(
         "{} of {} nodes, height {height}, {tip}, {} transactions pending{reasons}",

@@ -96,6 +96,21 @@ impl Network {
         Ok(changed)
     }
 
+    /// The configurations of all nodes, which people may have edited.
+    pub fn configs(&self) -> Result<Vec<Config>, LocalnetError> {
+        self.indices().into_iter().map(|index| read_config(&self.config_path(index))).collect()
+    }
+
+    /// Writes the settings that the genesis and the nodes have to `net.toml`, if it has others.
+    pub(crate) fn correct_settings(&mut self) -> Result<(), LocalnetError> {
+        let configs = self.configs()?;
+        self.ignored_settings.extend(self.manifest.follow_nodes(&configs));
+        if self.ignored_settings.is_empty() {
+            return Ok(());
+        }
+        self.manifest.save(&self.dir.join(MANIFEST))
+    }
+
     /// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
     /// have added to `node.toml` stays, such as further addresses.
     pub(crate) fn follow_ports(&self) -> Result<(), LocalnetError> {

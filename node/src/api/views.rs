@@ -67,7 +67,9 @@ pub(super) fn status(view: &View<'_>) -> Status {
         adversary: node.adversary.clone(),
         light: matches!(view.chain_view, ChainView::Light(_)),
         clock_wait: node.clock_wait,
+        clock_lead_ms: node.clock_lead_ms,
         violation: view.violation.map(|found| violation(view.chain, view.tree, found)),
+        commits: view.commits.clone(),
         waiting: view.waiting.and_then(|waiting| waiting()),
     }
 }

@@ -21,6 +21,8 @@ const SLOWDOWN: u32 = 4;
 /// The lead over the wall clock from which the log mentions it. Corrections by NTP are smaller, and
 /// other peers accept blocks that are ahead of their clock by less than this.
 const LOGGED_LEAD_MIN: Duration = Duration::from_secs(10);
+/// The lead from which the status mentions it. A smaller one is gone within four seconds.
+const REPORTED_LEAD_MIN: Duration = Duration::from_secs(1);
 
 /// The shortest time between two messages about blocks from the future, which peers offer again and
 /// again.
@@ -66,6 +68,12 @@ impl Clock {
             );
         }
         self.now
+    }
+
+    /// How far it is ahead of a wall clock that was set back, in milliseconds.
+    pub(super) fn lead_ms(&mut self) -> Option<u64> {
+        let lead = self.advance(Instant::now(), self.wall());
+        (lead >= REPORTED_LEAD_MIN).then(|| millis(lead))
     }
 
     fn wall(&self) -> SystemTime {

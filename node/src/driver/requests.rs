@@ -62,7 +62,7 @@ impl Driver {
             DriverRequest::Submit { tx, reply } => {
                 let is_known = match self.host.protocol().chain_node() {
                     ChainNode::Full(replica) => Acknowledged::is_known(replica, &tx.id()),
-                    ChainNode::Light(_) => false,
+                    ChainNode::Light(light) => light.is_relaying(&tx.id()),
                 };
                 self.last_ticket += 1;
                 self.submissions.insert(self.last_ticket, tx.id(), is_known, reply);
@@ -88,6 +88,9 @@ impl Driver {
     }
 
     pub(super) fn refresh_info(&mut self) {
+        self.parts.info.clock_lead_ms = self.clock.lead_ms();
+        // Attacks compare the counters of several nodes, so these must be of the same moment.
+        self.parts.info.hashes_total = self.parts.miner.hashes_total();
         if self.info_refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < INFO_AGE_MAX)
         {
             return;
@@ -97,7 +100,6 @@ impl Driver {
         let chain_node = self.host.protocol().chain_node();
         let info = &mut self.parts.info;
         info.hash_rate = self.parts.miner.hash_rate() as f64;
-        info.hashes_total = self.parts.miner.hashes_total();
         info.peers = self.peer_table.peer_infos(&self.parts.network.peers(), |handle| {
             Some(chain_node.tip_of(handle)?.height)
         });

@@ -7,6 +7,8 @@ use synod_ledger::{Amount, BlockId, ChainId, Height, Signature};
 use synod_machine::Bytes;
 use utoipa::ToSchema;
 
+use super::CommitsInfo;
+
 /// The answer of `GET /health`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Health {
@@ -64,7 +66,7 @@ pub struct Status {
     pub hashes_total: u64,
     /// The chain's target time between blocks.
     pub block_time_ms: u64,
-    /// The node's clock.
+    /// The clock of the node's machine, without injected faults.
     pub time_unix_ms: u64,
     /// The time since the start.
     pub uptime_ms: u64,
@@ -82,9 +84,16 @@ pub struct Status {
     /// follow it yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_wait: Option<ClockWait>,
+    /// How far the node's time is ahead of its clock, which was set back. That time never runs
+    /// backwards, but a quarter slower until the clock has caught up. Left out below a second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_lead_ms: Option<u64>,
     /// Two final blocks of one height, if the node has stopped because of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<ViolationInfo>,
+    /// Commits that have no certificate yet, or that conflict. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commits: Option<CommitsInfo>,
     /// What the next block waits for, as far as the node knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<WaitingInfo>,

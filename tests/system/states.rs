@@ -1,0 +1,84 @@
+//! Commands report the state of the nodes, not what a file or an earlier command has asked for.
+
+use std::fs;
+
+use crate::outside::{NetDir, list};
+use crate::support::synod_in;
+
+#[test]
+fn an_edited_manifest_is_not_believed() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --hash-rate 0");
+    let path = net.path.join("net.toml");
+    let manifest = fs::read_to_string(&path).expect("a manifest");
+    let edited = manifest.replace("\"pow\"", "\"raft\"").replace("\"gossipsub\"", "\"mesh\"");
+    fs::write(&path, edited).expect("a writable file");
+    assert_eq!(net.run("status")["consensus"], "pow");
+    assert!(printed(&net, "status").contains("consensus = raft in net.toml is ignored"));
+    net.run("down");
+    assert!(net.refuse("up --detach --consensus raft").contains("consensus = pow, not raft"));
+    net.up("--gossip mesh");
+    let config = fs::read_to_string(net.path.join("peer1/node.toml")).expect("a configuration");
+    assert!(config.contains("gossip = \"mesh\""), "{config}");
+    assert!(!printed(&net, "status").contains("warning"));
+}
+
+#[test]
+fn a_node_that_stays_ahead_of_its_healed_clock_is_named_until_it_restarts() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --hash-rate 0");
+    let is_named = |command| printed(&net, command).contains("ahead of its clock");
+    assert!(!is_named("fault clock peer1 --ahead 1h"));
+    let commands = ["fault heal", "fault show", "status"];
+    assert_eq!(commands.map(is_named), [true; 3]);
+    assert!(net.run("fault show")["peers"][0]["clock_lead_ms"].as_u64() > Some(3_000_000));
+    net.run("fault restart peer1");
+    assert_eq!(commands.map(is_named), [false; 3]);
+    assert!(is_named("fault clock peer1 --behind 1h"));
+}
+
+#[test]
+fn a_transaction_that_is_submitted_again_has_its_confirmations() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --mine on-demand");
+    let file = net.path.join("pay.tx").display().to_string();
+    net.run(&format!("tx sign --from alice --to bob --amount 5 --out {file}"));
+    let submit = || {
+        let receipt = net.run(&format!("tx submit {file}"));
+        ["status", "known", "confirmations", "fee"].map(|name| receipt[name].to_string()).join(" ")
+    };
+    assert_eq!(submit(), "\"accepted\" false 0 1000");
+    assert_eq!(submit(), "\"accepted\" true 0 1000");
+    net.run("mine 3");
+    assert_eq!(submit(), "\"confirmed\" true 3 1000");
+}
+
+#[test]
+fn a_start_waits_for_a_leader_unless_there_is_no_quorum() {
+    let net = NetDir::new();
+    for start in [
+        "up --detach --nodes 3 --consensus raft --param election_timeout_ms=2000",
+        "fault restart all",
+    ] {
+        net.run(start);
+        let status = net.run("status");
+        let mut engines = list(&status["peers"]).iter().map(|peer| &peer["status"]["engine"]);
+        // A busy machine may cost the leader its office, but the term stays.
+        assert!(
+            engines.any(|it| it["role"] == "leader" || it["round"]["number"].as_u64() > Some(1)),
+            "{status:#}"
+        );
+    }
+    net.run("fault partition peer1|peer2|peer3");
+    assert!(!printed(&net, "fault restart all").contains("warning"));
+    net.run("down");
+    let silenced = printed(&net, "up --detach --adversary peer1=silent --adversary peer2=silent");
+    assert!(!silenced.contains("electing"), "{silenced}");
+}
+
+/// Both outputs of a command, which must succeed.
+fn printed(net: &NetDir, command: &str) -> String {
+    let output = synod_in(&net.path, &Vec::from_iter(command.split(' ')));
+    assert!(output.status.success(), "{command}: {output:?}");
+    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+}
