@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_scenario::{ScenarioPlan, input};
+use synod_scenario::{Scenario, ScenarioPlan, input};
 
 use crate::ExperimentError;
 use crate::definition::digest;
@@ -21,11 +21,11 @@ const INPUTS: &str = "inputs";
 pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError> {
     let mut texts: BTreeMap<String, Arc<str>> = BTreeMap::new();
     for cell in cells {
-        let Some(mut scenario) = cell.scenario().cloned() else { continue };
-        for name in scenario.files_mut() {
+        let Some(paths) = cell.scenario().map(Scenario::file_paths) else { continue };
+        for name in &paths {
             if !texts.contains_key(name) {
                 let copy = folder.join(copy_name(name));
-                let path = if copy.exists() { copy } else { folder.join(&name) };
+                let path = if copy.exists() { copy } else { folder.join(name) };
                 let text = input::read_data(&path);
                 let text = text.map_err(|error| ExperimentError::file(path, "reading", error))?;
                 texts.insert(name.clone(), text.into());
@@ -37,9 +37,9 @@ pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError
 }
 
 /// Checks the files of all cells with a seed, so that a mistake in one is found before any run.
-/// Returns the warnings about them.
+/// Returns the warnings about them, and about numbers of validators that a cell does not get.
 pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, ExperimentError> {
-    let mut warnings = BTreeSet::new();
+    let mut warnings = BTreeSet::from_iter(cells.iter().filter_map(GridCell::validators_warning));
     for cell in cells.iter().filter(|cell| !cell.files.is_empty()) {
         warnings.extend(cell.plan(seed, None).map_err(ExperimentError::Empty)?.warnings().to_vec());
     }

@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
+#[doc(hidden)]
+pub use synod_tables::Choices;
 use toml::de::{DeTable, DeValue};
 
 use crate::ScenarioError;
@@ -35,7 +37,19 @@ pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     if bytes.len() as u64 == bytes_max && (&file).read(&mut [0])? > 0 {
         return Err(too_large());
     }
+    // Decoding makes a copy, which is half as large again for UTF-16.
+    let is_utf16 = matches!(bytes.first(), Some(0xfe | 0xff));
+    if !synod_tables::has_memory_for(bytes.len() + if is_utf16 { bytes.len() / 2 } else { 0 }) {
+        return Err(io::ErrorKind::OutOfMemory.into());
+    }
     Ok(bytes)
+}
+
+/// Like [`Choices::split`], for a name from the command line.
+#[doc(hidden)]
+pub fn split_table_name(name: &Path) -> (&Path, Choices<'_>) {
+    let split = name.to_str().map(Choices::split);
+    split.map_or((name, Choices::NONE), |(path, choices)| (Path::new(path), choices))
 }
 
 /// Reads a file with data that a scenario names, in any form that [`text::decode`] reads.

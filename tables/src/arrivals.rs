@@ -1,50 +1,68 @@
-//! Reads the times at which transactions arrive: seconds since a start, or Unix timestamps.
+//! Reads when transactions arrive: the time of each, or rates with the times from which they hold.
+//! Times are seconds since a start, or Unix timestamps.
 
-use std::borrow::Cow;
+mod rates;
 
-use crate::header::{Header, has_word, words};
+use self::rates::RATE;
+use crate::columns::{Columns, Fit, Role};
+use crate::header::{Header, has_word, has_word_of, words};
 use crate::number::{Number, Numbers, Unit, is_number};
 use crate::rows::{Row, Separator};
 use crate::table::{Format, Table};
 use crate::unused::Unused;
-use crate::{TableError, shown};
+use crate::{Choices, TableError, keep, shown};
 
 /// The times of a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Times {
     /// Nanoseconds after the start, in ascending order. There is at least one.
     pub nanos: Vec<u64>,
+    /// The transactions per second from each time on. Without them, each time is one transaction.
+    pub rates: Option<Vec<f64>>,
     /// What the file has and is not used.
     pub warnings: Vec<String>,
 }
 
-/// Reads at most `count_max` times, in any order. Unix timestamps count from the earliest.
-pub fn read(text: &str, count_max: usize) -> Result<Times, TableError> {
-    let table = open(text)?;
-    let Some(first) = table.rows().next().transpose()? else {
+/// Reads at most `count_max` times, in any order, and perhaps rates of at most `rate_max`. Unix
+/// timestamps count from the earliest.
+pub fn read(
+    text: &str,
+    choices: Choices<'_>,
+    count_max: usize,
+    rate_max: f64,
+) -> Result<Times, TableError> {
+    let roles = [TIME.name, RATE.name];
+    choices.check(&roles)?;
+    let table = open(text, roles.iter().any(|role| choices.get(role) == Some("2")))?;
+    if table.rows().next().is_none() {
         let reason = "no time; expected one in each line, such as `1.5`".to_owned();
         return Err(TableError { line: 1, reason });
-    };
-    let column = column(table.header.as_ref(), &first)?;
+    }
+    let mut columns = Columns::new(&table, choices, &roles)?;
+    let rate_column = columns.find_optional(&RATE)?;
+    let column = columns.find(&TIME)?;
     let unit = table.header.as_ref().map_or(Ok(None), |header| unit_of(header, column))?;
     let numbers = Numbers::new(Some(&table), vec![column], f64::INFINITY);
-    let mut unused = Unused::new(table.header.as_ref(), &[column]);
+    let mut unused = Unused::new(&columns);
     let mut nanos = Vec::new();
     for row in table.rows() {
         let row = row?;
         if nanos.len() == count_max {
             return Err(row.error(format!("a file has at most {count_max} times")));
         }
-        nanos.push(time(row.cell(column), unit, &numbers).map_err(|reason| row.error(reason))?);
+        let time = time(row.cell(column), unit, &numbers).map_err(|reason| row.error(reason))?;
+        keep(&mut nanos, time, row.line)?;
         unused.note(&row)?;
     }
+    let rates =
+        rate_column.map(|column| rates::read(&table, column, &nanos, rate_max)).transpose()?;
     nanos.sort_unstable();
     let earliest = nanos[0];
     if earliest / SECOND >= TIMESTAMP_SECS_MIN {
         nanos.iter_mut().for_each(|time| *time -= earliest);
     }
-    let warnings = table.title_warning().into_iter().chain(unused.warning()).collect();
-    Ok(Times { nanos, warnings })
+    let warnings = [table.title_warning(), unused.warning(), rates::warning(&columns, choices)];
+    Ok(Times { nanos, rates, warnings: warnings.into_iter().flatten().collect() })
 }
 
 /// A second in nanoseconds.
@@ -70,6 +88,14 @@ const NAMES: [&str; 12] = [
 /// The words that name the time since the previous arrival.
 const GAP_NAMES: [&str; 8] =
     ["delta", "gap", "gaps", "iat", "inter", "interarrival", "interval", "intervals"];
+/// The words that name something else, even beside a word for times.
+const OTHER_WORDS: &str = "count cpu duration execution latency per processing rate response rtt \
+    service tps wait waiting zone";
+/// The words that name something else if they stand without one.
+const OTHER_WORDS_ALONE: &str = "amount block bytes fee gas height id index no nonce nr number \
+    port price quantity rank seq size stake user volume weight";
+
+const TIME: Role = Role { name: "time", fit, is_value: is_time, has_position: false };
 
 const FORMAT: Format = Format {
     columns_min: 1,
@@ -80,8 +106,8 @@ const FORMAT: Format = Format {
 };
 
 /// Finds the separator and the header, which a single column does not show by its shape.
-fn open(text: &str) -> Result<Table<'_>, TableError> {
-    let table = with_header(Table::open(text, &FORMAT)?)?;
+fn open(text: &str, has_second_column: bool) -> Result<Table<'_>, TableError> {
+    let table = Table::open(text, &FORMAT)?.with_any_header(&FORMAT)?;
     if table.separator() != Separator::Tab || text.contains('\t') {
         return Ok(table);
     }
@@ -92,56 +118,35 @@ fn open(text: &str) -> Result<Table<'_>, TableError> {
         Some((_, second)) => nanos_per(second.trim()).is_some(),
         None => text.contains(',') && table.rows().flatten().any(is_comma_number),
     };
-    if is_one_column {
-        return Ok(table);
-    }
-    with_header(Table::with_separator(text, &FORMAT, Separator::Comma)?)
+    let by_commas = Table::with_separator(text, &FORMAT, Separator::Comma)?;
+    let by_commas = by_commas.with_any_header(&FORMAT)?;
+    // A header that is a comment shows only beside rows of its own width.
+    let has_commented_names = table.header.is_none()
+        && by_commas.header.as_ref().is_some_and(|it| {
+            it.row.cells.len() > 1 && (it.row.cell(0).is_empty() || rates::is_name(it.row.cell(1)))
+        });
+    Ok(if is_one_column && !has_second_column && !has_commented_names { table } else { by_commas })
 }
 
-/// Takes names above the first time for the header even if they are unknown, since they may have a
-/// unit.
-fn with_header(mut table: Table<'_>) -> Result<Table<'_>, TableError> {
-    if table.header.is_some() {
-        return Ok(table);
+fn fit(header: &Header<'_>, column: usize) -> Fit {
+    let name = header.row.cell(column);
+    let words = words(name);
+    let is_unit = matches!(&words[..], [word] if nanos_per(word).is_some());
+    if name.eq_ignore_ascii_case("time") {
+        Fit::Exact
+    } else if is_plain_name(name) {
+        Fit::Known
+    } else if has_word_of(&words, OTHER_WORDS) || name == "#" {
+        Fit::Other
+    } else if has_word(&words, &NAMES) {
+        Fit::Likely
+    } else if is_unit || has_word_of(&words, "date datetime elapsed") {
+        Fit::Weak
+    } else if has_word_of(&words, OTHER_WORDS_ALONE) && header.unit(column).is_none() {
+        Fit::Other
+    } else {
+        Fit::Unknown
     }
-    let is_name = |cell: &Cow<'_, str>| !cell.starts_with(|it: char| it.is_ascii_digit());
-    let first = table.rows().next().transpose()?;
-    if first.is_some_and(|row| !(FORMAT.is_data)(&row.cells) && row.cells.iter().all(is_name)) {
-        table.take_header()?;
-    } else if table.titles.last().is_some_and(|(_, title)| may_be_name(title)) {
-        table.take_last_title_as_header(&FORMAT)?;
-    }
-    Ok(table)
-}
-
-/// Whether a single text is more likely the name of a column than a title.
-fn may_be_name(text: &str) -> bool {
-    let words = words(text);
-    let has_unit = words.last().is_some_and(|word| Unit::named(word).is_some());
-    words.len() <= 2 || has_unit || text.contains(',')
-}
-
-/// The column of the times: the only one that has such a name, or else the only one with numbers.
-fn column(header: Option<&Header<'_>>, first: &Row<'_>) -> Result<usize, TableError> {
-    let only = |row: &Row<'_>, fits: fn(&str) -> bool| {
-        let mut columns = (0..row.cells.len()).filter(|column| fits(row.cell(*column)));
-        columns.next().filter(|_| columns.next().is_none())
-    };
-    let named = header.and_then(|Header { row, .. }| {
-        only(row, |name| name.eq_ignore_ascii_case("time"))
-            .or_else(|| only(row, is_plain_name))
-            .or_else(|| only(row, |name| has_word(&words(name), &NAMES)))
-            .or_else(|| only(row, |name| !name.is_empty()))
-    });
-    let column =
-        named.or_else(|| only(first, is_time)).or_else(|| only(first, |it| !it.is_empty()));
-    column.ok_or_else(|| {
-        let row = header.map_or(first, |header| &header.row);
-        row.error(format!(
-            "expected one time in each line, or a header with one column called `time`, got {}",
-            shown(row.text.trim())
-        ))
-    })
 }
 
 /// The nanoseconds in the unit that the header gives a column.

@@ -3,12 +3,13 @@
 
 use std::borrow::Cow;
 
-use crate::header::{Header, ends};
+use crate::columns::Columns;
+use crate::header::{Header, ends, has_only_words_of, words};
 use crate::number::{Numbers, is_number};
 use crate::rows::{Row, Separator};
 use crate::table::{Format, Table};
 use crate::unused::Unused;
-use crate::{TableError, shown};
+use crate::{Choices, TableError, keep, shown};
 
 /// The links of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,17 +21,30 @@ pub struct Edges {
 }
 
 /// Reads at most `links_max` links between `peers` nodes. A link may be listed more than once, as
-/// in files that have both directions.
-pub fn read(text: &str, peers: u32, links_max: usize) -> Result<Edges, TableError> {
+/// in files that have both directions. The choice `component` is left to the caller.
+pub fn read(
+    text: &str,
+    choices: Choices<'_>,
+    peers: u32,
+    links_max: usize,
+) -> Result<Edges, TableError> {
+    choices.check(&["source", "target", "component"])?;
     let mut table = Table::open(text, &FORMAT)?;
     let first = table.rows().next().transpose()?;
     if table.header.is_none() && first.as_ref().is_some_and(has_names_only) {
         table.take_header()?;
     }
-    let columns = table.header.as_ref().map_or(Ok([0, 1]), columns)?;
+    let mut taken = Columns::new(&table, choices, &["source", "target"])?;
+    let usual = table.header.as_ref().map_or(Some([0, 1]), named_columns);
+    let mut take = |role, end: usize| {
+        let column = taken.get(role).or(usual.map(|usual| usual[end]));
+        taken.take(role, column.ok_or_else(|| taken.missing(role))?)
+    };
+    let columns = [take("source", 0)?, take("target", 1)?];
     let width = table.header.as_ref().map_or(0, |header| header.row.cells.len());
-    let numbers = Numbers::new(Some(&table), columns.into(), f64::from(peers));
-    let mut unused = Unused::new(table.header.as_ref(), &columns);
+    let numbers =
+        Numbers::new(Some(&table), columns.into(), f64::from(peers)).assuming_decimal(&['.']);
+    let mut unused = Unused::new(&taken);
     let mut links = Vec::new();
     let mut compact_at = links_max.min(COMPACT_AT_MIN);
     let mut line = 1;
@@ -40,7 +54,7 @@ pub fn read(text: &str, peers: u32, links_max: usize) -> Result<Edges, TableErro
         if table.separator() == Separator::Tab && row.filled().len() > width {
             row.cells.retain(|cell| !cell.is_empty());
         }
-        links.push(link(&row, columns, &numbers, peers)?);
+        keep(&mut links, link(&row, columns, &numbers, peers)?, row.line)?;
         unused.note(&row)?;
         line = row.line;
         if links.len() > compact_at {
@@ -53,10 +67,8 @@ pub fn read(text: &str, peers: u32, links_max: usize) -> Result<Edges, TableErro
         return Err(TableError { line, reason });
     }
     compact(&mut links, links_max, line)?;
-    Ok(Edges {
-        links,
-        warnings: table.title_warning().into_iter().chain(unused.warning()).collect(),
-    })
+    let warnings = [table.title_warning(), unused.warning(), numbers.warning()];
+    Ok(Edges { links, warnings: warnings.into_iter().flatten().collect() })
 }
 
 /// The number of links from which repeated ones are removed while reading.
@@ -78,16 +90,18 @@ fn has_names_only(row: &Row<'_>) -> bool {
     row.text.contains(char::is_alphabetic) && !row.cells.iter().any(|it| it.starts_with(is_data))
 }
 
-/// The columns of the nodes: by their names, or else the only two that have names.
-fn columns(header: &Header<'_>) -> Result<[usize; 2], TableError> {
-    let Row { cells, text, .. } = &header.row;
+/// The columns of the nodes: by their names, or else the only two, if theirs say nothing else.
+fn named_columns(header: &Header<'_>) -> Option<[usize; 2]> {
+    let cells = &header.row.cells;
     let named: Vec<usize> = (0..cells.len()).filter(|column| !cells[*column].is_empty()).collect();
-    ends(cells).or(named.try_into().ok()).ok_or_else(|| {
-        header
-            .row
-            .error(format!("expected columns called `source` and `target`, got {}", shown(text)))
-    })
+    let is_other = |column: &usize| has_only_words_of(&words(&cells[*column]), OTHER_WORDS);
+    let has_other = named.iter().any(is_other);
+    ends(cells).or(named.try_into().ok().filter(|_| !has_other))
 }
+
+/// The words that name something else than a node.
+const OTHER_WORDS: &str =
+    "community count degree delay latency ms rank rtt size stake time timestamp tps weight";
 
 fn link(
     row: &Row<'_>,

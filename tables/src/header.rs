@@ -84,6 +84,16 @@ pub(crate) fn has_word(words: &[String], list: &[&str]) -> bool {
     words.iter().any(|word| list.contains(&word.as_str()))
 }
 
+/// Whether one of the words is in a list that spaces separate.
+pub(crate) fn has_word_of(words: &[String], list: &str) -> bool {
+    list.split(' ').any(|word| has_word(words, &[word]))
+}
+
+/// Whether all words are in a list that spaces separate.
+pub(crate) fn has_only_words_of(words: &[String], list: &str) -> bool {
+    words.iter().all(|word| list.split(' ').any(|listed| listed == word))
+}
+
 /// The columns with the two ends of a link, if the names tell. A whole name, such as `source`,
 /// counts before a beginning, as in `source_id`.
 pub(crate) fn ends(names: &[Cow<'_, str>]) -> Option<[usize; 2]> {

@@ -8,12 +8,13 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::status::{Status, StatusColumn};
+use crate::columns::Columns;
 use crate::header::{normalised, words};
 use crate::number::{Number, Numbers, Unit, is_gap};
 use crate::rows::{Row, begins_with_failed_formula};
 use crate::table::{Format, Table};
 use crate::unused::Unused;
-use crate::{TableError, shown};
+use crate::{Choices, TableError, shown};
 
 /// The columns, in their order in a table without a header.
 pub const COLUMNS: [&str; 6] = ["process", "operation", "key", "value", "begin", "end"];
@@ -61,12 +62,17 @@ pub struct Call {
 }
 
 /// Reads a table of at most `calls_max` calls.
-pub fn read(text: &str, calls_max: usize) -> Result<Calls, TableError> {
-    let table = Table::open(text, &FORMAT)?;
-    let columns = columns(&table)?;
-    let status = StatusColumn::find(&table, &columns);
-    let used: Vec<usize> = columns.into_iter().chain(status.map(|it| it.column)).collect();
-    let mut unused = Unused::new(table.header.as_ref(), &used);
+pub fn read(text: &str, choices: Choices<'_>, calls_max: usize) -> Result<Calls, TableError> {
+    let roles = [&COLUMNS[..], &[status::ROLE]].concat();
+    choices.check(&roles)?;
+    let mut table = Table::open(text, &FORMAT)?;
+    if choices != Choices::NONE {
+        table.take_unknown_header(&FORMAT)?;
+    }
+    let mut taken = Columns::new(&table, choices, &roles)?;
+    let columns = columns(&table, &mut taken)?;
+    let status = StatusColumn::take(&table, &mut taken)?;
+    let mut unused = Unused::new(&taken).lenient();
     let clock = Clock::new(&table, [columns[4], columns[5]]);
     let mut all = Calls::default();
     let mut spans = Vec::new();
@@ -103,9 +109,15 @@ pub fn read(text: &str, calls_max: usize) -> Result<Calls, TableError> {
     }
     all.origin = times::assign(&mut all.calls, &spans);
     match_values(&mut all.calls)?;
-    check_hashes(&all.calls)?;
     check_empty_names(&all.calls)?;
-    all.warnings.extend(table.title_warning().into_iter().chain(unused.warning()));
+    let warnings = [
+        table.title_warning(),
+        unused.warning(),
+        clock.numbers.warning(),
+        status.and_then(|status| status.warning(&table)),
+        hash_warning(&all.calls),
+    ];
+    all.warnings.extend(warnings.into_iter().flatten());
     Ok(all)
 }
 
@@ -152,17 +164,23 @@ fn named(cells: &[Cow<'_, str>], names: &[&str]) -> Vec<usize> {
     plain.into_iter().chain(others.into_iter().filter(is_longer)).collect()
 }
 
-fn columns(table: &Table<'_>) -> Result<[usize; 6], TableError> {
+fn columns(table: &Table<'_>, taken: &mut Columns<'_>) -> Result<[usize; 6], TableError> {
     let first = table.rows().next().transpose()?;
-    let Some(header) = &table.header else {
-        return first.as_ref().and_then(incomplete_header).map_or(Ok([0, 1, 2, 3, 4, 5]), Err);
+    let mut found = match (&table.header, first.as_ref().and_then(incomplete_header)) {
+        (Some(header), _) => NAMES.map(|names| named(&header.row.cells, names)),
+        (None, Some(error)) => return Err(error),
+        (None, None) => std::array::from_fn(|column| vec![column]),
     };
-    let mut found = NAMES.map(|names| named(&header.row.cells, names));
     // Jepsen has the operation in `f`, and the status in `type`.
     if let Some(first) = first {
         found[OPERATION].sort_by_key(|column| is_write(first.cell(*column)).is_none());
     }
-    Ok(found.map(|columns| columns[0]))
+    let mut columns = [0; 6];
+    for (index, role) in COLUMNS.into_iter().enumerate() {
+        let column = taken.get(role).or(found[index].first().copied());
+        columns[index] = taken.take(role, column.ok_or_else(|| taken.missing(role))?)?;
+    }
+    Ok(columns)
 }
 
 /// The error for a row that names some of the columns.
@@ -172,9 +190,11 @@ fn incomplete_header(row: &Row<'_>) -> Option<TableError> {
     let is_header = (1..=3).contains(&missing.len()) && !(FORMAT.is_data)(&row.cells);
     is_header.then(|| {
         row.error(format!(
-            "the header has no column `{}`; expected a line for each call, with the columns {}",
+            "the header has no column `{}`; expected a line for each call, with the columns {}; \
+             choose one of another name with `#{}=COLUMN` behind the path",
             missing.join("` or `"),
-            COLUMNS.join(", ")
+            COLUMNS.join(", "),
+            missing[0]
         ))
     })
 }
@@ -223,7 +243,8 @@ impl<'a> Clock<'a> {
     fn new(table: &'a Table<'a>, columns: [usize; 2]) -> Self {
         let [begin, end] = columns.map(|column| table.header.as_ref()?.unit(column));
         let units = begin.or(end).map(|begin| [begin, end.unwrap_or(begin)]);
-        Self { numbers: Numbers::new(Some(table), columns.into(), f64::INFINITY), columns, units }
+        let numbers = Numbers::new(Some(table), columns.into(), f64::INFINITY);
+        Self { numbers: numbers.assuming_decimal(&['.']), columns, units }
     }
 
     /// The beginning of a row's call, and its end if it has one.
@@ -297,15 +318,14 @@ fn check_empty_names(calls: &[Call]) -> Result<(), TableError> {
     Ok(())
 }
 
-/// Refuses a process such as `#alice` beside `alice`, whose line may be meant as a comment.
-fn check_hashes(calls: &[Call]) -> Result<(), TableError> {
+/// Warns of a process such as `#alice` beside `alice`, whose line may be meant as a comment.
+fn hash_warning(calls: &[Call]) -> Option<String> {
     let processes: BTreeSet<&str> = calls.iter().map(|call| call.process.as_str()).collect();
     let is_unclear =
         |call: &&Call| call.process.strip_prefix('#').is_some_and(|name| processes.contains(name));
-    let Some(call) = calls.iter().find(is_unclear) else { return Ok(()) };
-    let reason = format!(
-        "{} can be a process, or begin a comment; rename it, or write a space after the `#`",
-        shown(&call.process)
-    );
-    Err(TableError { line: call.line, reason })
+    let Call { line, process, .. } = calls.iter().find(is_unclear)?;
+    Some(format!(
+        "line {line}: took {} as a process; if it begins a comment, write a space after the `#`",
+        shown(process)
+    ))
 }

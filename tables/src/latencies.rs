@@ -13,7 +13,7 @@ use crate::header::{ends, has_word, normalised, words};
 use crate::number::{Numbers, Unit, is_gap, is_number};
 use crate::rows::begins_with_failed_formula;
 use crate::table::{Format, Table};
-use crate::{TableError, shown};
+use crate::{Choices, TableError, shown};
 
 /// The maximum number of places of a run. The index of a place must fit into one byte.
 pub const PLACES_MAX: usize = 255;
@@ -39,19 +39,34 @@ pub struct Latencies {
 }
 
 /// Reads a file. If it has more than [`PLACES_MAX`] places, `wanted` must choose among them.
-pub fn read(text: &str, wanted: &[String]) -> Result<Latencies, TableError> {
+pub fn read(text: &str, choices: Choices<'_>, wanted: &[String]) -> Result<Latencies, TableError> {
+    choices.check(&pairs::ROLES)?;
     let wanted = wanted.iter().map(|name| folded(name)).collect();
     let mut all = Latencies { wanted, ..Latencies::default() };
     // JSON has no comments and no fences of Markdown, but its parser says so best.
     let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['/', '`']);
     let first = text.lines().map(str::trim_start).find(is_content);
     if first.is_some_and(|line| line.starts_with(['{', '['])) {
+        if choices != Choices::NONE {
+            return Err(TableError { line: 1, reason: "JSON has no columns to choose".to_owned() });
+        }
         json::read(text, &mut all)?;
     } else {
         let mut table = Table::open(text, &FORMAT)?;
         all.warnings.extend(table.title_warning());
-        match Layout::settle(&mut table)? {
-            Layout::Pairs => pairs::read(&table, &mut all)?,
+        let layout = if choices.get("source").is_some() {
+            table.take_unknown_header(&FORMAT)?;
+            Layout::Pairs
+        } else {
+            Layout::settle(&mut table, &mut all.warnings)?
+        };
+        match layout {
+            Layout::Pairs => pairs::read(&table, choices, &mut all)?,
+            Layout::Square { .. } if choices != Choices::NONE => {
+                let reason = "a square table has no columns to choose; if it is a list of pairs, \
+                              choose `source` and `target`, too";
+                return Err(TableError { line: 1, reason: reason.to_owned() });
+            }
             Layout::Square { has_corner, has_row_names } => {
                 square::read(&table, has_corner, has_row_names, &mut all)?;
             }
@@ -170,6 +185,12 @@ const LATENCY_WORDS: [&str; 10] = [
     "rtt",
     "trip",
 ];
+
+/// The reader of the latencies in these columns, whose unit is `unit`.
+fn numbers<'a>(table: Option<&'a Table<'a>>, columns: Vec<usize>, unit: Unit) -> Numbers<'a> {
+    let max = LATENCY_MS_MAX / unit.per(Unit::MILLISECONDS);
+    Numbers::new(table, columns, max).assuming_decimal(&['.', ','])
+}
 
 fn folded(name: &str) -> String {
     normalised(name).to_lowercase()

@@ -3,13 +3,16 @@
 //!
 //! One reader settles separators, titles, headers, gaps and numbers for all of them. It goes
 //! through a text row by row, and a kind of table keeps only what it needs. What can be read in two
-//! ways is an error, and what is left out is named in a warning.
+//! ways is an error, unless a release has read it: then it causes a warning, as what is left out
+//! does.
 //! `docs/how-to/bring-your-own-data.md` has the rules.
 //!
 //! The texts come from `synod_machine::text::decode`, which settles encodings. This crate is a part
 //! of synod, and its names may change.
 
 pub mod arrivals;
+mod choices;
+mod columns;
 pub mod edges;
 mod header;
 pub mod history;
@@ -22,6 +25,8 @@ mod table;
 mod tests;
 mod unused;
 
+pub use choices::Choices;
+
 /// Why a text is not the table that was expected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {reason}")]
@@ -30,6 +35,33 @@ pub struct TableError {
     pub line: u64,
     /// What is wrong, and what to do.
     pub reason: String,
+}
+
+/// Whether this many more bytes can be allocated. A failed allocation would abort the program.
+pub fn has_memory_for(bytes: usize) -> bool {
+    let mut probe = Vec::<u8>::new();
+    let has_memory = probe.try_reserve_exact(bytes).is_ok();
+    // The compiler may remove an allocation that nobody uses.
+    std::hint::black_box(&probe);
+    has_memory
+}
+
+/// Keeps the item of a line, unless the memory is used up.
+fn keep<T>(items: &mut Vec<T>, item: T, line: u64) -> Result<(), TableError> {
+    if items.try_reserve(1).is_err() {
+        let reason = "the rows up to here fill the memory; use a smaller file".to_owned();
+        return Err(TableError { line, reason });
+    }
+    items.push(item);
+    Ok(())
+}
+
+/// Items as a sentence lists them: `a, b and c`.
+fn listed(items: &[String]) -> String {
+    match items {
+        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => items.concat(),
+    }
 }
 
 /// The beginning of a user's text in backticks, as messages show it.

@@ -1,7 +1,7 @@
 //! Gaps, units and exact numbers, with decimal points or commas and with grouped digits.
 //!
 //! Only a number such as `1,290` or `1.290` has two readings. The other numbers of its table may
-//! show which is meant; otherwise it is refused.
+//! show which is meant; otherwise it is refused, or read with a warning as a release has read it.
 
 use std::cell::OnceCell;
 use std::fmt;
@@ -17,6 +17,8 @@ const GAPS: [&str; 16] = [
 ];
 /// The maximum number of digits before the decimal mark, and after it.
 const DIGITS_MAX: u32 = 38;
+/// Above this share of the largest number that makes sense, one is unlikely: 3 s for a latency.
+const LIKELY_SHARE_MAX: f64 = 0.05;
 
 /// A unit of time, as the power of ten of its seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +41,10 @@ pub(crate) struct Numbers<'a> {
     max: f64,
     /// Found by a pass over the table, when the first number needs it.
     evidence: OnceCell<Evidence>,
+    /// See [`Self::assuming_decimal`].
+    assumed_marks: &'static [char],
+    /// About the first number whose mark was assumed.
+    warning: OnceCell<String>,
 }
 
 /// What the numbers with one reading show about the others.
@@ -48,6 +54,8 @@ struct Evidence {
     group_marks: Vec<char>,
     /// Whether some number from 1 to 999 has no mark, as it would beside grouped ones.
     has_small_whole: bool,
+    /// Whether some number would be unlikely large if its mark stood between groups.
+    has_unlikely_groups: bool,
 }
 
 /// A cell in the form of a number.
@@ -76,6 +84,14 @@ pub(crate) fn is_gap(cell: &str) -> bool {
 pub(crate) fn is_number(cell: &str) -> bool {
     Spelling::of(cell.strip_prefix(['-', '−']).unwrap_or(cell)).is_some()
         && cell.bytes().filter(|byte| *byte == b'.').count() != 3
+}
+
+/// A cell without the letter for thousands, millions, billions or trillions at its end, and that
+/// power of ten. A small `m` can also mean thousandths, so it stays.
+pub(crate) fn split_scale(cell: &str) -> (&str, i32) {
+    let scales = [("k", 3), ("K", 3), ("M", 6), ("B", 9), ("bn", 9), ("G", 9), ("T", 12)];
+    let split = |(letter, power)| Some((cell.strip_suffix::<&str>(letter)?.trim_end(), power));
+    scales.into_iter().find_map(split).unwrap_or((cell, 0))
 }
 
 impl Unit {
@@ -139,7 +155,32 @@ impl fmt::Display for Number {
 
 impl<'a> Numbers<'a> {
     pub(crate) const fn new(table: Option<&'a Table<'a>>, columns: Vec<usize>, max: f64) -> Self {
-        Self { table, columns, max, evidence: OnceCell::new() }
+        Self {
+            table,
+            columns,
+            max,
+            evidence: OnceCell::new(),
+            assumed_marks: &[],
+            warning: OnceCell::new(),
+        }
+    }
+
+    /// Takes these marks for decimal marks where nothing speaks against that, with a warning.
+    /// Releases have read them so in this kind of table.
+    pub(crate) fn assuming_decimal(self, marks: &'static [char]) -> Self {
+        Self { assumed_marks: marks, ..self }
+    }
+
+    /// The warning about the numbers so far that have another reading.
+    pub(crate) fn warning(&self) -> Option<String> {
+        self.warning.get().cloned()
+    }
+
+    /// Like [`Self::read`], for a cell that has no unit and may be shortened, as `4.0M` is.
+    pub(crate) fn read_scaled(&self, cell: &str) -> Result<Option<Number>, String> {
+        let (digits, power) = split_scale(cell);
+        let spelling = Spelling::of(digits).filter(|it| it.unit.is_none());
+        spelling.map(|spelling| self.value(cell, &spelling, power)).transpose()
     }
 
     /// Reads a cell, and returns `None` if it is no number of at least 0. `units` are that of its
@@ -163,23 +204,37 @@ impl<'a> Numbers<'a> {
             (None, None) => 0,
             (None, Some(_)) => return Ok(None),
         };
+        self.value(cell, &spelling, shift).map(Some)
+    }
+
+    /// The number in a cell, times ten to the power of `shift`.
+    fn value(&self, cell: &str, spelling: &Spelling<'_>, shift: i32) -> Result<Number, String> {
         let mark = match spelling.mark {
             Mark::Decimal(mark) => Some(mark),
-            Mark::Either(mark) => {
-                let is_decimal = self.is_decimal(mark).ok_or_else(|| spelling.both(cell, mark))?;
-                is_decimal.then_some(mark)
-            }
+            Mark::Either(mark) => match self.is_decimal(mark) {
+                Some(is_decimal) => is_decimal.then_some(mark),
+                None if self.may_assume_decimal(mark) => {
+                    self.warning.get_or_init(|| {
+                        format!(
+                            "took `{mark}` as the decimal mark, but {}",
+                            spelling.both(cell, mark)
+                        )
+                    });
+                    Some(mark)
+                }
+                None => return Err(spelling.both(cell, mark)),
+            },
             Mark::None => None,
         };
         let too_long = || {
             format!("{} has more than {DIGITS_MAX} digits before or after the point", shown(cell))
         };
-        spelling.value(mark, shift).ok_or_else(too_long).map(Some)
+        spelling.value(mark, shift).ok_or_else(too_long)
     }
 
     /// Whether a mark before three digits is a decimal mark, if the table shows that.
     fn is_decimal(&self, mark: char) -> Option<bool> {
-        let Evidence { decimal_marks, group_marks, has_small_whole } =
+        let Evidence { decimal_marks, group_marks, has_small_whole, .. } =
             self.evidence.get_or_init(|| self.gather());
         if group_marks.contains(&mark) {
             return (!decimal_marks.contains(&mark)).then_some(false);
@@ -196,11 +251,31 @@ impl<'a> Numbers<'a> {
         (mark == '.' && is_usual).then_some(true)
     }
 
+    fn may_assume_decimal(&self, mark: char) -> bool {
+        let Evidence { decimal_marks, group_marks, has_unlikely_groups, .. } =
+            self.evidence.get_or_init(|| self.gather());
+        let has_other_mark = !decimal_marks.is_empty() && !decimal_marks.contains(&mark);
+        // Spreadsheets that separate with commas mostly group with them, too.
+        let is_separator =
+            mark == ',' && self.table.map(Table::separator) == Some(Separator::Comma);
+        self.assumed_marks.contains(&mark)
+            && !group_marks.contains(&mark)
+            && (*has_unlikely_groups || !(has_other_mark || is_separator))
+    }
+
     fn gather(&self) -> Evidence {
         let mut evidence = Evidence::default();
         for row in self.table.iter().flat_map(|table| table.rows()).flatten() {
             let cells = self.columns.iter().filter_map(|column| row.cells.get(*column));
-            cells.filter_map(|cell| Spelling::of(cell)).for_each(|it| evidence.add(&it, self.max));
+            for cell in cells {
+                // `4.5M` and `1,200,000 SUI` show their marks, too.
+                let digits =
+                    cell.trim_end_matches(|it: char| it.is_uppercase() || " k".contains(it));
+                let marked = || Spelling::of(digits).filter(|_| digits.contains(['.', ',']));
+                if let Some(spelling) = Spelling::of(cell).or_else(marked) {
+                    evidence.add(&spelling, self.max);
+                }
+            }
         }
         evidence
     }
@@ -219,7 +294,10 @@ impl Evidence {
             Mark::Either(mark) if spelling.unit.is_none() && grouped() > max => {
                 return add(&mut self.decimal_marks, mark);
             }
-            Mark::Either(_) => return,
+            Mark::Either(_) => {
+                self.has_unlikely_groups |= grouped() > LIKELY_SHARE_MAX * max;
+                return;
+            }
             Mark::None => self.has_small_whole |= (1.0..1000.0).contains(&grouped()),
         }
         for mark in ['.', ','] {

@@ -99,7 +99,8 @@ impl<'a> Rows<'a> {
     /// The last comment as a row. NumPy and SNAP write their headers as comments.
     pub(crate) fn last_comment(&self) -> Option<Row<'a>> {
         let (line, text) = self.last_comment?;
-        let (cells, _) = split(text.trim_start_matches(['#', '%']), self.separator).ok()?;
+        let names = text.strip_prefix("\"#\"").unwrap_or(text).trim_start_matches(['#', '%']);
+        let (cells, _) = split(names, self.separator).ok()?;
         Some(Row { line, text, cells })
     }
 

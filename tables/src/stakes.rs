@@ -1,11 +1,12 @@
 //! Reads the stakes of validators, one in each row, in any unit.
 
-use crate::header::{Header, has_word, words};
-use crate::number::{Number, Numbers, is_number};
+use crate::columns::{Columns, Fit, Role};
+use crate::header::{Header, has_only_words_of, has_word, has_word_of, words};
+use crate::number::{Number, Numbers, is_number, split_scale};
 use crate::rows::{Row, Separator};
 use crate::table::{Format, Table};
 use crate::unused::Unused;
-use crate::{TableError, shown};
+use crate::{Choices, TableError, shown};
 
 /// The stakes of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,15 +18,18 @@ pub struct Stakes {
 }
 
 /// Reads at most `count_max` stakes.
-pub fn read(text: &str, count_max: usize) -> Result<Stakes, TableError> {
-    let table = open(text)?;
+pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Stakes, TableError> {
+    choices.check(&[STAKE.name])?;
+    let table = open(text, choices)?.with_any_header(&FORMAT)?;
     let Some(first) = table.rows().next().transpose()? else {
         let reason = "no stake; expected a row for each validator".to_owned();
         return Err(TableError { line: 1, reason });
     };
-    let column = column(table.header.as_ref(), &first)?;
+    let mut columns = Columns::new(&table, choices, &[STAKE.name])?;
+    let column = columns.find(&STAKE)?;
+    let (_, first_unit) = split_unit(first.cell(column));
     let numbers = Numbers::new(Some(&table), vec![column], f64::INFINITY);
-    let mut unused = Unused::new(table.header.as_ref(), &[column]);
+    let mut unused = Unused::new(&columns);
     let mut exact = Vec::new();
     for row in table.rows() {
         let row = row?;
@@ -33,12 +37,13 @@ pub fn read(text: &str, count_max: usize) -> Result<Stakes, TableError> {
             return Err(row.error(format!("a chain has at most {count_max} validators")));
         }
         let cell = row.cell(column);
-        let number = cell.strip_suffix('%').map_or(cell, str::trim_end);
-        if cell.ends_with('%') != first.cell(column).ends_with('%') {
+        let (number, unit) = split_unit(cell);
+        if unit != first_unit {
+            let unit = shown(if first_unit.is_empty() { unit } else { first_unit });
             let got = shown(cell);
-            return Err(row.error(format!("expected `%` in all rows or in none, got {got}")));
+            return Err(row.error(format!("expected {unit} in all rows or in none, got {got}")));
         }
-        let stake = numbers.read(number, None).map_err(|reason| row.error(reason))?;
+        let stake = numbers.read_scaled(number).map_err(|reason| row.error(reason))?;
         let stake = stake.filter(|stake| stake.whole > 0 || stake.fraction > 0);
         let wrong = || row.error(format!("expected a stake above 0, got {}", shown(cell)));
         exact.push(stake.ok_or_else(wrong)?);
@@ -56,17 +61,70 @@ const DIGITS_MAX: usize = 9;
 
 /// The words that name a column of stakes.
 const NAMES: [&str; 4] = ["power", "stake", "tokens", "weight"];
+/// The words that do so if no column has one of those.
+const SYNONYMS: &str = "bonded staked stakes weights";
+/// The words of a name that says no more than that it has stakes.
+const PLAIN_WORDS: &str = "activated active amount bonded effective power stake staked stakes \
+    tokens total validator voting weight weights";
+/// The words that name something else, even beside a word for stakes.
+const OTHER_WORDS: &str = "24h 30d 7d accounts age apr apy change commission cumulative \
+    deactivating delegators delta fee fees id inactive index limit max min minimum nominators own \
+    pending rank reward rewards self stakers unbonding uptime yield";
+/// The words that name something else if they stand without one.
+const OTHER_WORDS_ALONE: &str = "block blocks count date epoch height latency no nr num number \
+    port pos position price rate score slot time timestamp version year";
+
+const STAKE: Role = Role { name: "stake", fit, is_value: is_amount, has_position: false };
 
 const FORMAT: Format = Format {
     columns_min: 1,
     is_comment: |line| line.trim_start_matches([' ', '\t', ',', ';', '"']).starts_with('#'),
     is_data: |cells| cells.iter().any(|cell| is_stake(cell)),
-    is_header: |cells| cells.iter().any(|cell| is_name(cell)),
+    is_header: |cells| {
+        let has_columns = cells.iter().filter(|cell| !cell.is_empty()).count() > 1;
+        cells.iter().any(|cell| is_name(cell) || (has_columns && words(cell) == ["staked"]))
+    },
     is_loose: false,
 };
 
 fn is_stake(cell: &str) -> bool {
-    is_number(cell.trim_end_matches(['%', ' ']))
+    is_number(split_scale(split_unit(cell).0).0)
+}
+
+/// Whether a cell has an amount, even one that cannot be read, such as `$4 Mio`.
+fn is_amount(cell: &str) -> bool {
+    let cell = cell.trim_start_matches(['$', '€', '£', '◎', 'Ξ', '~', ' ']);
+    let first = cell.split(' ').next().unwrap_or_default();
+    is_stake(cell) || is_number(first.trim_end_matches(['b', 'm', 'k', 'B', 'K', 'M']))
+}
+
+/// Splits off a `%`, or the symbol of a token, as in `32 ETH`.
+fn split_unit(cell: &str) -> (&str, &str) {
+    if let Some(number) = cell.strip_suffix('%') {
+        return (number.trim_end(), "%");
+    }
+    let is_symbol = |word: &str| word.len() > 1 && word.bytes().all(|it| it.is_ascii_uppercase());
+    cell.rsplit_once(char::is_whitespace).filter(|(_, word)| is_symbol(word)).unwrap_or((cell, ""))
+}
+
+fn fit(header: &Header<'_>, column: usize) -> Fit {
+    let name = header.row.cell(column);
+    let before_unit = words(name.split(['(', '[']).next().unwrap_or_default());
+    let is_plain = has_only_words_of(&before_unit, PLAIN_WORDS);
+    let words = words(name);
+    if name.eq_ignore_ascii_case("stake") {
+        Fit::Exact
+    } else if has_word_of(&words, OTHER_WORDS) || words == ["stake", "count"] || name == "#" {
+        Fit::Other
+    } else if is_plain && is_name(name) {
+        Fit::Known
+    } else if has_word(&words, &NAMES) || has_word_of(&words, SYNONYMS) {
+        if is_plain { Fit::Likely } else { Fit::Weak }
+    } else if has_word_of(&words, OTHER_WORDS_ALONE) {
+        Fit::Other
+    } else {
+        Fit::Unknown
+    }
 }
 
 /// Whether a cell names the stakes, as `voting_power` and `Stake (ETH)` do. A title is longer.
@@ -75,41 +133,27 @@ fn is_name(cell: &str) -> bool {
     words == ["stakes"] || words == ["weights"] || (words.len() <= 3 && has_word(&words, &NAMES))
 }
 
-/// Finds the separator. Only a header tells whether `1,5` is one number or two.
-fn open(text: &str) -> Result<Table<'_>, TableError> {
+/// Finds the separator. Only a header or a choice tells whether `1,5` is one number or two.
+fn open<'a>(text: &'a str, choices: Choices<'_>) -> Result<Table<'a>, TableError> {
     let table = Table::open(text, &FORMAT)?;
     if table.separator() != Separator::Tab || text.contains('\t') {
         return Ok(table);
     }
-    let by_commas = Table::with_separator(text, &FORMAT, Separator::Comma)?;
-    let has_columns = by_commas.header.as_ref().is_some_and(|header| header.row.cells.len() > 1);
+    let mut by_commas = Table::with_separator(text, &FORMAT, Separator::Comma)?;
+    by_commas.take_unknown_header(&FORMAT)?;
+    let has_columns = by_commas.header.as_ref().is_some_and(|header| header.row.cells.len() > 1)
+        || choices.get(STAKE.name) == Some("2");
     let is_comma_number =
         |row: &Row<'_>| row.text.contains(',') && !row.text.contains('"') && is_stake(row.cell(0));
     let with_comma = table.rows().flatten().find(is_comma_number);
     match with_comma.filter(|_| !has_columns) {
-        Some(_) if table.header.is_some() => Ok(table),
+        Some(_) if table.header.is_some() || choices != Choices::NONE => Ok(table),
         Some(row) => Err(row.error(format!(
             "{} can be one column or two; add a header with a column `stake`",
             shown(row.text)
         ))),
         None => Ok(by_commas),
     }
-}
-
-/// The column of the stakes: the only one with such a name, or else the only one with a number.
-fn column(header: Option<&Header<'_>>, first: &Row<'_>) -> Result<usize, TableError> {
-    let only = |row: &Row<'_>, fits: fn(&str) -> bool| {
-        let mut columns = (0..row.cells.len()).filter(|column| fits(row.cell(*column)));
-        columns.next().filter(|_| columns.next().is_none())
-    };
-    let row = header.map_or(first, |header| &header.row);
-    let column = match header {
-        Some(_) => only(row, |name| name.eq_ignore_ascii_case("stake")).or(only(row, is_name)),
-        None => only(row, is_stake),
-    };
-    column.ok_or_else(|| {
-        row.error(format!("expected one column called `stake`, got {}", shown(row.text)))
-    })
 }
 
 /// Multiplies numbers by one power of ten, so that they are whole and have at most [`DIGITS_MAX`]

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use crate::header::Header;
+use crate::header::{Header, words};
+use crate::number::{Unit, is_number};
 use crate::rows::{Row, Rows, Separator};
 use crate::{TableError, shown};
 
@@ -116,11 +117,31 @@ impl<'a> Table<'a> {
         Ok(())
     }
 
-    /// Makes the last title the header. The two look alike in a table of one column.
-    pub(crate) fn take_last_title_as_header(
-        &mut self,
-        format: &'static Format,
-    ) -> Result<(), TableError> {
+    /// Makes the first row the header if it has names, even unknown ones.
+    pub(crate) fn take_unknown_header(&mut self, format: &Format) -> Result<(), TableError> {
+        let is_name = |cell: &&Cow<'_, str>| !cell.starts_with(|it: char| it.is_ascii_digit());
+        // A few names may begin with a digit, as `24h change` does.
+        let has_names = |row: Row<'_>| {
+            let names = row.cells.iter().filter(is_name).count();
+            !(format.is_data)(&row.cells) && 2 * names > row.cells.len()
+        };
+        if self.header.is_none() && self.rows().next().transpose()?.is_some_and(has_names) {
+            self.take_header()?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::take_unknown_header`], or else makes the last title the header if it may be a
+    /// name. The two look alike in a table of one column.
+    pub(crate) fn with_any_header(mut self, format: &'static Format) -> Result<Self, TableError> {
+        self.take_unknown_header(format)?;
+        if self.header.is_none() && self.titles.last().is_some_and(|(_, it)| may_be_name(it)) {
+            self.take_last_title_as_header(format)?;
+        }
+        Ok(self)
+    }
+
+    fn take_last_title_as_header(&mut self, format: &'static Format) -> Result<(), TableError> {
         let Some((line, text)) = self.titles.pop() else { return Ok(()) };
         let row = Rows::new(text, self.separator(), format).next().transpose();
         let row = row.map_err(|error| TableError { line, ..error })?;
@@ -184,7 +205,17 @@ impl<'a> Table<'a> {
         let first = rows.next()?.ok()?;
         let comment = rows.last_comment()?;
         let fits = (format.is_data)(&first.cells) && comment.cells.len() == first.cells.len();
-        let is_header = !(format.is_data)(&comment.cells) && (format.is_header)(&comment.cells);
+        // `#` is also the name of a column of ranks. Before a tab, it may just begin a comment.
+        let has_ranks = comment.cell(0).is_empty()
+            && comment.filled().len() > format.columns_min
+            && is_number(first.cell(0))
+            && match format.columns_min {
+                1 => true,
+                2 => self.separator() != Separator::Tab,
+                _ => false,
+            };
+        let is_header =
+            !(format.is_data)(&comment.cells) && (has_ranks || (format.is_header)(&comment.cells));
         (fits && is_header).then(|| Header::new(comment))
     }
 
@@ -222,4 +253,12 @@ fn is_single_text(row: &Row<'_>) -> bool {
         cell.contains(char::is_alphabetic) && !cell.starts_with(|it: char| it.is_ascii_digit())
     };
     cells.next().is_some_and(is_text) && cells.next().is_none()
+}
+
+/// Whether a single text is more likely the name of a column than a title, such as `Block 512`.
+fn may_be_name(text: &str) -> bool {
+    let words = words(text);
+    let has_unit = words.last().is_some_and(|word| Unit::named(word).is_some());
+    let is_short = words.len() <= 2 && !words.iter().any(|word| is_number(word));
+    is_short || has_unit || text.contains(',')
 }

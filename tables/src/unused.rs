@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::columns::Columns;
 use crate::header::{Header, column_name};
-use crate::number::is_gap;
+use crate::number::{is_gap, is_number};
 use crate::rows::Row;
-use crate::{TableError, shown};
+use crate::{TableError, listed, shown};
 
 /// The number of columns that a warning names.
 const NAMED_MAX: usize = 20;
@@ -13,14 +14,19 @@ const NAMED_MAX: usize = 20;
 /// The columns that are not used, as far as the rows have shown them.
 pub(crate) struct Unused<'a> {
     header: Option<&'a Header<'a>>,
+    columns: &'a Columns<'a>,
     used: Vec<usize>,
+    /// See [`Self::lenient`].
+    is_lenient: bool,
     /// Pairs of a used column and another one of the same name.
     twins: Vec<[usize; 2]>,
     found: BTreeSet<usize>,
 }
 
 impl<'a> Unused<'a> {
-    pub(crate) fn new(header: Option<&'a Header<'a>>, used: &[usize]) -> Self {
+    pub(crate) fn new(columns: &'a Columns<'a>) -> Self {
+        let header = columns.header;
+        let used = columns.used();
         let names = header.map_or(&[][..], |header| &header.row.cells);
         let is_unused = |column: &usize| !used.contains(column) && !names[*column].is_empty();
         let found: BTreeSet<usize> = (0..names.len()).filter(is_unused).collect();
@@ -31,7 +37,13 @@ impl<'a> Unused<'a> {
             used.iter().find(is_alike).map(|column| [*column, *other])
         };
         let twins = found.iter().filter_map(twin).collect();
-        Self { header, used: used.to_vec(), twins, found }
+        Self { header, columns, used, is_lenient: false, twins, found }
+    }
+
+    /// Only warns of a second column of the same name, and of a number without a column that
+    /// cannot be a part of the cell before it. Releases have read such tables.
+    pub(crate) fn lenient(self) -> Self {
+        Self { is_lenient: true, twins: Vec::new(), ..self }
     }
 
     /// Notes the other cells of a row.
@@ -45,6 +57,7 @@ impl<'a> Unused<'a> {
             && let Some(last) = self.used.iter().max()
             && let Some(cell) =
                 cells.iter().skip(last + 1).find(|it| it.starts_with(char::is_numeric))
+            && (!self.is_lenient || self.used.iter().any(|column| is_split_number(row, *column)))
         {
             return Err(row.error(format!(
                 "expected {width} columns, as in the header, got {}; {} can be a part of the cell \
@@ -69,9 +82,22 @@ impl<'a> Unused<'a> {
         Ok(())
     }
 
+    /// Names the columns that were left and those that were taken, unless there was no choice.
     pub(crate) fn warning(&self) -> Option<String> {
-        warning(self.header, &self.found)
+        let taken = self.columns.sentence();
+        match warning(self.header, &self.found) {
+            Some(unused) => Some(format!("{unused}; {taken}")),
+            None => self.columns.is_unsure().then_some(taken),
+        }
     }
+}
+
+/// Whether a cell and the next one are one number in the text, as `1,290` is.
+fn is_split_number(row: &Row<'_>, column: usize) -> bool {
+    [",", " "].iter().any(|mark| {
+        let joined = [row.cell(column), row.cell(column + 1)].join(mark);
+        is_number(&joined) && row.text.contains(&joined)
+    })
 }
 
 /// The warning that names these columns, if there are any.
@@ -81,8 +107,9 @@ pub(crate) fn warning(header: Option<&Header<'_>>, columns: &BTreeSet<usize>) ->
     if columns.len() > NAMED_MAX {
         names.push(format!("{} more", columns.len() - NAMED_MAX));
     }
-    Some(match names.split_last()? {
-        (only, []) => format!("column {only} is not used"),
-        (last, others) => format!("columns {} and {last} are not used", others.join(", ")),
-    })
+    match &names[..] {
+        [] => None,
+        [only] => Some(format!("column {only} is not used")),
+        _ => Some(format!("columns {} are not used", listed(&names))),
+    }
 }

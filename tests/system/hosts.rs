@@ -219,14 +219,14 @@ fn every_command_that_reads_a_table_names_an_unused_column_once() {
     folder.write("calls.csv", "client,op,key,value,begin,end,node\na,write,x,1,0,1,n1\n");
     let network = "
         peers = 2
-        topology = { kind = 'file', path = 'links.csv' }
-        links = { regions = 'far.csv', locations = ['here', 'there'] }";
+        topology = { kind = 'file', path = 'links.csv#component=largest' }
+        links = { regions = 'far.csv#latency=ms', locations = ['here', 'there'] }";
     folder.write("two.toml", &format!("name = 'two'\nstop.time = '2 s'\nchecks = []{network}"));
     let experiment = "name = 'two'\nrepetitions = 2\nwarm-up = '2 s'\nduration = '2 s'";
     folder.write("grid.toml", &format!("{experiment}\n[scenario]{network}"));
     let both = ["links.csv: column `weight` is not used", "far.csv: column `samples` is not used"];
     for (line, warnings) in [
-        ("classic --history @calls.csv", &["calls.csv: column `node` is not used"][..]),
+        ("classic --history @calls.csv#end=6", &["calls.csv: column `node` is not used"][..]),
         ("sim run @two.toml", &both),
         ("sim run @two.toml --seed-range 1..=3", &both),
         ("sim replay @two.toml --seed 1", &both),

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_tables::TableError;
 use synod_tables::history::{self as table, COLUMNS, Call, Calls};
+use synod_tables::{Choices, TableError};
 
 use super::{History, Operation, slide};
 
@@ -19,8 +19,13 @@ impl History {
     /// Reads a table with the columns process, operation, key, value, begin and end. Also reads
     /// lines such as `P1: W(x)a R(x)b`, as slides have them.
     pub fn parse(text: &str) -> Result<Self, HistoryError> {
+        Self::parse_with(text, Choices::NONE)
+    }
+
+    /// Like [`Self::parse`], with the columns that the user has chosen.
+    pub fn parse_with(text: &str, choices: Choices<'_>) -> Result<Self, HistoryError> {
         // The title of a table may look like a line of a slide.
-        let calls = match table::read(text, OPERATIONS_MAX) {
+        let calls = match table::read(text, choices, OPERATIONS_MAX) {
             Ok(calls) if !calls.calls.is_empty() => calls,
             Ok(_) | Err(_) if slide::is_slide(text) => {
                 let (operations, times) = slide::read(text)?;

@@ -270,7 +270,7 @@ fn check(shell: Shell, path: &Path, output: &OutputArgs) -> Result<Exit, Command
         path: path.to_owned(),
         reason: error.to_string(),
     })?;
-    warn_once(history.warnings().iter().map(|warning| format!("{}: {warning}", path.display())));
+    warn_once(history.warnings().iter().map(|warning| format!("{}: {warning}", file.display())));
     let operations = history.operations().len();
     output.svg.iter().try_for_each(|path| check_writable(path))?;
     let answers = history.check();

@@ -10,6 +10,7 @@ use std::path::{self, Component, Path, PathBuf};
 use clap::ArgMatches;
 use synod_experiment::is_part_of_results;
 use synod_localnet::create::is_part_of_network;
+use synod_scenario::input::split_table_name;
 
 use super::timeline::TimelineFiles;
 use crate::error::CommandError;
@@ -56,6 +57,7 @@ impl Outputs {
             let Ok(Some(paths)) = matches.try_get_many::<PathBuf>(id) else { continue };
             let option = format!("--{}", id.replace('_', "-"));
             all = match id {
+                "history" => all.reading(paths.map(|it| split_table_name(it).0.to_owned())),
                 "timeline" => all.writing(&option, paths.flat_map(|it| TimelineFiles::paths(it))),
                 _ if OPTIONS.contains(&id) => all.writing(&option, paths.cloned()),
                 _ => all.reading(paths.cloned()),

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use synod_scenario::config::GossipConfig;
+use synod_scenario::input::Choices;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan, real};
 
@@ -49,10 +50,13 @@ impl RealScenario {
         scenario.read_stakes(&read).map_err(invalid)?;
         let mut inputs = Vec::new();
         for (number, name) in scenario.files_mut().enumerate() {
-            let path = Path::new(name);
-            let text = read(name).map_err(|error| LocalnetError::io(path, error))?;
-            *name = format!("{INPUTS}/{number}-{}", path.file_name().unwrap_or_default().display());
-            inputs.push((name.clone(), text));
+            let (file, _) = Choices::split(name);
+            let path = Path::new(file);
+            let text = read(file).map_err(|error| LocalnetError::io(path, error))?;
+            let copy =
+                format!("{INPUTS}/{number}-{}", path.file_name().unwrap_or_default().display());
+            *name = format!("{copy}{}", &name[file.len()..]);
+            inputs.push((copy, text));
         }
         Ok(Self { deployment: deployment_of(&scenario), scenario, inputs, plan })
     }

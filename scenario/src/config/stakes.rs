@@ -4,6 +4,7 @@ use std::io;
 
 use synod_ledger::{EngineFields, FieldValue, VALIDATORS_MAX};
 use synod_sim::model::ModelError;
+use synod_tables::Choices;
 
 use super::{ChainConfig, EngineConfig, Scenario, ScenarioError};
 
@@ -16,12 +17,13 @@ pub fn read_stakes(
     params: &mut EngineFields,
     read: impl Fn(&str) -> io::Result<String>,
 ) -> Result<Vec<String>, ScenarioError> {
-    let Some(FieldValue::String(path)) = params.get(STAKES).cloned() else { return Ok(Vec::new()) };
-    let error = |reason| ScenarioError::Network(ModelError::File { path: path.clone(), reason });
-    let text = read(&path).map_err(|it| {
+    let Some(FieldValue::String(name)) = params.get(STAKES).cloned() else { return Ok(Vec::new()) };
+    let (path, choices) = Choices::split(&name);
+    let error = |reason| ScenarioError::Network(ModelError::File { path: path.to_owned(), reason });
+    let text = read(path).map_err(|it| {
         error(format!("{it}; `stakes` is a list such as [4, 1, 1], or the path of a table"))
     })?;
-    let table = synod_tables::stakes::read(&text, VALIDATORS_MAX);
+    let table = synod_tables::stakes::read(&text, choices, VALIDATORS_MAX);
     let table = table.map_err(|it| error(it.to_string()))?;
     params.insert(STAKES.into(), table.stakes.into());
     Ok(table.warnings.iter().map(|warning| format!("{path}: {warning}")).collect())

@@ -1,5 +1,6 @@
 //! [`Topology`]: the links between nodes at the start of a run.
 
+mod listed;
 mod regular;
 
 use std::io;
@@ -7,10 +8,9 @@ use std::io;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
-use synod_tables::edges;
 
 use super::graph::check_links;
-use super::{Graph, LINKS_MAX, ModelError};
+use super::{Graph, ModelError};
 
 /// The links between nodes at the start of a run.
 ///
@@ -31,7 +31,8 @@ pub enum Topology {
     /// columns. Nodes are numbered from 0, and `#` begins a comment. The first line may be a
     /// header, whose columns `source` and `target` have the nodes.
     File {
-        /// The path of the file, relative to the scenario's folder.
+        /// The path of the file, relative to the scenario's folder. With `#component=largest`
+        /// behind it, the largest connected component is taken, and its nodes are numbered anew.
         path: String,
     },
     /// A random graph in which each node has exactly `degree` links. It models nodes that choose
@@ -84,30 +85,13 @@ impl Topology {
                 check_links(u64::from(peers) * u64::from(peers - 1) / 2, "peers")?;
                 complete(peers)
             }
-            Self::File { path } => {
-                let text = read(path).map_err(|error| file_error(path, &error))?;
-                return listed(path, &text, peers);
-            }
+            Self::File { path } => return listed::build(path, peers, read),
             &Self::RandomRegular { degree } => regular::build(peers, degree, rng)?,
             &Self::Ring { neighbours } => ring(peers, neighbours)?,
             &Self::ScaleFree { links } => scale_free(peers, links, rng)?,
         };
         Ok((graph, Vec::new()))
     }
-}
-
-/// The graph of an edge list, and the warnings about it. It must be connected, so that most
-/// truncated files are noticed.
-fn listed(path: &str, text: &str, peers: u32) -> Result<(Graph, Vec<String>), ModelError> {
-    let edges = edges::read(text, peers, LINKS_MAX as usize);
-    let edges = edges.map_err(|error| file_error(path, &error))?;
-    let graph = Graph::new(peers, &edges.links);
-    if let Some(peer) = graph.components().iter().position(|&component| component != 0) {
-        let expected = "a path from node 0 to every node";
-        let error = ModelError::value("links", expected, format!("none to node {peer}"));
-        return Err(file_error(path, &error));
-    }
-    Ok((graph, edges.warnings.iter().map(|warning| format!("{path}: {warning}")).collect()))
 }
 
 pub(super) fn file_error(path: &str, reason: &impl ToString) -> ModelError {

@@ -1,10 +1,13 @@
 //! The column that says how a call ended, with the three outcomes of Jepsen's histories.
 
+use crate::columns::Columns;
 use crate::header::words;
 use crate::number::is_gap;
 use crate::rows::Row;
-use crate::shown;
 use crate::table::Table;
+use crate::{TableError, shown};
+
+pub(super) const ROLE: &str = "status";
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,15 +23,42 @@ pub(super) enum Status {
 /// A column of statuses.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StatusColumn {
-    pub(super) column: usize,
+    column: usize,
     /// What `true` means, if the name of the column is a question, such as `failed`.
     if_true: Option<Status>,
 }
 
 impl StatusColumn {
+    /// Takes the column that the user has chosen, or else one that is found.
+    pub(super) fn take(
+        table: &Table<'_>,
+        taken: &mut Columns<'_>,
+    ) -> Result<Option<Self>, TableError> {
+        if let Some(column) = taken.get(ROLE) {
+            let named = taken.header.and_then(|it| Self::named(it.row.cell(column), column));
+            return Ok(Some(named.unwrap_or(Self { column, if_true: None })));
+        }
+        let found = Self::find(table, &taken.used()).filter(|_| !taken.is_declined(ROLE));
+        if let Some(found) = found {
+            taken.take(ROLE, found.column)?;
+        }
+        Ok(found)
+    }
+
+    /// The warning about the first status that is not known, such as `not_found`.
+    pub(super) fn warning(self, table: &Table<'_>) -> Option<String> {
+        let is_unknown = |word: String| !is_gap(&word) && self.status(&word).is_none();
+        let row = table.rows().flatten().find(|row| is_unknown(self.word(row)))?;
+        let status = shown(row.cell(self.column));
+        Some(format!(
+            "line {}: took the status {status} as `ok`; if not, write `fail` or `info`",
+            row.line
+        ))
+    }
+
     /// Finds a column beside the `used` ones that has a fitting name, and some status. Without a
     /// header, it is the seventh.
-    pub(super) fn find(table: &Table<'_>, used: &[usize]) -> Option<Self> {
+    fn find(table: &Table<'_>, used: &[usize]) -> Option<Self> {
         let candidates: Vec<Self> = match &table.header {
             None => vec![Self { column: used.len(), if_true: None }],
             Some(header) => {
@@ -48,10 +78,12 @@ impl StatusColumn {
         })
     }
 
-    /// The status of a row's call. An empty cell marks nothing, so the call is `ok`.
+    /// The status of a row's call. An empty cell or an unknown word marks nothing, so the call is
+    /// `ok`. An error or a mere invocation does not tell whether it has taken effect.
     pub(super) fn read(self, row: &Row<'_>) -> Result<Status, String> {
         let word = self.word(row);
-        self.status(&word).or(is_gap(&word).then_some(Status::Ok)).ok_or_else(|| {
+        let is_unclear = ["err", "fail", "invoke", "time"].iter().any(|part| word.contains(part));
+        self.status(&word).or((!is_unclear).then_some(Status::Ok)).ok_or_else(|| {
             format!(
                 "the status is {}; write `ok`, `fail` if the call has not taken effect, or `info` \
                  if it may have",

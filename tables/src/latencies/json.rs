@@ -6,8 +6,8 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Visitor};
 
-use super::{LATENCY_MS_MAX, Latencies};
-use crate::number::{Numbers, Unit};
+use super::{Latencies, numbers};
+use crate::number::Unit;
 use crate::{TableError, shown};
 
 /// The number of fields beside `data` that a warning names.
@@ -28,6 +28,7 @@ pub(super) fn read(text: &str, all: &mut Latencies) -> Result<(), TableError> {
     let millis = millis.filter_map(|(&(from, to), it)| Some(((index(from)?, index(to)?), *it)));
     all.millis = millis.collect();
     all.has_more = found.all.has_more;
+    all.warnings = found.all.warnings;
     if found.has_data && !found.others.is_empty() {
         all.warnings.push(format!("only `data` is used, not {}", found.others.join(", ")));
     }
@@ -82,8 +83,12 @@ impl Found {
         let Some(to) = self.all.place(receiver)? else { return Ok(()) };
         let names = &self.all.names;
         self.pairs.entry(names[from].clone()).or_default().insert(names[to].clone());
-        let numbers = Numbers::new(None, Vec::new(), LATENCY_MS_MAX);
-        self.all.add((from, to), cell, &numbers, Unit::MILLISECONDS)
+        let numbers = numbers(None, Vec::new(), Unit::MILLISECONDS);
+        self.all.add((from, to), cell, &numbers, Unit::MILLISECONDS)?;
+        if self.all.warnings.is_empty() {
+            self.all.warnings.extend(numbers.warning());
+        }
+        Ok(())
     }
 }
 

@@ -34,7 +34,10 @@ struct Shape<'a> {
 
 impl Layout {
     /// Finds the layout, and makes the first row the table's header if it is one.
-    pub(super) fn settle(table: &mut Table<'_>) -> Result<Self, TableError> {
+    pub(super) fn settle(
+        table: &mut Table<'_>,
+        warnings: &mut Vec<String>,
+    ) -> Result<Self, TableError> {
         if let Some(header) = &table.header {
             // Places may be called `source` and `target`.
             if !names_a_row(&header.row, &table.sample()?) {
@@ -53,7 +56,7 @@ impl Layout {
             let columns = sample.iter().map(|row| row.filled().len()).max().unwrap_or_default();
             let rows = table.brief_rows().try_fold(0_usize, |count, row| row.map(|_| count + 1))?;
             let shape = Shape { sample, rows, columns };
-            shape.with_numbered_places()?.unwrap_or_else(|| shape.square())
+            shape.with_numbered_places(warnings)?.unwrap_or_else(|| shape.square())
         };
         if has_header {
             table.take_header()?;
@@ -90,7 +93,10 @@ impl Shape<'_> {
     }
 
     /// The layout and whether there is a header, if some numbers are the names of places.
-    fn with_numbered_places(&self) -> Result<Option<(Layout, bool)>, TableError> {
+    fn with_numbered_places(
+        &self,
+        warnings: &mut Vec<String>,
+    ) -> Result<Option<(Layout, bool)>, TableError> {
         let (first, rest) = self.sample.split_first().expect("the sample has a row");
         let top = first.filled();
         if (rest.is_empty() && self.has_plain_header()) || rest.iter().any(|it| is_name(it.cell(0)))
@@ -120,7 +126,15 @@ impl Shape<'_> {
             let has_no_diagonal =
                 self.sample.iter().zip(0..).all(|(row, at)| row.cell(at).is_empty());
             if has_no_diagonal && !["0", "1"].contains(&first.cell(1)) {
-                return unclear("the numbers of places, or the latencies from the first");
+                let ascends = top[1..].is_sorted_by_key(|cell| Number::plain(cell));
+                if !(ascends && labels_rows(&top[1..]) && top[1..].iter().all(|it| is_whole(it))) {
+                    return unclear("the numbers of places, or the latencies from the first");
+                }
+                warnings.push(format!(
+                    "took {} as the numbers of places; if it has latencies, write 0 on the \
+                     diagonal",
+                    shown(first.text)
+                ));
             }
             return Ok(None);
         }
@@ -141,7 +155,7 @@ impl Shape<'_> {
                 _ => unclear("the numbers of places, or a line with latencies"),
             };
         }
-        match may_be_pairs && !(body.len() >= 3 && has_low_diagonal(body)) {
+        match may_be_pairs && !(body.len() >= 3 && (has_low_diagonal(body) || is_symmetric(body))) {
             true if body.len() > 3 => Ok(Some((Layout::Pairs, has_header))),
             true => unclear("the top of a square table, or of a list of pairs"),
             false => Ok(None),
@@ -188,4 +202,8 @@ fn has_low_diagonal(rows: &[Row<'_>]) -> bool {
         is_gap(row.cell(at))
             || row.cells.iter().filter_map(|it| value(it)).all(|it| Some(it) >= own)
     })
+}
+
+fn is_symmetric(rows: &[Row<'_>]) -> bool {
+    (0..rows.len()).all(|one| (0..one).all(|other| rows[one].cell(other) == rows[other].cell(one)))
 }

@@ -1,43 +1,46 @@
 //! Reads a list of pairs, and finds its column of latencies by the header's names.
 
-use super::{LATENCY_MS_MAX, LATENCY_WORDS, Latencies, is_name, unit_or_default};
-use crate::header::{Header, column_name, ends, has_word, words};
-use crate::number::{Numbers, Unit, is_number};
+use super::{LATENCY_WORDS, Latencies, is_name, numbers, unit_or_default};
+use crate::columns::{Columns, Fit, Role};
+use crate::header::{Header, ends, has_word, has_word_of, words};
+use crate::number::is_number;
 use crate::rows::Row;
 use crate::table::Table;
 use crate::unused::Unused;
-use crate::{TableError, shown};
+use crate::{Choices, TableError, shown};
+
+pub(super) const ROLES: [&str; 3] = ["source", "target", LATENCY.name];
+
+const LATENCY: Role = Role { name: "latency", fit, is_value: is_number, has_position: true };
 
 /// The words that name something else than a latency.
-const OTHER_WORDS: &str = "bandwidth bps bytes count date dev deviation distance epoch \
-    errors gbit gbps hops id index interval jitter kbit kbps km latitude lon longitude loss lost \
-    mbit mbps mdev miles n num packets percent port probes received samples sd sent seq size std \
-    stddev stdev throughput timeout timestamp ts ttl var variance";
+const OTHER_WORDS: &str = "bandwidth bps count date dev deviation distance epoch errors gbit gbps \
+    hops id index interval jitter kbit kbps km latitude lon longitude loss lost mbit mbps mdev \
+    miles num percent port price rank received sd sent seq std stddev stdev throughput timeout \
+    timestamp ts ttl var variance";
+/// The words that do so unless the column has a unit of time, as `ping (64 bytes, ms)` has.
+const METHOD_WORDS: &str = "bytes n packets probes samples size";
 
-/// How well the name of a column fits a latency, from worst to best.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
-    /// `weight`.
-    Unknown,
-    /// `min_ms`, `rtt_p99`.
-    Extreme,
-    /// `avg`, `ms`.
-    Typical,
-    /// `rtt`, `median_latency`.
-    Latency,
-}
-
-pub(super) fn read(table: &Table<'_>, all: &mut Latencies) -> Result<(), TableError> {
+pub(super) fn read(
+    table: &Table<'_>,
+    choices: Choices<'_>,
+    all: &mut Latencies,
+) -> Result<(), TableError> {
     let header = table.header.as_ref();
     let sample = table.sample()?;
     let Some(first) = sample.first() else { return Ok(()) };
     let [from, to] = header.map_or([0, 1], |header| places(header, first));
-    let latency = header.map_or(Ok(2), |header| latency_column(header, [from, to], &sample))?;
+    let mut columns = Columns::new(table, choices, &ROLES)?;
+    let from = columns.take("source", from)?;
+    let to = columns.take("target", to)?;
+    let latency = match header {
+        Some(_) => columns.find(&LATENCY)?,
+        None => columns.take(LATENCY.name, 2)?,
+    };
     let unit = unit_or_default(table, header.and_then(|header| header.unit(latency)))?;
     all.note_direction(header.map_or("", |header| header.row.cell(latency)));
-    let max = LATENCY_MS_MAX / unit.per(Unit::MILLISECONDS);
-    let numbers = Numbers::new(Some(table), vec![latency], max);
-    let mut unused = Unused::new(header, &[from, to, latency]);
+    let numbers = numbers(Some(table), vec![latency], unit);
+    let mut unused = Unused::new(&columns).lenient();
     for row in table.rows() {
         let row = row?;
         let error = |reason| row.error(reason);
@@ -55,6 +58,7 @@ pub(super) fn read(table: &Table<'_>, all: &mut Latencies) -> Result<(), TableEr
         unused.note(&row)?;
     }
     all.warnings.extend(unused.warning());
+    all.warnings.extend(numbers.warning());
     Ok(())
 }
 
@@ -67,54 +71,25 @@ fn places(header: &Header<'_>, first: &Row<'_>) -> [usize; 2] {
     ends(&header.row.cells).unwrap_or(if is_numbered { [1, 2] } else { [0, 1] })
 }
 
-fn latency_column(
-    header: &Header<'_>,
-    places: [usize; 2],
-    sample: &[Row<'_>],
-) -> Result<usize, TableError> {
-    let has_numbers = |column: usize| sample.iter().any(|row| is_number(row.cell(column)));
-    let width = header.row.cells.len().max(3);
-    // Data frames number their rows in a first column without a name.
-    let columns =
-        (usize::from(header.row.cell(0).is_empty())..width).filter(|it| !places.contains(it));
-    let fits: Vec<_> =
-        columns.filter_map(|it| Some(((has_numbers(it), fit(header, it)?), it))).collect();
-    // A named latency with gaps at the top counts before the numbers of an unknown column.
-    let rank = |(has_numbers, fit): (bool, Fit)| (fit == Fit::Latency, has_numbers, fit);
-    let best = fits.iter().map(|(fit, _)| rank(*fit)).max();
-    let mut best = fits.iter().filter(|(fit, _)| Some(rank(*fit)) == best).map(|(_, it)| *it);
-    match (best.next(), best.next()) {
-        (Some(column), None) => Ok(column),
-        (Some(one), Some(other)) => Err(header.row.error(format!(
-            "the latency can be in column {} or {}; keep one, or call only one `rtt`",
-            column_name(Some(header), one),
-            column_name(Some(header), other)
-        ))),
-        (None, _) => Err(header.row.error(format!(
-            "no column of {} has latencies; expected a name such as `rtt_ms`",
-            shown(header.row.text)
-        ))),
-    }
-}
-
-/// `None` if the column has something else.
-fn fit(header: &Header<'_>, column: usize) -> Option<Fit> {
+fn fit(header: &Header<'_>, column: usize) -> Fit {
     let words = words(header.row.cell(column));
     let is_percentile = |word: &String| {
         word.strip_prefix('p').is_some_and(|rank| rank != "50" && rank.parse::<u16>().is_ok())
     };
     let typical = ["average", "avg", "mean", "median", "p50"];
-    if OTHER_WORDS.split(' ').any(|other| has_word(&words, &[other])) {
-        None
+    let has_unit = header.unit(column).is_some() && !header.row.cell(column).contains("/s");
+    let is_method = has_word_of(&words, METHOD_WORDS) && (!has_unit || has_word(&words, &["per"]));
+    if has_word_of(&words, OTHER_WORDS) || is_method {
+        Fit::Other
     } else if has_word(&words, &["best", "max", "maximum", "min", "minimum", "worst"])
         || words.iter().any(is_percentile)
     {
-        Some(Fit::Extreme)
+        Fit::Weak
     } else if has_word(&words, &LATENCY_WORDS) {
-        Some(Fit::Latency)
+        Fit::Known
     } else if has_word(&words, &typical) || header.unit(column).is_some() {
-        Some(Fit::Typical)
+        Fit::Likely
     } else {
-        Some(Fit::Unknown)
+        Fit::Unknown
     }
 }

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{LATENCY_MS_MAX, LATENCY_WORDS, Latencies, folded, is_name, unit_or_default};
+use super::{LATENCY_WORDS, Latencies, folded, is_name, numbers, unit_or_default};
 use crate::header::{Header, has_word, words};
-use crate::number::{Numbers, Unit, is_number};
+use crate::number::{Number, Unit, is_number};
 use crate::rows::{COLUMNS_MAX, Row, Separator};
 use crate::table::Table;
 use crate::{TableError, shown, unused};
@@ -41,8 +41,7 @@ pub(super) fn read(
     all.note_direction(corner.map_or("", |header| header.row.cell(0)));
     let below = |column: usize| header?.unit_below(first_name + column);
     let unit = unit_or_default(table, below(0).or(corner.and_then(|header| header.unit(0))))?;
-    let max = LATENCY_MS_MAX / unit.per(Unit::MILLISECONDS);
-    let numbers = Numbers::new(Some(table), (first_cell..first_cell + count).collect(), max);
+    let numbers = numbers(Some(table), (first_cell..first_cell + count).collect(), unit);
     let places = columns.places.iter().enumerate();
     let used: Vec<(usize, usize)> =
         places.filter_map(|(at, place)| Some((at, (*place)?))).collect();
@@ -51,7 +50,7 @@ pub(super) fn read(
         let from = columns.sender(&row, (!has_row_names).then_some(index))?;
         let Some(from) = from else { continue };
         let row = table.completed(row)?;
-        check_width(&row, row.filled().len() - first_cell, index, count, table.separator())?;
+        check_width(&row, first_cell, index, count, table.separator())?;
         for &(column, to) in &used {
             let unit = below(column).unwrap_or(unit);
             let added = all.add((from, to), row.cell(first_cell + column), &numbers, unit);
@@ -59,6 +58,7 @@ pub(super) fn read(
         }
     }
     all.warnings.extend(unused::warning(header, &columns.unused));
+    all.warnings.extend(numbers.warning());
     all.warnings.extend(diagonal_warning(all));
     Ok(())
 }
@@ -143,14 +143,18 @@ fn describes_latencies(corner: &str) -> bool {
 /// Checks the number of latencies in the row with this index, in a table of `count` places.
 fn check_width(
     row: &Row<'_>,
-    got: usize,
+    first_cell: usize,
     index: usize,
     count: usize,
     separator: Separator,
 ) -> Result<(), TableError> {
+    let got = row.filled().len() - first_cell;
     let expected = || format!("expected {count} latencies, got {got}");
-    // Blanks cannot show which cells are empty, unless the table is a lower triangle.
-    if separator == Separator::Blanks && got < count && ![index, index + 1].contains(&got) {
+    // Blanks cannot show which cells are empty, unless the table is a lower triangle or the
+    // diagonal is in its place.
+    let has_diagonal = Number::plain(row.cell(first_cell + index)) == Number::plain("0");
+    let is_aligned = has_diagonal || [index, index + 1].contains(&got);
+    if separator == Separator::Blanks && got < count && !is_aligned {
         let reason = "they can be the first or the last ones; write - for a gap";
         return Err(row.error(format!("{}; {reason}", expected())));
     }

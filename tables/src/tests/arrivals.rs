@@ -1,15 +1,16 @@
 //! Files with the times of arrivals.
 
 use super::Reading;
-use crate::TableError;
 use crate::arrivals::read;
+use crate::{Choices, TableError};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
-    read(text, 100).map(|times| (format!("{:?}", times.nanos), times.warnings))
+    read(text, Choices::NONE, 100, 1e6).map(|times| (format!("{:?}", times.nanos), times.warnings))
 }
 
 fn millis(text: &str) -> Vec<u64> {
-    let times = read(text, 10).unwrap_or_else(|error| panic!("{text:?}: {error}"));
+    let times =
+        read(text, Choices::NONE, 10, 1e6).unwrap_or_else(|error| panic!("{text:?}: {error}"));
     times.nanos.iter().map(|nanos| nanos / 1_000_000).collect()
 }
 
@@ -48,18 +49,44 @@ fn what_is_no_time_is_refused_with_its_line() {
         ("1\n-2\n", "line 2: expected a time of at least 0"),
         ("time\n2024-03-01T10:00:00Z\n", "line 2: expected a time of at least 0"),
         ("1\n1,290\n", "line 2: `1,290` can be 1290 or 1.29"),
-        ("1;5\n2;7\n", "line 1: expected one time in each line, or a header"),
+        ("1;5\n2;7\n", "line 1: expected a column called `time`"),
+        ("size\n5\n7\n", "line 1: expected a column called `time`"),
+        ("tps\n5\n7\n", "line 1: expected a column called `time`"),
+        ("id,response_time\n1,7\n", "line 1: expected a column called `time`"),
+        ("1,2024-03-01\n2,2024-03-02\n", "line 1: expected a column called `time`"),
+        ("date,foo\n2024-03-01,7\n", "line 2: expected a time of at least 0"),
+        ("time,tps\n0,2M\n", "line 2: expected a rate from 0 to 1000000 tx/s"),
+        ("time,tps\n0,5\n0,7\n", "line 3: line 2 has a rate for this time, too"),
         ("gap_ms\n5\n5\n", "line 1: `gap_ms` names the gaps between arrivals"),
         ("1\n1e30\n", "line 2: `1e30` is more than 500 years"),
         ("1\n2\n3\n4\n", "line 4: a file has at most 3 times"),
     ] {
-        let error = read(text, 3).expect_err(text).to_string();
+        let error = read(text, Choices::NONE, 3, 1e6).expect_err(text).to_string();
         assert!(error.starts_with(expected), "{text:?}: {error}");
     }
 }
 
 #[test]
-fn other_columns_are_named_in_a_warning() {
-    let times = read("time,count\n1,20\n2,30\n3,10\n", 3).expect("three times");
-    assert_eq!(times.warnings, ["column `count` is not used"]);
+fn a_table_of_rates_has_a_rate_for_each_time() {
+    for text in [
+        "time,tps\n0,19800\n60,115\n",
+        "# time,tps\n0,19800\n60,115\n",
+        "second,tx/s\n60,115\n0,19.8k\n",
+        "arrival_rate;minute\n19800;0\n115,0;1\n",
+        "timestamp requests_per_second\n1700000000 19800\n1700000060 115\n",
+    ] {
+        let times = read(text, Choices::NONE, 2, 1e6).expect(text);
+        assert_eq!(times.nanos, [0, 60_000_000_000], "{text:?}");
+        assert_eq!(times.rates, Some(vec![19_800.0, 115.0]), "{text:?}");
+        assert!(times.warnings.concat().contains("as the transactions per second"), "{text:?}");
+    }
+}
+
+#[test]
+fn a_column_that_may_have_rates_is_offered_but_not_taken() {
+    for name in ["count", "fee_rate", "tx_per_minute"] {
+        let times = read(&format!("time,{name}\n1,20\n"), Choices::NONE, 3, 1e6).expect(name);
+        assert_eq!(times.rates, None);
+        assert!(times.warnings[1].contains(&format!("`#rate={name}`")), "{:?}", times.warnings);
+    }
 }

@@ -1,8 +1,9 @@
-use super::{Reading, assert_alike, assert_refused};
-use crate::{TableError, edges};
+use super::{Reading, assert_alike, assert_refused, assert_warned};
+use crate::{Choices, TableError, edges};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
-    edges::read(text, 2_000, 100).map(|edges| (format!("{:?}", edges.links), edges.warnings))
+    edges::read(text, Choices::NONE, 2_000, 100)
+        .map(|edges| (format!("{:?}", edges.links), edges.warnings))
 }
 
 #[test]
@@ -35,6 +36,7 @@ fn a_ring_is_read_as_other_programs_write_it() {
         ("0.000000000000000000e+00 1.000000000000000000e+00\n1e0 2E+00\n2 0\n", ""),
         ("# id src dst\n7 0 1\n8 1 2\n9 2 0", "column `id` is not used"),
         // Spreadsheets
+        ("#,a,b\n1,0,1\n2,1,2\n3,2,0", ""),
         ("sep=;\nPeer #1;Peer #2\n0;1\n1;2\n2;0\n", ""),
         ("\"0,1\"\n\"1,2\"\n\"2,0\"", ""),
         (",,\nsource,target,\n0,1,\n,,\n1,2,,\n \"\",\"\" \n2,0\n;;\n,, # the end\n", ""),
@@ -45,6 +47,7 @@ fn a_ring_is_read_as_other_programs_write_it() {
         ("source target\n0 1 # the first\n1,2\n2 0\n", ""),
     ];
     assert_alike(reading, "0 1\n1 2\n2 0", &cases);
+    assert_warned(reading, "0 1", &[("0;1.000", "`1.000` can be 1000 or 1")]);
 }
 
 #[test]
@@ -52,7 +55,8 @@ fn errors_name_the_invalid_line() {
     let cases = [
         ("0 1\n0", "line 2: expected the numbers of two nodes, such as `0 17`, got `0`"),
         ("0 one", "line 1: expected the numbers of two nodes, such as `0 17`, got `0 one`"),
-        ("id a b\n5 0 1", "line 1: expected columns called `source` and `target`, got `id a b`"),
+        ("id a b\n5 0 1", "line 1: expected a column called `source`, got `id a b`"),
+        ("node,degree\n0,1", "line 1: expected a column called `source`"),
         ("one two\ntwo three", "line 2: expected the numbers of two nodes"),
         ("source,target", "line 1: no link"),
         ("0 -1", "line 1: expected the numbers of two nodes"),
@@ -70,7 +74,6 @@ fn errors_name_the_invalid_line() {
         ("0 99999999999", "line 1: expected numbers below 2000"),
         ("\n1 1", "line 2: expected two different nodes, got `1 1`"),
         ("from to\n1 2 5", "line 2: expected 2 columns, as in the header, got `1 2 5`"),
-        ("0;1\n0;1.000", "line 2: `1.000` can be 1000 or 1; write 1000 or 1.0000"),
     ];
     assert_refused(reading, &cases);
 }

@@ -1,8 +1,8 @@
-use super::{Reading, assert_alike, assert_refused};
-use crate::{TableError, history};
+use super::{Reading, assert_alike, assert_refused, assert_warned};
+use crate::{Choices, TableError, history};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
-    let mut all = history::read(text, 10)?;
+    let mut all = history::read(text, Choices::NONE, 10)?;
     all.calls.iter_mut().for_each(|call| call.line = 0);
     Ok((format!("{:?} {:?} {}", all.calls, all.failed_writes, all.origin), all.warnings))
 }
@@ -26,7 +26,7 @@ fn tables_as_people_save_them_read_alike() {
 #[test]
 fn a_failed_call_is_dropped_and_a_write_whose_outcome_is_unknown_has_no_end() {
     let plain = "a w x 1 0 1 ok\na w x 2 2 3 fail\nb w x 3 0 - ok";
-    let all = history::read(plain, 10).expect("a history");
+    let all = history::read(plain, Choices::NONE, 10).expect("a history");
     assert_eq!(all.calls.iter().map(|call| call.end).collect::<Vec<_>>(), [1.0, f64::INFINITY]);
     assert_eq!(all.failed_writes, [("x".to_owned(), "2".to_owned())].into());
     let cases = [
@@ -50,12 +50,12 @@ fn times_and_values_keep_all_their_digits() {
         ("a w x 1 1700000000001 1700000000002", 0, [1_700_000_000_001.0, 1_700_000_000_002.0]),
         ("a w x 1 1 1.000000000000000000000000001", 0, [1.0, 1.0_f64.next_up()]),
     ] {
-        let all = history::read(text, 10).expect(text);
+        let all = history::read(text, Choices::NONE, 10).expect(text);
         assert_eq!((all.origin, [all.calls[0].begin, all.calls[0].end]), (origin, expected));
     }
     let text = "a w x 123456789012345678901 0 1\nb r x 123456789012345678902 0 1\n\
                 c w y NA 0 1\nd r y NA 0 1";
-    let calls = history::read(text, 10).expect(text).calls;
+    let calls = history::read(text, Choices::NONE, 10).expect(text).calls;
     let values: Vec<String> = calls.into_iter().filter_map(|call| call.value).collect();
     assert_eq!(values, ["123456789012345678901", "123456789012345678902", "NA", "NA"]);
 }
@@ -79,13 +79,20 @@ fn errors_name_the_line_and_the_cause() {
         ("a,w,x,1,0,1\n,r,x,1,2,3", "line 2: the empty process can be that of the line above"),
         ("a w x - 0 1", "line 1: a write needs a value"),
         ("a w x 1 0 1\nb r x 1.0 2 3", "line 2: `1.0` can be the value `1`, or one that nobody"),
-        ("a w x 1 0 1\n#a r x 1 2 3", "line 2: `#a` can be a process, or begin a comment"),
         ("a w x 1 0 1 ok\na w x 2 2 3 error", "line 2: the status is `error`; write `ok`, `fail`"),
-        (
-            "client op key value begin end end\na w x 1 0 1 2",
-            "line 2: two columns are called `end`",
-        ),
         (&("a r x - 0 0\n".repeat(11) + "never read"), "line 11: a history has at most 10"),
     ];
     assert_refused(reading, &cases);
+}
+
+#[test]
+fn what_a_release_has_read_is_read_with_a_warning_about_the_other_reading() {
+    let cases = [
+        ("a;w;x;1;0;1.125\nb;r;x;-;2;3", "`1.125` can be 1125 or 1.125"),
+        ("a w x 1 0 1.125 ok\nb r x - 2 3 not_found", "took the status `not_found` as `ok`"),
+        ("client op key value begin end end\na w x 1 0 1.125 9\nb r x - 2 3 9", "`end` is not"),
+    ];
+    assert_warned(reading, "a w x 1 0 1.125\nb r x - 2 3", &cases);
+    let hash = "a w x 1 0 1\n#a r x 1 2 3";
+    assert_warned(reading, hash, &[(hash, "line 2: took `#a` as a process")]);
 }

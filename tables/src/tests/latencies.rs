@@ -1,9 +1,9 @@
-use super::{Reading, assert_alike, assert_refused};
+use super::{Reading, assert_alike, assert_refused, assert_warned};
 use crate::header::normalised;
-use crate::{TableError, latencies};
+use crate::{Choices, TableError, latencies};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
-    let all = latencies::read(text, &[])?;
+    let all = latencies::read(text, Choices::NONE, &[])?;
     let places = || 0..all.names.len();
     let row = |from| places().map(|to| all.between(from, to)).collect::<Vec<_>>();
     let rows: Vec<_> = places().map(|from| (normalised(&all.names[from]), row(from))).collect();
@@ -13,7 +13,7 @@ pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
 #[test]
 fn all_forms_of_the_same_measurements_read_alike() {
     let plain = ",a,b,c\na,0,80.5,30\nb,90,0,\nc,,50,0\n";
-    let all = latencies::read(plain, &[]).expect("a table");
+    let all = latencies::read(plain, Choices::NONE, &[]).expect("a table");
     let latencies =
         [(0, 0), (0, 1), (1, 0), (2, 0), (1, 2)].map(|(from, to)| all.between(from, to));
     assert_eq!(latencies, [0.0, 80.5, 90.0, 30.0, 50.0].map(Some));
@@ -34,7 +34,7 @@ fn all_forms_of_the_same_measurements_read_alike() {
             "line 1 is skipped as a title: `Our offices, May`",
         ),
         ("a b 80,5\nb a 90\na c 30\nc b 50\n", ""),
-        (",one,other,value\n0,a,b,80.5\n1,b,a,90\n2,a,c,30\n3,c,b,50", ""),
+        (",one,other,ms\n0,a,b,80.5\n1,b,a,90\n2,a,c,30\n3,c,b,50", ""),
         (
             r#"{"data": {"c": {"b": 50}, "a": {"b": 80.5, "c": 30}, "b": {"a": "90", "c": null}}}"#,
             "",
@@ -97,7 +97,7 @@ fn places_may_have_numbers_or_no_names() {
         (",s,t\ns,,\nt,80,", ["s", "t"]),
         ("10.100.100.101,10.100.100.102,80", ["10.100.100.101", "10.100.100.102"]),
     ] {
-        let all = latencies::read(text, &[]).expect(text);
+        let all = latencies::read(text, Choices::NONE, &[]).expect(text);
         assert_eq!((all.between(0, 1), all.names), (Some(80.0), names.map(String::from).into()));
     }
 }
@@ -123,10 +123,10 @@ fn an_error_names_its_line_and_its_cause() {
         ("a,b,1\nb,c,1\nTotal,,2", "line 3: expected two names and a latency"),
         ("a,b,1\n#REF!,c,1", "line 2: expected the name of a place, got `#REF!`"),
         ("from,to,ms\na,b,1,290", "line 2: expected 3 columns, as in the header"),
-        ("a;b;1.290", "line 1: from a to b: `1.290` can be 1290 or 1.29; write 1290 or 1.2900"),
-        ("a\tb\t1.290\na\tc\t30", "line 1: from a to b: `1.290` can be 1290 or 1.29"),
-        ("from,to,samples\na,b,20", "line 1: no column of `from,to,samples` has latencies"),
-        ("from,to,rtt,delay\na,b,2,1", "line 1: the latency can be in column `rtt` or `delay`"),
+        ("a,b,\"1,290\"", "line 1: from a to b: `1,290` can be 1290 or 1.29; write 1290 or 1.29"),
+        ("a;b;1.290\na;c;30,5", "line 1: from a to b: `1.290` can be 1290 or 1.29"),
+        ("from,to,samples\na,b,20", "line 1: expected a column called `latency`"),
+        ("from,to,n,rtt,delay\na,b,9,2,1", "line 1: the latency can be in column `rtt` or `delay`"),
         (
             "Delays in seconds\na,b,1",
             "line 1: the latencies can be in milliseconds, or in the unit",
@@ -158,9 +158,33 @@ fn of_many_places_only_the_first_and_the_wanted_ones_are_kept() {
     let square = names().fold(header, |text, name| format!("{text}\n{name}{cells}"));
     let fields = (0..300).map(|to| format!("\"p{to}\": {to}")).collect::<Vec<_>>().join(",");
     for text in [pairs(300), square, format!("{{\"p299\": {{{fields}}}}}")] {
-        let all = latencies::read(&text, &["P299".into(), "p280".into()]).expect("a table");
+        let all = latencies::read(&text, Choices::NONE, &["P299".into(), "p280".into()])
+            .expect("a table");
         let [from, to] = ["p299", "p280"].map(|name| all.find(name).expect("it is wanted"));
         assert_eq!(all.between(from, to), Some(280.0));
         assert!(all.has_more && all.names.len() <= 257, "{:?}", all.names);
     }
+}
+
+#[test]
+fn what_a_release_has_read_is_read_with_a_warning_about_the_other_reading() {
+    let both = "can be 12345 or 12.345";
+    let cases = [
+        ("a;b;12.345", both),
+        ("from;to;ms\na;b;12,345", both),
+        ("a b 12,345", both),
+        ("a,b,\"12,345\"", both),
+        (";a;b\na;0;12.345\nb;12.345;0", both),
+        (r#"{"a": {"b": "12,345"}}"#, both),
+        ("from,to,rtt,delay\na,b,12.345,6", "`rtt` as the latency; to be sure, choose"),
+        ("from,to,Dauer\na,b,12.345", "`Dauer` as the latency; to be sure, choose"),
+        ("from;to;ms\na;b;12.345;20", "column 4 is not used"),
+    ];
+    assert_warned(reading, "a,b,12.345", &cases);
+    assert_warned(reading, "a,b,1.29\na,c,30", &[("a\tb\t1.290\na\tc\t30", "can be 1290")]);
+    let numbered = [(",10,20\n10,,5\n20,5,", "as the numbers of places")];
+    assert_warned(reading, "from,to,ms\n10,20,5", &numbered);
+    assert_alike(reading, "a,b,7", &[("from,to,ping_64_bytes_ms\na,b,7", "")]);
+    assert!(reading("5,2,30\n2,5,40\n30,40,5").is_ok());
+    assert!(reading("a b c\na 0 1\nb 1 0 2\nc 3 2 0").is_ok());
 }

@@ -1,8 +1,8 @@
 use super::{Reading, assert_alike, assert_refused};
-use crate::{TableError, stakes};
+use crate::{Choices, TableError, stakes};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
-    stakes::read(text, 4).map(|it| (format!("{:?}", it.stakes), it.warnings))
+    stakes::read(text, Choices::NONE, 4).map(|it| (format!("{:?}", it.stakes), it.warnings))
 }
 
 #[test]
@@ -36,9 +36,30 @@ fn what_is_no_stake_or_can_be_read_in_two_ways_is_refused() {
         ("name,stake\na,4\nb,", "line 3: expected a stake above 0"),
         ("40%\n0.6", "line 2: expected `%` in all rows or in none"),
         ("0,40\n1,15", "line 1: `0,40` can be one column or two"),
-        ("4,1,1", "line 1: expected one column called `stake`"),
-        ("own_stake,total_stake\n1,2", "line 1: expected one column called `stake`"),
+        ("4,1,1", "line 1: expected a column called `stake`"),
+        ("stake_eth,stake_usd\n1,2", "line 1: the stake can be in column `stake_eth` or"),
+        ("name,activated,stake_accounts\na,400,7", "line 1: expected a column called `stake`"),
+        ("Validator,Self Stake\na,4", "line 1: expected a column called `stake`"),
+        ("commission\n5\n7", "line 1: expected a column called `stake`"),
+        ("#,Validator,Uptime\n1,a,high", "line 1: expected a column called `stake`"),
+        ("1,a,$4 Mio\n2,b,$3 Mio", "line 1: expected a column called `stake`"),
+        ("stake\n4m", "line 2: expected a stake above 0, got `4m`"),
+        ("4 ETH\n3 SOL", "line 2: expected `ETH` in all rows or in none"),
         ("1\n1\n1\n1\n1", "line 5: a chain has at most 4 validators"),
     ];
     assert_refused(reading, &cases);
+}
+
+#[test]
+fn the_lists_of_block_explorers_give_their_stakes() {
+    let cases = [
+        ("4.0M\n950K", ""),
+        ("stake\n0.004B SUI\n950 k SUI", ""),
+        ("#,Staked\n1,4000000\n2,950000", ""),
+        ("#,Validator,Staked\n1,a,4.0M\n2,b,0.95M", "column `Validator` is not used"),
+        ("#\tName\tAmount\n1\ta\t4,0M\n2\tb\t950k", "column `Name` is not used"),
+        ("Total Staked,Self Stake\n4M,1\n950k,2", "column `Self Stake` is not used"),
+        ("own_stake,total_stake\n1,4M\n2,950k", "column `own_stake` is not used"),
+    ];
+    assert_alike(reading, "4000000\n950000", &cases);
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use synod_tables::Choices;
 use synod_tables::latencies::{self, Latencies};
 
 use super::{LatencyKind, Region, Regions};
@@ -38,6 +39,7 @@ impl Atlas {
         links: &Links,
         read: impl FnOnce(&str) -> io::Result<String>,
     ) -> Result<Self, ModelError> {
+        let (source, choices) = Choices::split(source);
         let text = match Regions::builtin_text(source) {
             Some(text) => text.to_owned(),
             None if source == AWS => AWS_TEXT.to_owned(),
@@ -59,6 +61,9 @@ impl Atlas {
             let expected = format!("no value, because `{source}` says that itself");
             return Err(ModelError::value("latency-is", expected, "one"));
         }
+        if is_described && choices != Choices::NONE {
+            return Err(file_error(source, &"regions in TOML have no columns to choose"));
+        }
         if is_described && !is_small {
             let reason = format!("regions in TOML have at most {TOML_BYTES_MAX} bytes");
             return Err(file_error(source, &reason));
@@ -67,7 +72,7 @@ impl Atlas {
             let regions = Regions::parse(&text).map_err(|error| file_error(source, &error))?;
             return Self::of_described(regions, &links.locations);
         }
-        let measured = latencies::read(&text, &links.locations);
+        let measured = latencies::read(&text, choices, &links.locations);
         Self::of_measured(source, &measured.map_err(|error| file_error(source, &error))?, links)
     }
 
@@ -100,10 +105,11 @@ impl Atlas {
             upload: Rate::MAX,
             download: Rate::MAX,
         };
+        let mut warnings = measured.warnings.clone();
         let regions = Regions {
             name: source.to_owned(),
             source: source.to_owned(),
-            latency_is: latency_kind(source, measured, links.latency_is)?,
+            latency_is: latency_kind(measured, links.latency_is, &mut warnings),
             latency_ms: all().map(row).collect(),
             jitter: Distribution::Constant { value: Span::ZERO },
             regions: kept.iter().map(region).collect(),
@@ -114,7 +120,7 @@ impl Atlas {
             is_measured: true,
             turns: located.iter().map(turn).collect(),
             gaps: pairs.filter(|[one, other]| latency(*one, *other).is_none()).collect(),
-            warnings: measured.warnings.iter().map(|it| format!("{source}: {it}")).collect(),
+            warnings: warnings.iter().map(|it| format!("{source}: {it}")).collect(),
         })
     }
 
@@ -148,20 +154,19 @@ impl Atlas {
 
 /// What measured latencies stand for: what the scenario or the header says, or else round trips.
 fn latency_kind(
-    source: &str,
     measured: &Latencies,
     chosen: Option<LatencyKind>,
-) -> Result<LatencyKind, ModelError> {
+    warnings: &mut Vec<String>,
+) -> LatencyKind {
     let (named, word) = match measured.is_round_trip {
-        None => return Ok(chosen.unwrap_or(LatencyKind::RoundTrip)),
+        None => return chosen.unwrap_or(LatencyKind::RoundTrip),
         Some(false) => (LatencyKind::OneWay, "one-way"),
         Some(true) => (LatencyKind::RoundTrip, "round-trip"),
     };
     if chosen.is_some_and(|chosen| chosen != named) {
-        let expected = format!("`{word}`, as the header of `{source}` says");
-        return Err(ModelError::value("latency-is", expected, "the opposite"));
+        warnings.push(format!("followed `links.latency-is`, although the header says `{word}`"));
     }
-    Ok(named)
+    chosen.unwrap_or(named)
 }
 
 /// The index of each location. `known` lists the names for an error.

@@ -141,9 +141,7 @@ fn a_header_says_whether_latencies_are_round_trips() {
     assert_eq!(one_way("ms", None), Ok(Span::from_millis(40)));
     assert_eq!(one_way("ms", Some(LatencyKind::OneWay)), Ok(Span::from_millis(80)));
     assert_eq!(one_way("one_way_ms", None), Ok(Span::from_millis(80)));
-    let message =
-        "latency-is: expected `round-trip`, as the header of `ours.csv` says, got the opposite";
-    assert_eq!(one_way("rtt", Some(LatencyKind::OneWay)), Err(message.to_owned()));
+    assert_eq!(one_way("rtt", Some(LatencyKind::OneWay)), Ok(Span::from_millis(80)));
 }
 
 #[test]
