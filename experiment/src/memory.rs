@@ -10,10 +10,11 @@ use std::collections::BTreeSet;
 use std::num::NonZero;
 
 use synod_consensus::engine::{Family, Makers};
+use synod_machine::Time;
 use synod_scenario::config::Retarget;
 use synod_scenario::overlay::compare::{Mode, SPAN};
 use synod_scenario::payer::PEOPLE;
-use synod_scenario::{Scenario, ScenarioError};
+use synod_scenario::{Scenario, ScenarioError, ScenarioPlan};
 use synod_sim::model::{Distribution, Span};
 
 pub use self::bound::MemoryBound;
@@ -85,9 +86,18 @@ impl MemoryNeed {
             .with("chain.coins", "coins", coins, COIN_BYTES)
     }
 
-    /// The memory of a scenario with this many links at its end.
+    /// The memory of a scenario with this many links at its end, without the load in its files.
     pub fn of_scenario(scenario: &Scenario, links: u64) -> Self {
-        let Growth { blocks, payments } = Growth::of(scenario);
+        Self::of_run(scenario, links, None)
+    }
+
+    /// The memory of a scenario at its end, with the links and the load that its files have.
+    pub fn of_plan(scenario: &Scenario, plan: &ScenarioPlan) -> Self {
+        Self::of_run(scenario, plan.graph.link_count(), Some(plan))
+    }
+
+    fn of_run(scenario: &Scenario, links: u64, plan: Option<&ScenarioPlan>) -> Self {
+        let Growth { blocks, payments } = Growth::of(scenario, plan);
         let engine = &scenario.chain.engine;
         let validators = f64::from(engine.validator_count(scenario.peers));
         let signers = if engine.about().is_final() { validators } else { 0.0 };
@@ -118,7 +128,11 @@ impl MemoryNeed {
                 Self::of_real_peers(scenario.peers as usize)
             }
             (Workload::Chain(scenario), Platform::Simulated) => {
-                Self::of_scenario(scenario, scenario.link_count())
+                // `inputs::check` reports the mistakes in files.
+                match (!cell.files.is_empty()).then(|| cell.plan(scenario.seed, None)) {
+                    Some(Ok(plan)) => Self::of_plan(scenario, &plan),
+                    Some(Err(_)) | None => Self::of_scenario(scenario, scenario.link_count()),
+                }
             }
             (Workload::Search(search), Platform::Real) => {
                 Self::of_real_peers(search.peers as usize)
@@ -228,7 +242,7 @@ struct Growth {
 }
 
 impl Growth {
-    fn of(scenario: &Scenario) -> Self {
+    fn of(scenario: &Scenario, plan: Option<&ScenarioPlan>) -> Self {
         let chain = &scenario.chain;
         let hash_rate = scenario.mining.hash_rate;
         let about = chain.engine.about();
@@ -245,7 +259,10 @@ impl Growth {
         };
         let payments_until = |secs: f64| {
             let end = Span::from_nanos((secs * 1e9) as u64);
-            scenario.load.as_ref().map_or(0.0, |load| load.payments_until(end))
+            match plan {
+                Some(plan) => plan.payments_until(Time(end.nanos())),
+                None => scenario.load.as_ref().map_or(0.0, |load| load.payments_until(end)),
+            }
         };
         let stop_secs = scenario.stop.time.secs();
         // Validators make a block when there is a transaction, but each takes a round trip at
@@ -267,7 +284,8 @@ impl Growth {
         // Transactions for which neither blocks nor mempools have room are refused and forgotten.
         let encoded_bytes = ENCODED_INPUT_BYTES + ENCODED_OUTPUT_BYTES * f64::from(load.outputs);
         let tx_bytes = load.transaction_bytes.map_or(encoded_bytes, f64::from);
-        let weighed_bytes = tx_bytes * f64::from(load.bundle_size());
+        let weighed_bytes =
+            tx_bytes * f64::from(plan.map_or(load.bundle_size(), ScenarioPlan::bundle));
         // Engines that only order fill their blocks by the encoded length.
         let payment_bytes = if has_votes { encoded_bytes } else { weighed_bytes };
         let room = blocks * f64::from(chain.block_bytes_max) / payment_bytes
@@ -373,6 +391,19 @@ mod tests {
         let quiet = megabytes("{ rate = 50.0 }");
         assert!((27.0..82.0).contains(&quiet), "{quiet}");
         assert_eq!(megabytes("{ rate = 5e4, bundle = 50 }"), busy);
+    }
+
+    #[test]
+    fn the_transactions_of_a_file_count_like_those_of_a_rate() {
+        let text = "name = 'a'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '1 ms'\n\
+                    stop.time = '2002 s'\nload.times = 'a.csv'";
+        let scenario = Scenario::parse(text).expect("the scenario is valid");
+        let of_rate = need("peers = 4\nstop.time = '2002 s'\nload.rate = 1.0").bytes();
+        let times = Vec::from_iter((0..2_000).map(|time| time.to_string())).join("\n");
+        for file in [&times, "time,tps\n0,1"] {
+            let plan = scenario.draw(1, |_| Ok(file.to_owned())).expect("the file is valid");
+            assert_eq!(MemoryNeed::of_plan(&scenario, &plan).bytes(), of_rate);
+        }
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //! With bundles of `k` transactions, every `k`-th arrival is a transaction. The gaps of a Poisson
 //! process then have a gamma distribution, so a bundled load is no burstier than the single one.
 
+mod counts;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,13 +26,13 @@ pub struct ArrivalSchedule {
     used: usize,
 }
 
-/// When the transactions of an open loop arrive.
+/// When the transactions of an open loop arrive. The lists can be too long to copy into slices.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Pace {
     /// At rates that each hold from their time on. The times ascend.
-    Changing(Arc<[(Time, f64)]>),
+    Changing(Arc<Vec<(Time, f64)>>),
     /// At these times after the load's start, in nanoseconds and in ascending order.
-    Listed(Arc<[u64]>),
+    Listed(Arc<Vec<u64>>),
     /// At the load's rate.
     Steady,
 }

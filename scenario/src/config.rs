@@ -9,6 +9,7 @@ mod adversaries;
 mod bundles;
 mod certificates;
 mod chain;
+mod coins;
 mod error;
 mod genesis;
 mod gossip;
@@ -56,7 +57,7 @@ pub use gossip::{
 pub use kinds::kinds_with_field;
 pub use load::{Arrivals, Bundle, ClientsConfig, LoadConfig, RateChange};
 pub use mining::{MiningConfig, Power};
-pub use other_engine::OtherEngine;
+pub use other_engine::{OtherEngine, validator_limit_warning};
 pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};
 pub use overlays::{FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig, SybilsConfig};
 pub use peer_selection::{PeerRange, PeerSelection};
@@ -257,12 +258,14 @@ impl Scenario {
         }
         let mut with_stakes = self.clone();
         warnings.extend(with_stakes.read_stakes(&read)?);
-        let chain = with_stakes.draw_chain(seed)?;
-        warnings.extend(self.bundle_warning(&chain));
+        warnings.extend(self.validators_warning());
         let workload = match &self.load {
             Some(load) => load.workload(&mut drawn.load, &read, &mut warnings)?,
             None => Workload::PLAIN,
         };
+        let coins = self.coins_for(&drawn.load, &workload, &mut warnings);
+        let chain = with_stakes.draw_chain(seed, coins, workload.bundle)?;
+        warnings.extend(self.bundle_warning(&chain));
         Ok(ScenarioPlan {
             name: self.name.clone(),
             seed,
@@ -297,7 +300,7 @@ impl Scenario {
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
     /// nodes. Stakes in a file count as equal until they are [read](Self::read_stakes).
     pub fn chain(&self) -> Result<std::sync::Arc<Chain>, ScenarioError> {
-        self.draw_chain(self.seed)
+        self.draw_chain(self.seed, self.coins(), self.bundle_size())
     }
 
     /// Like [`Scenario::draw`], with the files in `folder`, in any form that
@@ -308,6 +311,12 @@ impl Scenario {
 
     /// The paths of the files that the scenario names: its regions, edges, times of arrivals and
     /// stakes.
+    pub fn file_paths(&self) -> Vec<String> {
+        self.clone().files_mut().map(|name| input::Choices::split(name).0.to_owned()).collect()
+    }
+
+    /// The fields with [those paths](Self::file_paths). A choice of columns may follow a path, as
+    /// in `ours.csv#latency=p90`.
     pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let is_file = |name: &&mut String| Regions::builtin_names().all(|known| known != *name);
         let edges =
@@ -319,7 +328,7 @@ impl Scenario {
 
     /// Draws everything but the topology and the links.
     fn draw_peers(&self, seed: u64) -> Result<Drawn, ScenarioError> {
-        let chain = self.draw_chain(seed)?;
+        let chain = self.draw_chain(seed, self.chain.coins, self.bundle_size())?;
         self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
         let mut actions = Vec::new();
         for (index, action) in self.actions.iter().enumerate() {

@@ -16,6 +16,7 @@ use synod_ledger::{
 };
 use synod_machine::{Bytes, PeerId, Rng};
 
+use crate::config::ChainConfig;
 use crate::padding;
 
 /// The number of simulated users.
@@ -70,6 +71,9 @@ pub struct Payer {
     outputs: usize,
     conflicts: f64,
     hot: f64,
+    /// A user with fewer UTXOs lets another one pay, so that transactions keep their shape. It is 1
+    /// if the scenario makes UTXOs scarce on purpose.
+    inputs_min: usize,
     /// The size to which transactions are padded.
     padded_bytes: Option<u32>,
     rng: Rng,
@@ -104,6 +108,7 @@ impl Payer {
             }
         }
         let rng = Rng::new(seed, 0, "payer");
+        let are_scarce = coins_of[0].len() < ChainConfig::default().coins as usize;
         Self {
             keys,
             addresses,
@@ -113,6 +118,7 @@ impl Payer {
             outputs: load.outputs,
             conflicts: load.conflicts,
             hot: load.hot,
+            inputs_min: if are_scarce { 1 } else { load.inputs },
             padded_bytes: None,
             rng,
         }
@@ -135,22 +141,33 @@ impl Payer {
         self.addresses[peer.0 as usize % self.addresses.len()]
     }
 
-    /// Creates a transaction by a random user that has UTXOs. Returns `None` if no user has any, or
-    /// if the drawn user's UTXOs do not cover the fee and the padding.
+    /// Creates a transaction by a random user that has UTXOs. UTXOs that do not cover the fee and
+    /// the padding are given up. Returns `None` if no user has others.
     pub fn next_payment(&mut self, chain: &Chain) -> Option<PaymentOrder> {
         let first = self.draw_payer();
-        let has_coins = |user: &usize| !self.coins_of[*user].is_empty();
-        let user =
-            (0..self.keys.len()).map(|step| (first + step) % self.keys.len()).find(has_coins)?;
-        let count = self.inputs.min(self.coins_of[user].len());
+        // Each attempt takes at least one UTXO.
+        loop {
+            let user =
+                self.user_with(self.inputs_min, first).or_else(|| self.user_with(1, first))?;
+            if let Some(order) = self.order(chain, user) {
+                return Some(order);
+            }
+        }
+    }
+
+    /// The next user from `first` on who has at least `count` UTXOs.
+    fn user_with(&self, count: usize, first: usize) -> Option<usize> {
+        let mut users = (0..self.keys.len()).map(|step| (first + step) % self.keys.len());
+        users.find(|user| self.coins_of[*user].len() >= count.max(1))
+    }
+
+    /// Takes the oldest UTXOs of a user, and spends them unless they are too small.
+    fn order(&mut self, chain: &Chain, user: usize) -> Option<PaymentOrder> {
+        let count = self.inputs.max(1).min(self.coins_of[user].len());
         let coins: Vec<(OutPoint, Coin)> = self.coins_of[user].drain(..count).collect();
         let is_double_spend = (self.rng.next_u64() as f64) < self.conflicts * 2_f64.powi(64);
-        let tx = self.payment(chain, user, &coins);
+        let tx = self.payment(chain, user, &coins)?;
         let conflicting = if is_double_spend { self.payment(chain, user, &coins) } else { None };
-        let Some(tx) = tx else {
-            self.coins_of[user].extend(coins);
-            return None;
-        };
         // It is unknown which of two conflicting transactions will be confirmed, so their outputs
         // are never spent.
         if conflicting.is_none() {
@@ -256,6 +273,29 @@ mod tests {
             assert_eq!(tx.len(), bytes as usize);
             let fee = synod_ledger::check_payment(chain.state(), chain.rules(), &tx, Height(1));
             assert!(fee.is_ok_and(|fee| fee >= chain.rules().params.fee_min), "{bytes}");
+        }
+    }
+
+    #[test]
+    fn a_long_load_keeps_the_shape_of_its_transactions() {
+        for (fields, inputs) in [
+            ("load.inputs = 4", 4),
+            ("load.inputs = 2\nload.hot = 2.0", 2),
+            ("load.conflicts = 0.9", 1),
+            ("load.hot = 10.0\nchain.balance = '0.1'", 1),
+        ] {
+            let text = format!(
+                "name = 'long'\npeers = 1\ntopology.kind = 'complete'\nlinks.delay = '1 ms'\n\
+                 stop.time = '152 s'\nload.rate = 10.0\n{fields}"
+            );
+            let plan = crate::Scenario::parse(&text).and_then(|it| it.draw(1, |_| unreachable!()));
+            let plan = plan.expect(fields);
+            let mut payer = Payer::new(&plan);
+            for _ in 0..1_500 {
+                let tx = payer.next_payment(&plan.chain).expect(fields).tx;
+                assert_eq!((tx.inputs.len(), tx.outputs.len()), (inputs, 2), "{fields}");
+                payer.on_accepted(&tx);
+            }
         }
     }
 

@@ -81,6 +81,12 @@ impl ScenarioPlan {
         self.workload.bundle
     }
 
+    /// The expected number of simulated transactions of the open loop up to `end`, whether rates or
+    /// a file give them. A bundle counts once.
+    pub fn payments_until(&self, end: Time) -> f64 {
+        self.workload.pace.count(&self.load, end) / f64::from(self.bundle())
+    }
+
     /// The size of a transaction, if the scenario chooses one.
     pub const fn transaction_bytes(&self) -> Option<u32> {
         self.workload.transaction_bytes

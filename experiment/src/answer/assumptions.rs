@@ -217,6 +217,10 @@ fn consensus(scenario: &Scenario) -> String {
     let mut parts = vec![makers.to_owned(), when_payments_count(scenario)];
     if about.makers() == Makers::Validators {
         parts.extend(parameters(scenario));
+        let validators = scenario.chain.engine.validator_count(scenario.peers);
+        if validators < scenario.peers {
+            parts.push(format!("only {validators} of the nodes are validators"));
+        }
     }
     if scenario.chain.certificates == Certificates::Aggregate {
         parts.push("certificates have the size and price of aggregate signatures".to_owned());
@@ -396,7 +400,7 @@ fn processor(processor: &Processor) -> String {
 fn load(scenario: &Scenario, experiment: &Experiment) -> String {
     let Some(load) = &scenario.load else { return "no transactions".to_owned() };
     if let Some(path) = &load.times {
-        return format!("transactions, sent to random nodes at the times of {path}");
+        return format!("transactions, sent to random nodes at the times or rates of {path}");
     }
     let is_axis =
         experiment.axes.iter().any(|axis| axis.fields == ["load.rate"] && axis.values.len() > 1);

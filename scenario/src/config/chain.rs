@@ -75,9 +75,8 @@ pub struct ChainConfig {
     /// runs, and little compared with the subsidies.
     pub balance: Coins,
     /// The number of unspent outputs (UTXOs) into which each initial balance is split. The more
-    /// outputs a wallet has, the fewer of its transactions spend unconfirmed change. With
-    /// `load.bundle` or `load.transaction-bytes`, the simulator raises the default to what the load
-    /// needs.
+    /// outputs a wallet has, the fewer of its transactions spend unconfirmed change. The simulator
+    /// raises the default to what the load needs.
     pub coins: u32,
 }
 

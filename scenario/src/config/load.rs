@@ -14,6 +14,7 @@ use synod_machine::Time;
 use synod_sim::model::Span;
 
 use super::{ScenarioError, StopConfig, check_period};
+use crate::arrival_schedule::Pace;
 use crate::plan::Workload;
 use crate::{Clients, Load, padding};
 
@@ -34,7 +35,8 @@ pub struct LoadConfig {
     pub changes: Vec<RateChange>,
     /// Open loop, instead of `rate`: the path of a file with the time of each transaction, relative
     /// to the scenario's folder. It has up to 10 million lines with seconds after `from`, or with
-    /// Unix timestamps, which count from the earliest.
+    /// Unix timestamps, which count from the earliest. A table such as `time,tps` has rates
+    /// instead, each of which holds from its time on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<String>,
     /// Closed loop, instead of `rate`: each client waits until its transaction is confirmed before
@@ -146,11 +148,15 @@ impl LoadConfig {
         read: impl Fn(&str) -> io::Result<String>,
         warnings: &mut Vec<String>,
     ) -> Result<Workload, ScenarioError> {
-        Ok(Workload {
-            pace: self.pace(load, read, warnings)?,
-            bundle: self.bundle_size(),
-            transaction_bytes: self.transaction_bytes,
-        })
+        let pace = self.pace(load, read, warnings)?;
+        let bundle = match (&pace, self.bundle) {
+            (Pace::Changing(rates), Some(bundle)) => {
+                bundle.size(rates.iter().map(|(_, rate)| *rate).fold(0.0, f64::max))
+            }
+            _ => self.bundle_size(),
+        };
+        self.check_sizes(bundle).map_err(|error| error.within("load"))?;
+        Ok(Workload { pace, bundle, transaction_bytes: self.transaction_bytes })
     }
 
     pub(super) fn load(&self, stop: &StopConfig) -> Result<Load, ScenarioError> {
@@ -202,7 +208,7 @@ impl LoadConfig {
                 self.hot,
             ));
         }
-        self.check_sizes()?;
+        self.check_sizes(self.bundle_size())?;
         let until = self.until.unwrap_or(stop.time);
         if until < self.from {
             let expected = format!("a time not before `from`, which is {}", self.from);
@@ -221,8 +227,8 @@ impl LoadConfig {
         })
     }
 
-    /// Checks `transaction-bytes` and `bundle`.
-    fn check_sizes(&self) -> Result<(), ScenarioError> {
+    /// Checks `transaction-bytes` and `bundle`, which has this size.
+    fn check_sizes(&self, size: u32) -> Result<(), ScenarioError> {
         if let Some(bytes) = self.transaction_bytes
             && !(1..=TX_BYTES_MAX).contains(&(bytes as usize))
         {
@@ -230,7 +236,6 @@ impl LoadConfig {
             return Err(ScenarioError::field("transaction-bytes", expected, bytes));
         }
         let Some(bundle) = self.bundle else { return Ok(()) };
-        let size = self.bundle_size();
         if !(1..=bundle::SIZE_MAX).contains(&size) {
             let expected = format!("from 1 to {}, or \"auto\"", bundle::SIZE_MAX);
             return Err(ScenarioError::field("bundle", expected, size));

@@ -1,12 +1,13 @@
 //! The fields of a load that vary its pace: `changes` and `times`.
 
 use std::io;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Time;
 use synod_sim::model::{ModelError, Span};
-use synod_tables::arrivals;
+use synod_tables::{Choices, arrivals};
 
 use super::{Arrivals, Bundle, LoadConfig, RATE_MAX};
 use crate::arrival_schedule::Pace;
@@ -63,12 +64,17 @@ impl LoadConfig {
             let expected = format!("either `times` or `{other}`");
             return Err(ScenarioError::field("times", expected, "both"));
         }
+        Ok(())
+    }
+
+    /// Refuses what needs a rate, beside a file that has the time of each transaction.
+    fn check_listed(&self) -> Result<(), ScenarioError> {
         if self.arrivals != Arrivals::default() {
             let expected = "none with `times`, because the file has the times";
             return Err(ScenarioError::field("arrivals", expected, "constant"));
         }
         if self.bundle == Some(Bundle::Auto) {
-            let expected = "a number with `times`, because a file states no rate";
+            let expected = "a number with `times`, because the file states no rate";
             return Err(ScenarioError::field("bundle", expected, Bundle::Auto));
         }
         Ok(())
@@ -81,11 +87,20 @@ impl LoadConfig {
         read: impl Fn(&str) -> io::Result<String>,
         warnings: &mut Vec<String>,
     ) -> Result<Pace, ScenarioError> {
-        if let Some(path) = &self.times {
+        if let Some(name) = &self.times {
+            let (path, choices) = Choices::split(name);
             let error =
-                |reason| ScenarioError::Network(ModelError::File { path: path.clone(), reason });
+                |reason| ScenarioError::Network(ModelError::File { path: path.to_owned(), reason });
             let text = read(path).map_err(|it| error(it.to_string()))?;
-            let (pace, of_file) = self.listed(&text, load).map_err(error)?;
+            let times = arrivals::read(&text, choices, TIMES_MAX, RATE_MAX);
+            let arrivals::Times { nanos, rates, warnings: mut of_file } =
+                times.map_err(|it| error(it.to_string()))?;
+            let pace = if let Some(rates) = rates {
+                changing(&nanos, &rates, load, &mut of_file).map_err(error)?
+            } else {
+                self.check_listed().map_err(|error| error.within("load"))?;
+                self.listed(nanos, load, &mut of_file).map_err(error)?
+            };
             warnings.extend(of_file.iter().map(|warning| format!("{path}: {warning}")));
             return Ok(pace);
         }
@@ -102,13 +117,17 @@ impl LoadConfig {
         if until > self.from {
             load.rate = self.transactions_until(until) / load.until.since(load.from).as_secs_f64();
         }
-        Ok(Pace::Changing(self.rates().map(|it| (Time(it.at.nanos()), it.rate)).collect()))
+        let rates = self.rates().map(|it| (Time(it.at.nanos()), it.rate));
+        Ok(Pace::Changing(Arc::new(rates.collect())))
     }
 
-    /// The pace of a file of times, and the warnings about it.
-    fn listed(&self, text: &str, load: &mut Load) -> Result<(Pace, Vec<String>), String> {
-        let times = arrivals::read(text, TIMES_MAX).map_err(|error| error.to_string())?;
-        let arrivals::Times { mut nanos, mut warnings } = times;
+    /// The pace of a file of times.
+    fn listed(
+        &self,
+        mut nanos: Vec<u64>,
+        load: &mut Load,
+        warnings: &mut Vec<String>,
+    ) -> Result<Pace, String> {
         let length = Span::from_nanos(load.until.0 - load.from.0);
         let count = nanos.partition_point(|time| *time <= length.nanos());
         let bundle = self.bundle_size() as usize;
@@ -126,7 +145,7 @@ impl LoadConfig {
         }
         nanos.truncate(count);
         load.rate = count as f64 / Span::from_nanos(nanos[count - 1]).secs().max(1.0);
-        Ok((Pace::Listed(nanos.into()), warnings))
+        Ok(Pace::Listed(nanos.into()))
     }
 
     /// The first rate and its changes.
@@ -134,6 +153,43 @@ impl LoadConfig {
         let first = RateChange { at: self.from, rate: self.rate.unwrap_or_default() };
         [first].into_iter().chain(self.changes.iter().copied())
     }
+}
+
+/// The pace of a file of rates, each of which holds from its time in `nanos` on.
+fn changing(
+    nanos: &[u64],
+    rates: &[f64],
+    load: &mut Load,
+    warnings: &mut Vec<String>,
+) -> Result<Pace, String> {
+    let length = Span::from_nanos(load.until.0 - load.from.0);
+    let count = nanos.partition_point(|time| *time < length.nanos());
+    if rates[..count].iter().all(|rate| *rate == 0.0) {
+        return Err(format!(
+            "the load lasts {length}, and no rate above 0 begins within it; times without a unit \
+             are seconds after `load.from`"
+        ));
+    }
+    let last_rate = rates[count - 1];
+    let rest = Span::from_nanos(length.nanos() - nanos[count - 1]);
+    let longest_step = nanos.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(u64::MAX);
+    if nanos.last().is_some_and(|time| *time > length.nanos()) {
+        let all = rates.len();
+        warnings.push(format!("the load lasts {length}, so only {count} of {all} rates are used"));
+    } else if last_rate > 0.0 && rest.nanos() > longest_step {
+        warnings.push(format!(
+            "the last rate, {last_rate} tx/s, holds for the remaining {rest} of the load; to end \
+             it earlier, add a row with the rate 0"
+        ));
+    }
+    let mut steps = Vec::new();
+    steps.try_reserve_exact(count + 1).map_err(|_| "the rates do not fit into the memory")?;
+    steps.push((load.from, 0.0));
+    steps
+        .extend(nanos[..count].iter().zip(rates).map(|(at, rate)| (Time(load.from.0 + at), *rate)));
+    let pace = Pace::Changing(Arc::new(steps));
+    load.rate = pace.count(load, load.until) / length.secs();
+    Ok(pace)
 }
 
 /// The maximum number of times in a file. They take 80 MB.

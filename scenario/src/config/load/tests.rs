@@ -1,8 +1,9 @@
 //! The sizes and the pace of a load are checked, and reach the plan.
 
+use synod_machine::{Rng, Time};
 use synod_sim::model::Span;
 
-use crate::{Scenario, ScenarioError, ScenarioPlan, real};
+use crate::{ArrivalSchedule, Scenario, ScenarioError, ScenarioPlan, real};
 
 fn parse(load: &str) -> Result<Scenario, ScenarioError> {
     Scenario::parse(&format!(
@@ -86,4 +87,35 @@ fn real_nodes_refuse_bundles_and_sizes_that_no_payment_has() {
     assert_eq!(refused("rate = 1001.0\nbundle = 'auto'"), "load.bundle");
     assert_eq!(refused("rate = 1.0\ntransaction-bytes = 204"), "load.transaction-bytes < 205");
     assert_eq!(refused("rate = 1.0\ntransaction-bytes = 45001"), "load.transaction-bytes > 45000");
+}
+
+#[test]
+fn a_table_of_rates_gives_the_same_load_as_changes() {
+    let times = |load: &str| {
+        let plan = plan(&format!("bundle = 'auto'\n{load}"), "time,tps\n0,2k\n1,115\n4,0\n");
+        let plan = plan.expect(load);
+        assert_eq!((plan.bundle(), plan.payments_until(Time(u64::MAX))), (2, 1_172.5));
+        let mut schedule = ArrivalSchedule::of(&plan);
+        let mut rng = Rng::new(1, 0, "test");
+        let first = schedule.first(&mut rng);
+        Vec::from_iter(std::iter::successors(first, |time| schedule.after(*time, &mut rng)))
+    };
+    let changes =
+        "rate = 2e3\nchanges = [{ at = '3 s', rate = 115.0 }, { at = '6 s', rate = 0.0 }]";
+    assert_eq!(times("times = 'a.csv'"), times(changes));
+}
+
+#[test]
+fn the_wallets_have_a_utxo_for_each_transaction_of_a_burst_and_a_calm_load_keeps_its_genesis() {
+    let burst = "rate = 1.0\nchanges = [{ at = '5 s', rate = 2e3 }, { at = '6 s', rate = 0.0 }]";
+    for (load, file, expected) in [
+        ("rate = 800.0", "", 800),
+        (burst, "", 2_504),
+        ("times = 'a.csv'", "time,tps\n3,2000\n4,0", 2_504),
+        ("times = 'a.csv'", &"3\n".repeat(2_000), 2_504),
+        ("clients.count = 1000", "", 2_504),
+        ("rate = 2e3\n[chain]\ncoins = 5", "", 40),
+    ] {
+        assert_eq!(plan(load, file).expect(load).chain.state().coins().len(), expected, "{load}");
+    }
 }
