@@ -26,7 +26,7 @@ pub(crate) const fn is_role(peer: PeerId) -> bool {
 pub struct Roles {
     leaders: Vec<PeerId>,
     followers: Vec<PeerId>,
-    paused: BTreeSet<PeerId>,
+    pub(crate) paused: BTreeSet<PeerId>,
 }
 
 /// What decides the rank of a full node that is online.

@@ -70,10 +70,31 @@ async fn one_attempt_is_told_with_the_share_and_the_work_and_without_statistics(
     let net = Net::up(2, configure_fast_blocks).await;
     let output = net.synod(&["attack", "double-spend", "--share", "0.83", "-z", "1"]);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success() && text.contains("has 83 % of the hash rate"), "{text}");
+    assert!(output.status.success() && text.contains("have 83 % of the hash rate"), "{text}");
     assert!(text.lines().any(|line| line.matches("(work: ").count() == 2), "{text}");
     assert!(text.contains("HASHES") && !text.contains("STAKE LOST"), "{text}");
     assert!(!text.contains("confidence"), "{text}");
+}
+
+/// The attacker's hash rate follows from the network's setting, but neither node mines.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_attack_reports_the_share_that_it_had_and_warns_if_that_is_not_the_wish() {
+    let mut net = Net::create(2, configure_fast_blocks);
+    let setting = format!("hash_rate = {}", net.network.manifest().settings.hash_rate);
+    for path in [0, 1].map(|index| net.network.config_path(index)) {
+        let text = std::fs::read_to_string(&path).expect("a readable file");
+        std::fs::write(&path, text.replace(&setting, "hash_rate = 0")).expect("a writable file");
+    }
+    net.start(&[0, 1]).await;
+    let output = net.synod(&["attack", "double-spend", "--share", "0.3", "-z", "0", "--json"]);
+    let warning = String::from_utf8_lossy(&output.stderr);
+    assert!(warning.contains("had 100 % of the hashes instead of 30 %"), "{warning}");
+    let report: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
+    for part in [&report, &report["runs"][0]] {
+        assert_eq!(part["asked_share"], 0.3, "{report:#}");
+        assert_eq!(part["measured_share"], 1.0, "{report:#}");
+        assert_eq!(part["share_differs"], true, "{report:#}");
+    }
 }
 
 /// A merchant that delivers without waiting for a block loses to a Finney attack, which uses a
@@ -175,7 +196,9 @@ async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
         &["--strategy", "vector76", "--share", "0.6", "-z", "1", "--runs", "10"],
     );
     assert!(u64_field(&report, "tried") == 10 && u64_field(&report, "undone") >= 1, "{report:#}");
-    assert!(report["expected"].is_null(), "the formula assumes that all peers mine: {report:#}");
+    let [expected, share] =
+        ["expected", "measured_share"].map(|name| report[name].as_f64().expect("a number"));
+    assert!((expected - share).abs() < 1e-3, "only the next block must decide: {report:#}");
     for run in report["runs"].as_array().expect("a list of runs") {
         match run["outcome"].as_str() {
             Some("undone") => {

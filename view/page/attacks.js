@@ -75,9 +75,11 @@ function curve(results, successes) {
   const y = (/** @type {number} */ success) => 8 + (1 - success) * (HEIGHT - 38);
   const theory = successes.map((success, index) => [x(0.02 * (index + 1)), y(success)]);
   const points = results.map((result, index) => {
-    const tries = results.slice(0, index + 1).filter(({ share }) => share === result.share);
+    // Shares are measured, so the tries of one series differ a little.
+    const isAlike = (/** @type {AttackStep} */ { share }) => Math.abs(share - result.share) < 0.02;
+    const tries = results.slice(0, index + 1).filter(isAlike);
     const won = tries.filter((step) => step.is_undone).length;
-    const isLast = !results.slice(index + 1).some(({ share }) => share === result.share);
+    const isLast = !results.slice(index + 1).some(isAlike);
     const attributes = {
       class: "try",
       cx: x(result.share),

@@ -8,7 +8,7 @@ use serde::Serialize;
 use synod_consensus::Chain;
 use synod_consensus::engine::Faults;
 use synod_node::api::types::ViolationInfo;
-use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy};
+use synod_scenario::attack::script::{Attack, Outcome, Params, Share, Strategy};
 
 use super::attacked_network::AttackedNetwork;
 use super::double_spend::{DoubleSpendOptions, Series};
@@ -33,6 +33,9 @@ pub struct EquivocationReport {
     pub faulty_max: usize,
     /// The names of the colluding validators.
     pub colluders: Vec<String>,
+    /// The mean share of the votes that those which ran twice have had.
+    #[serde(flatten, serialize_with = "super::report::share_fields")]
+    pub measured: Option<Share>,
     /// Whether two blocks of the same height were decided.
     pub forked: bool,
     /// The names of the nodes that detected the fork and stopped.
@@ -131,6 +134,7 @@ pub async fn equivocate(
         validators,
         faulty_max: byzantine_max(&attack.target.chain),
         colluders: colluders.map(|peer| network.name(peer).to_owned()).collect(),
+        measured: Share::mean(&Vec::from_iter(runs.iter().filter_map(|run| run.measured))),
         forked,
         stopped: violation.as_ref().map_or_else(Vec::new, |it| it.peers.clone()),
         violation: violation.map(|it| it.proof),

@@ -1,5 +1,6 @@
 //! Real nodes as the host of an attack's [script](synod_scenario::attack::script).
 
+mod power;
 mod rewards;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,10 +63,6 @@ pub(super) struct Host<'a> {
     before: AttackerResources,
     /// The hashes that it has computed until they ended. Afterwards it mines honestly.
     hashes: u64,
-    /// Those of the honest nodes when an attack on the rewards began.
-    honest_hashes_before: Option<u64>,
-    /// Those that they have computed during the steps.
-    honest_hashes: u64,
 }
 
 impl<'a> Host<'a> {
@@ -86,8 +83,6 @@ impl<'a> Host<'a> {
             found: BTreeMap::new(),
             before: AttackerResources::default(),
             hashes: 0,
-            honest_hashes_before: None,
-            honest_hashes: 0,
         }
     }
 
@@ -147,7 +142,7 @@ impl<'a> Host<'a> {
         };
         let ended = ended.map_err(|timeout| self.timed_out(timeout))?;
         if let Some(journal) = &self.journal {
-            journal.end(ended.outcome);
+            journal.end(&ended);
         }
         let mut run = DoubleSpendRun::new(number, self.attack, ended);
         let evidence = self.network.full_peers.iter().map(|peer| self.evidence(*peer));
@@ -209,15 +204,13 @@ impl<'a> Host<'a> {
                 }
             }
             Request::Progress(_) => {}
+            Request::ReadPower => return Ok(Answer::Powers(self.powers().await)),
             Request::Rejoin => {
                 let is_attached = self.network.network.is_attached;
                 self.far_side.rejoin(&mut self.network.network, is_attached).await?;
             }
             Request::Settle => {
                 self.hashes = self.resources().await?.hashes.saturating_sub(self.before.hashes);
-                if let Some(before) = self.honest_hashes_before {
-                    self.honest_hashes = self.honest_hashes().await?.saturating_sub(before);
-                }
             }
             Request::Split(far) => {
                 let colluders = &self.attack.needs.colluders;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use synod_ledger::Amount;
 use synod_peer::observation::{ShortId, short_id};
-use synod_scenario::attack::script::{Attack, Outcome, Payments, Split};
+use synod_scenario::attack::script::{Attack, Ended, Outcome, Payments, Share, Split};
 
 /// The journal's path in a network's directory. Each command that attacks begins it anew.
 pub fn journal_path(dir: &Path) -> PathBuf {
@@ -20,7 +20,7 @@ pub fn journal_path(dir: &Path) -> PathBuf {
 pub struct AttackStep {
     /// The strategy.
     pub strategy: String,
-    /// The attacker's share of the hash rate or stake.
+    /// The attacker's share of the hash rate or stake. At the end of a try, it is the measured one.
     pub share: f64,
     /// The number of confirmations after which the merchant delivers.
     pub confirmations: u64,
@@ -79,6 +79,14 @@ impl AttackStep {
         Self { text, ..self.clone() }
     }
 
+    /// The last steps of a try that has ended in time, with the share that the attacker has had.
+    pub fn closing(&self, ended: &Ended) -> Vec<Self> {
+        let step = Self { share: ended.share.map_or(self.share, |it| it.measured), ..self.clone() };
+        let other_share = ended.share.filter(Share::differs);
+        let remark = other_share.map(|it| step.telling(format!("the attacker had {}", it.text())));
+        remark.into_iter().chain([step.ending(ended.outcome)]).collect()
+    }
+
     /// The last step of a try.
     pub fn ending(&self, outcome: Outcome) -> Self {
         Self {
@@ -110,8 +118,10 @@ impl Journal {
         self.write(&self.step.telling(text));
     }
 
-    pub(super) fn end(&self, outcome: Outcome) {
-        self.write(&self.step.ending(outcome));
+    pub(super) fn end(&self, ended: &Ended) {
+        for step in self.step.closing(ended) {
+            self.write(&step);
+        }
     }
 
     fn write(&self, step: &AttackStep) {

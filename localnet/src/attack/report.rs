@@ -3,12 +3,13 @@
 
 use std::time::Instant;
 
-use serde::Serialize;
+use serde::ser::SerializeMap as _;
+use serde::{Serialize, Serializer};
 use synod_consensus::engine::Makers;
 use synod_ledger::{Amount, TxId};
 use synod_node::api::types::ViolationInfo;
 pub(super) use synod_scenario::attack::script::TimelineEntry;
-use synod_scenario::attack::script::{Attack, Ended, NodeState, Outcome, PaymentStatus};
+use synod_scenario::attack::script::{Attack, Ended, NodeState, Outcome, PaymentStatus, Share};
 use synod_scenario::stats;
 
 use super::double_spend::DoubleSpendOptions;
@@ -82,6 +83,12 @@ pub struct DoubleSpendRun {
     pub rival: TxId,
     /// The outcome.
     pub outcome: Outcome,
+    /// The share that the attacker has had; `None` if no node has worked.
+    #[serde(flatten, serialize_with = "share_fields")]
+    pub measured: Option<Share>,
+    /// The success probability with that share, if there is a formula.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expected: Option<f64>,
     /// What the merchant has lost.
     pub lost: Amount,
     /// The depth of the reorganisation that reverts the payment, in blocks.
@@ -119,6 +126,8 @@ impl DoubleSpendRun {
             payment: ended.payments.payment,
             rival: ended.payments.rival,
             outcome: ended.outcome,
+            measured: ended.share,
+            expected: ended.expected,
             lost: ended.loss(),
             reorganisation: ended.reorganisation,
             costs: AttackCosts { blocks: ended.blocks, ..AttackCosts::default() },
@@ -155,8 +164,11 @@ pub struct DoubleSpendReport {
     /// The names of the peers that the attacker controls; empty if it uses an additional node.
     #[serde(rename = "turned")]
     pub corrupted_peers: Vec<String>,
-    /// The attacker's share of the hash rate, the stake or the validators.
+    /// The share of the hash rate, the stake or the validators that the attacker was given.
     pub share: f64,
+    /// The mean of the shares that it has had in the completed attacks.
+    #[serde(flatten, serialize_with = "share_fields")]
+    pub measured: Option<Share>,
     /// The number of confirmations after which the merchant delivers.
     pub confirmations: u64,
     /// The attacker gives up when its branch is this many blocks behind the honest chain.
@@ -177,7 +189,7 @@ pub struct DoubleSpendReport {
     pub probability_low: f64,
     /// The upper end of this interval.
     pub probability_high: f64,
-    /// The success probability by a closed formula, if there is one for this strategy.
+    /// The mean of the attacks' success probabilities, if each has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expected: Option<f64>,
     /// The merchant's total loss.
@@ -206,6 +218,8 @@ impl DoubleSpendReport {
         let names = &attack.target.names;
         let turned = attackers.iter().chain(&attack.needs.colluders);
         let corrupted_peers: Vec<String> = turned.map(|peer| names[*peer].clone()).collect();
+        let shares: Vec<Share> = runs.iter().filter_map(|run| run.measured).collect();
+        let successes: Option<f64> = runs.iter().map(|run| run.expected).sum();
         // A halted network cannot be attacked again.
         let is_halted = undone > 0 && attack.forks_final_blocks() && options.is_in_place;
         Self {
@@ -219,6 +233,7 @@ impl DoubleSpendReport {
             peers: names.len() - corrupted_peers.len(),
             corrupted_peers,
             share: attack.share(),
+            measured: Share::mean(&shares),
             confirmations: if attack.forks_final_blocks() {
                 1
             } else {
@@ -232,7 +247,7 @@ impl DoubleSpendReport {
             undone,
             probability_low: interval.low,
             probability_high: interval.high,
-            expected: attack.expected(),
+            expected: successes.filter(|_| tried > 0).map(|sum| sum / tried as f64),
             lost: Amount::checked_sum(runs.iter().map(|run| run.lost)).unwrap_or(Amount::MAX),
             makes_blocks_as: attack
                 .needs
@@ -242,4 +257,18 @@ impl DoubleSpendReport {
             runs,
         }
     }
+}
+
+/// Writes a measured share as three fields of a report.
+pub(super) fn share_fields<S: Serializer>(
+    share: &Option<Share>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut fields = serializer.serialize_map(None)?;
+    if let Some(share) = share {
+        fields.serialize_entry("asked_share", &share.asked)?;
+        fields.serialize_entry("measured_share", &share.measured)?;
+        fields.serialize_entry("share_differs", &share.differs())?;
+    }
+    fields.end()
 }

@@ -18,6 +18,7 @@ mod race;
 mod request;
 mod rewards;
 mod selfish_mining;
+mod share;
 pub mod simulated;
 mod split;
 mod stage;
@@ -36,10 +37,11 @@ use synod_ledger::Amount;
 
 pub use self::play::{Play, Step};
 pub use self::request::{
-    Answer, BlocksFound, Branch, NodeState, PaymentStatus, Payments, Request, Spend, Stake,
+    Answer, BlocksFound, Branch, NodeState, PaymentStatus, Payments, Power, Request, Spend, Stake,
     Standing, Votes,
 };
 pub use self::rewards::Rewards;
+pub use self::share::Share;
 pub use self::split::{Side, Split};
 use self::strategy::Script;
 pub use self::strategy::{Family, Strategy};
@@ -58,12 +60,23 @@ pub struct Target {
     pub merchant: usize,
     /// Whether all nodes mine at the same rate, as some formulas assume.
     pub has_equal_miners: bool,
+    /// The nodes that a try has found to make no blocks and cast no votes.
+    idle: Vec<usize>,
+    /// The merchant's share of the honest hashes, if a try has measured it.
+    merchant_share: Option<f64>,
 }
 
 impl Target {
     /// A network about whose miners nothing is known.
     pub const fn new(chain: Arc<Chain>, names: Vec<String>, merchant: usize) -> Self {
-        Self { chain, names, merchant, has_equal_miners: false }
+        Self {
+            chain,
+            names,
+            merchant,
+            has_equal_miners: false,
+            idle: Vec::new(),
+            merchant_share: None,
+        }
     }
 
     /// The number of validators; 0 with work or stake.
@@ -189,6 +202,9 @@ pub struct Attack {
     pub params: Params,
     /// What the backend must provide.
     pub needs: Needs,
+    /// The share that the user has asked for. A backend that hands out whole nodes changes
+    /// [`Params::share`] to theirs.
+    pub asked_share: f64,
 }
 
 impl Attack {
@@ -204,10 +220,13 @@ impl Attack {
             }
             Script::None { reason } => return Err(reason.to_owned()),
         };
-        Ok(Self { strategy, target, params, needs })
+        let mut attack = Self { strategy, target, params, needs, asked_share: 0.0 };
+        attack.asked_share = attack.share();
+        Ok(attack)
     }
 
-    /// The probability of a double spend's success by theory, if there is a formula.
+    /// The probability of a double spend's success by theory, if there is a formula and the
+    /// attacker gets its share. [`Ended::expected`] is for the share that it has had.
     pub fn expected(&self) -> Option<f64> {
         match self.strategy.script {
             Script::DoubleSpend { theory, .. } => theory(&self.target, &self.params),
@@ -229,7 +248,7 @@ impl Attack {
         self.strategy.name == Strategy::TWINS.name
     }
 
-    /// The attacker's share of the hash rate, the stake or the validators.
+    /// The share of the hash rate, the stake or the validators that the attacker is given.
     pub fn share(&self) -> f64 {
         match self.target.chain.stakes().total() {
             0 => self.params.share,
@@ -258,6 +277,10 @@ pub struct Ended {
     pub sights: Vec<NodeState>,
     /// The validators that two certificates prove to have voted twice in one round.
     pub culprits: Vec<usize>,
+    /// The share that the attacker has had; `None` if no node has worked.
+    pub share: Option<Share>,
+    /// The probability of success by theory with that share, if there is a formula.
+    pub expected: Option<f64>,
 }
 
 impl Ended {

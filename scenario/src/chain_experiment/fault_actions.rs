@@ -274,6 +274,15 @@ impl Trial {
         }
     }
 
+    /// Whether a node that is up sends nothing, because it is paused or mute.
+    pub(crate) fn is_silent(&self, peer: PeerId) -> bool {
+        self.roles.paused.contains(&peer) || self.dishonest.get(&peer) == Some(&Behaviour::Mute)
+    }
+
+    pub(crate) fn is_resting(&self, peer: PeerId) -> bool {
+        self.resting.contains(&peer)
+    }
+
     pub(crate) fn set_resting(&mut self, net: &mut NetOf<Self>, peer: PeerId, is_resting: bool) {
         let has_changed =
             if is_resting { self.resting.insert(peer) } else { self.resting.remove(&peer) };

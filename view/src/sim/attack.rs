@@ -74,8 +74,9 @@ impl Attack {
         let mut script = Script::new(strategy, target, params)?;
         let mut attackers = Vec::new();
         if script.needs.makes_blocks {
+            let power = simulated::planned_power(plan);
             (attackers, script.params.share) =
-                with_share(&plan.power, script.target.names.len(), script.params.share)?;
+                with_share(&power, script.target.names.len(), script.params.share)?;
         }
         let step = AttackStep::of(&script, &attackers, copy.is_some());
         Ok(Self { script, attackers, copy, step, tries_left: tries, current: None })
@@ -111,9 +112,13 @@ impl Attack {
             match news {
                 News::Told(text) => steps.push(self.step.telling(text)),
                 News::Ended(ended) => {
-                    let timeout = ended.as_ref().err().map(|it| format!("time has run out {it}"));
-                    steps.extend(timeout.map(|text| self.step.telling(text)));
-                    steps.push(self.step.ending(ended.map_or(Outcome::GaveUp, |it| it.outcome)));
+                    match ended {
+                        Ok(ended) => steps.extend(self.step.closing(&ended)),
+                        Err(timeout) => {
+                            steps.push(self.step.telling(format!("time has run out {timeout}")));
+                            steps.push(self.step.ending(Outcome::GaveUp));
+                        }
+                    }
                     self.current = None;
                     break;
                 }
@@ -132,11 +137,11 @@ impl Attack {
         };
         self.step.set_payments(ended.payments);
         let mut steps = Vec::new();
-        for entry in ended.timeline {
+        for entry in ended.timeline.clone() {
             self.step.split = entry.split;
             steps.push(self.step.telling(entry.what));
         }
-        steps.push(self.step.ending(ended.outcome));
+        steps.extend(self.step.closing(&ended));
         steps
     }
 }

@@ -23,7 +23,7 @@ use crate::cli::signals::wait_for_signal;
 use crate::cli::view::{self, PageArgs};
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::Shell;
+use crate::shell::{Shell, warn_once};
 use crate::units;
 
 /// `synod attack double-spend`.
@@ -245,6 +245,7 @@ impl DoubleSpendArgs {
         if let Some(path) = &self.html {
             files::write(path, page::double_spend_page(report).as_bytes())?;
         }
+        warn_once(report::share_warning(report));
         shell.result(report, || report::ending(shell, report));
         Ok(super::exit(report.is_complete))
     }

@@ -13,6 +13,7 @@ use crate::cli::signals::wait_for_signal;
 use crate::cli::violation;
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::shell::warn_once;
 use crate::units;
 
 /// `synod attack equivocation`.
@@ -51,6 +52,7 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
     let report =
         attack::equivocate(target, &program()?, colluders, time_limit, stop, &mut show).await?;
     drop(story);
+    warn_once(report.measured.and_then(|share| share.warning()));
     let sentence = if report.forked {
         "The chain forked: two blocks were decided at the same height."
     } else if report.is_complete {

@@ -58,6 +58,19 @@ pub(super) fn summary(report: &DoubleSpendReport) -> String {
     )
 }
 
+/// Says which share the attacker has had. Validators that had their votes need no mention.
+pub(super) fn measured_share(report: &DoubleSpendReport) -> Option<String> {
+    let share = report.measured.filter(|it| report.makes_blocks_as.is_some() || it.differs())?;
+    let share = share.text();
+    Some(match (report.tried, report.expected.map(format_number)) {
+        (2.., _) => format!("On average, the attacker had {share}."),
+        (_, Some(chance)) => {
+            format!("The attacker had {share}; theory gives that a chance of {chance}.")
+        }
+        (_, None) => format!("The attacker had {share}."),
+    })
+}
+
 fn page(title: &str, sentence: &str, details: Markup) -> String {
     escape::page(html! {
         (DOCTYPE)
@@ -135,6 +148,7 @@ fn params_table(report: &DoubleSpendReport) -> Markup {
             tr { th { "network" } td { (network) } }
             tr { th { "what it takes" } td { (report.needs) } }
             tr { th { "this attack" } td { (report.setting) } }
+            @if let Some(share) = measured_share(report) { tr { th { "measured" } td { (share) } } }
             tr { th { "nodes of the attacker" } td { (corrupted_peers) } }
             tr { th { "the merchant's loss" } td { (report.lost) " coins" } }
         }
@@ -153,6 +167,7 @@ fn attack_section(report: &DoubleSpendReport, run: &DoubleSpendRun) -> Markup {
                 "Reorganisation of " (counted(run.reorganisation, "block")) ". "
             }
             @if let Some(makers) = report.makes_blocks_as {
+                @if let Some(share) = run.measured { "The attacker had " (share.text()) ". " }
                 "The attacker's costs: " (counted(costs.blocks, "block")) "; "
                 (costs.messages) " messages with " (costs.bytes) " bytes; "
                 @if makers == Makers::Miners {

@@ -12,7 +12,7 @@ use crate::cli::context::program;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, format_number, render};
+use crate::shell::{Shell, format_number, render, warn_once};
 
 pub(super) async fn run(
     shell: Shell,
@@ -36,6 +36,7 @@ pub(super) async fn run(
     let report = attack_rewards(network, &program()?, strategy, options, stop, &mut show).await;
     drop(story);
     let report = report?;
+    warn_once(report.measured.and_then(|share| share.warning()));
     shell.result(&report, || text(shell, &report));
     page.write(report.attack, &conclusion(&report), &report)?;
     Ok(exit(report.is_complete))
@@ -53,20 +54,17 @@ fn text(shell: Shell, report: &RewardsReport) -> String {
 }
 
 fn conclusion(report: &RewardsReport) -> String {
-    let (attacker, power) = match &report.staker {
-        Some(staker) => (staker.peer.as_str(), "stake"),
-        None => ("The pool", "hash rate"),
-    };
+    let attacker = report.staker.as_ref().map_or("The pool", |staker| staker.peer.as_str());
+    let share = report.measured.map_or_else(String::new, |share| format!(" with {}", share.text()));
     let interval = report.interval.map_or_else(String::new, |interval| {
         format!(" (95 % confidence interval {})", show_interval(&interval))
     });
     let sentences = format!(
-        "{attacker} is paid for {} of {} main chain blocks: a revenue share of {}{interval} with \
-         {} of the {power}. {}",
+        "{attacker} is paid for {} of {} main chain blocks: a revenue share of \
+         {}{interval}{share}. {}",
         report.minted,
         report.blocks,
         format_number(report.revenue),
-        format_number(report.share),
         report.remark,
     );
     marked(&sentences, report.is_complete)
@@ -85,11 +83,10 @@ fn blocks_table(shell: Shell, pool: &PoolFigures) -> String {
 
 fn costs(pool: &PoolFigures) -> String {
     format!(
-        "Cost: {} hashes, {} J, {} messages with {} bytes. The pool computed {} of all hashes.",
+        "Cost: {} hashes, {} J, {} messages with {} bytes.",
         pool.hashes,
         format_number(pool.joules),
         pool.messages,
         pool.bytes,
-        format_number(pool.hash_share),
     )
 }

@@ -1,6 +1,5 @@
 //! The requests that only attacks on the rewards make.
 
-use futures::future::try_join_all;
 use synod_node::api::types::{BlockRef, ChainQuery, NodeStatus, TreeQuery};
 use synod_peer::Behaviour;
 use synod_scenario::attack::script::{BlocksFound, Rewards, Stake, Step};
@@ -13,8 +12,6 @@ use crate::error::LocalnetError;
 pub(in crate::attack) struct Played {
     pub(in crate::attack) rewards: Rewards,
     pub(in crate::attack) costs: AttackCosts,
-    /// The hashes that the honest nodes have computed meanwhile.
-    pub(in crate::attack) honest_hashes: u64,
 }
 
 impl Host<'_> {
@@ -32,7 +29,6 @@ impl Host<'_> {
         Ok(Played {
             rewards: rewards.map_err(|timeout| self.timed_out(timeout))?,
             costs: if is_pool { self.costs().await? } else { AttackCosts::default() },
-            honest_hashes: self.honest_hashes,
         })
     }
 
@@ -42,15 +38,8 @@ impl Host<'_> {
         attacker.turn(self.network, behaviour).await?;
         if behaviour != Behaviour::Honest {
             self.before = self.resources().await?;
-            self.honest_hashes_before = Some(self.honest_hashes().await?);
         }
         Ok(())
-    }
-
-    /// The number of hashes that the honest full nodes have computed since they started.
-    pub(super) async fn honest_hashes(&self) -> Result<u64, LocalnetError> {
-        let statuses = self.network.full_peers.iter().map(|peer| self.network.status(*peer));
-        Ok(try_join_all(statuses).await?.iter().map(|status| status.hashes_total).sum())
     }
 
     pub(super) async fn count_found(&mut self, above: u64) -> Result<BlocksFound, LocalnetError> {

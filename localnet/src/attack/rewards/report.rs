@@ -3,12 +3,13 @@
 use serde::Serialize;
 use synod_ledger::{Amount, Height, Lottery};
 use synod_node::api::types::{BlockRef, EvidenceInfo};
-use synod_scenario::attack::script::{Attack, TimelineEntry};
+use synod_scenario::attack::script::{Attack, Share, TimelineEntry};
 use synod_scenario::stats::Interval;
 
 use super::RewardsOptions;
 use crate::attack::attacked_network::AttackedNetwork;
 use crate::attack::host::Played;
+use crate::attack::report::share_fields;
 use crate::error::LocalnetError;
 
 /// What an attacker has earned.
@@ -24,6 +25,9 @@ pub struct RewardsReport {
     pub peers: usize,
     /// The attacker's share of the hash rate as it was set, or of all stake before the attack.
     pub share: f64,
+    /// The share that it has had; `None` if no node has worked.
+    #[serde(flatten, serialize_with = "share_fields")]
+    pub measured: Option<Share>,
     /// The number of blocks by which the main chain has grown.
     pub blocks: u64,
     /// The number of these that pay the attacker.
@@ -64,7 +68,7 @@ pub struct PoolFigures {
     pub own_found: u64,
     /// The number of blocks by others that its node received, on any branch.
     pub others_found: u64,
-    /// The revenue of an honest miner with the same hash power: α.
+    /// The revenue of an honest miner with the same hashes: `hash_share`.
     pub fair: f64,
     /// The revenue by theory with γ = 0: in a tie, no honest miner mines on the pool's block.
     pub expected_gamma_0: Option<f64>,
@@ -119,6 +123,7 @@ impl RewardsReport {
             chain_id: network.network.manifest().chain_id.clone(),
             peers: network.full_peers.len(),
             share: rewards.stake.map_or(options.share, |stake| stake.share()),
+            measured: rewards.share,
             blocks: rewards.blocks,
             minted: rewards.own_blocks,
             revenue: rewards.revenue(),
@@ -133,16 +138,17 @@ impl RewardsReport {
 }
 
 impl PoolFigures {
-    fn new(options: &RewardsOptions, Played { rewards, costs, honest_hashes }: &Played) -> Self {
+    fn new(options: &RewardsOptions, Played { rewards, costs }: &Played) -> Self {
         let found = rewards.found.unwrap_or_default();
+        let hash_share = rewards.share.map_or(0.0, |share| share.measured);
         Self {
             alpha: options.share,
-            hash_share: costs.hashes as f64 / (costs.hashes + honest_hashes).max(1) as f64,
+            hash_share,
             own_main: rewards.own_blocks,
             others_main: rewards.blocks - rewards.own_blocks,
             own_found: found.own,
             others_found: found.others,
-            fair: options.share,
+            fair: hash_share,
             expected_gamma_0: rewards.expected.map(|revenue| revenue.low),
             expected_gamma_1: rewards.expected.map(|revenue| revenue.high),
             hashes: costs.hashes,

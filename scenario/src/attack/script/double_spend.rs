@@ -26,6 +26,7 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
             end => break end,
         }
     };
+    stage.stop_meter().await;
     stage.ask(Request::Settle).await;
     let states = match end {
         End::Forked => stage.look_at(&stage.watched).await,
@@ -47,6 +48,9 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         (Some(_), false) if matches!(end, End::GaveUp | End::Stalled { .. }) => Outcome::GaveUp,
         (Some(_), false) => Outcome::Kept,
     };
+    stage.complete_measurement().await;
+    let share = stage.share();
+    let expected = stage.expected();
     let Stage { payments, timeline, merchant_wait, reorganisation, blocks, culprits, .. } = stage;
     Ok(Ended {
         outcome,
@@ -57,6 +61,8 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         blocks,
         sights: states,
         culprits,
+        share,
+        expected,
     })
 }
 
@@ -75,6 +81,7 @@ pub(super) fn setting(attack: &Attack, gives_up: &str) -> String {
             format!("{validators} with {share} of the votes")
         }
     };
+    let has = if needs.makes_blocks { "is meant to have" } else { "has" };
     let delivery = match params.confirmations {
         _ if is_twins => "when its payment is final".to_owned(),
         0 => "as soon as it sees its payment".to_owned(),
@@ -82,14 +89,18 @@ pub(super) fn setting(attack: &Attack, gives_up: &str) -> String {
     };
     let (lack, theory) = match attack.expected() {
         Some(chance) if is_twins && chance == 0.0 => (", and that is not enough", String::new()),
-        Some(chance) if !is_twins => {
-            ("", format!(" By theory, {} of such attempts succeed.", percent(chance)))
-        }
+        Some(chance) if !is_twins => (
+            "",
+            format!(
+                " If it really has that share, {} of such attempts succeed by theory.",
+                percent(chance)
+            ),
+        ),
         Some(_) | None => ("", String::new()),
     };
     format!(
-        "This attacker has {means}{lack}. The merchant delivers {delivery}. The attacker gives up \
-         {gives_up}.{theory}"
+        "This attacker {has} {means}{lack}. The merchant delivers {delivery}. The attacker gives \
+         up {gives_up}.{theory}"
     )
 }
 

@@ -44,6 +44,9 @@ async fn wait_until_slashed(stage: &Stage, first_height: u64) -> Option<u64> {
     let started_at = stage.now();
     while stage.now() - started_at < stage.attack.params.duration && !stage.is_called_off() {
         let stakes = stage.stake_at(&stage.watched).await;
+        if stakes.iter().any(|stake| stake.slashed_at > Some(first_height)) {
+            stage.stop_meter().await;
+        }
         // `None` is less than every height.
         let lowest = stakes.iter().map(|stake| stake.slashed_at).min().flatten();
         if lowest > Some(first_height) {

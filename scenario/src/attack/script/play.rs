@@ -95,7 +95,10 @@ async fn run(mut stage: Stage) -> Step {
         Script::DoubleSpend { steps, .. } => Step::Ended(double_spend::run(stage, steps).await),
         Script::Rewards { steps, .. } => {
             let rewards = steps(&mut stage).await;
-            Step::Rewarded(rewards.map(|rewards| Rewards { timeline: stage.timeline, ..rewards }))
+            stage.stop_meter().await;
+            let share = stage.share();
+            let timeline = stage.timeline;
+            Step::Rewarded(rewards.map(|rewards| Rewards { share, timeline, ..rewards }))
         }
         Script::None { reason } => unreachable!("`Attack::new` has refused it: {reason}"),
     }

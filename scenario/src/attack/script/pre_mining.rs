@@ -28,7 +28,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
             let chance =
                 theory::pre_mining(params.share, params.confirmations, 0.0, Some(params.give_up));
             // A larger attacker's lead would still be growing when it pays.
-            (params.confirmations > 0 && params.share <= 0.3).then_some(chance)
+            (params.confirmations > 0 && params.share < 1.0 / 3.0).then_some(chance)
         },
     },
 };

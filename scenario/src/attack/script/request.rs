@@ -36,6 +36,8 @@ pub enum Request {
     PauseMining(bool),
     /// Tell those who watch how many of [`Params::blocks`](super::Params::blocks) are made.
     Progress(u64),
+    /// Find out what each node contributes to making blocks: [`Answer::Powers`].
+    ReadPower,
     /// End the [split](Self::Split): stop the second copies, and connect both sides again.
     Rejoin,
     /// Note that the attacker's steps are over. What follows is none of its work.
@@ -73,10 +75,24 @@ pub enum Answer {
     Owners(Vec<bool>),
     /// The payments of this try.
     Payments(Payments),
+    /// The power of all nodes, by their indices.
+    Powers(Vec<Power>),
     /// What each node sees.
     Sights(Vec<NodeState>),
     /// What each node knows of the attacker's stake.
     Stakes(Vec<Stake>),
+}
+
+/// What a node contributes to making blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Power {
+    /// The number of hashes that it has computed since it started.
+    Hashes(u64),
+    /// It does not answer.
+    Unknown,
+    /// The stake with which it mints or votes now, or its simulated hash rate.
+    Weight(u64),
 }
 
 /// The blocks of a chain since it has forked from another.

@@ -4,7 +4,7 @@ use synod_consensus::engine::Makers;
 use synod_peer::Behaviour;
 
 use super::stage::{Stage, WRONG_ANSWER};
-use super::{Answer, BlocksFound, Needs, Params, Request, Stake, Target, TimelineEntry};
+use super::{Answer, BlocksFound, Needs, Params, Request, Share, Stake, Target, TimelineEntry};
 use crate::stats::Interval;
 
 /// What an attacker has earned.
@@ -17,7 +17,9 @@ pub struct Rewards {
     pub own_blocks: u64,
     /// The 95 per cent confidence interval of its share in the long run, if the blocks suffice.
     pub interval: Option<Interval>,
-    /// The least and the most share by theory, if there is a formula.
+    /// The share of the power that it has had; `None` if no node has worked.
+    pub share: Option<Share>,
+    /// The least and the most revenue by theory with that share, if there is a formula.
     pub expected: Option<Interval>,
     /// The blocks on all branches, if the strategy counts them.
     pub found: Option<BlocksFound>,
@@ -96,7 +98,9 @@ impl Stage {
     /// Gives the attacker's node a behaviour, and tells what it now `does`. Returns its stake.
     pub(super) async fn turn_staker(&mut self, behaviour: Behaviour, does: &str) -> Stake {
         let stake = self.stake_at(&[self.merchant]).await.pop().expect(WRONG_ANSWER);
+        self.attack.asked_share = stake.share();
         self.turn(behaviour).await;
+        self.run_meter().await;
         let Stake { locked, total, .. } = stake;
         let name = self.attacker_name();
         self.tell(format!("{name} {does} with {locked} of {total} staked coins")).await;

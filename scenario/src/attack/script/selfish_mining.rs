@@ -47,6 +47,7 @@ fn needs(target: &Target, _: &Params) -> Result<Needs, String> {
 
 async fn steps(stage: &mut Stage) -> Result<Rewards, Timeout> {
     let first_height = join(stage).await?;
+    stage.run_meter().await;
     let text =
         format!("the attacker's node has joined at height {first_height} and withholds its blocks");
     stage.tell(text).await;
@@ -67,14 +68,18 @@ async fn steps(stage: &mut Stage) -> Result<Rewards, Timeout> {
 
     let mut owners = stage.owners(first_height).await;
     owners.truncate(last_height.saturating_sub(first_height) as usize);
-    let alpha = stage.attack.params.share;
-    let [low, high] =
-        [0.0, 1.0].map(|gamma| if alpha < 0.5 { selfish_revenue(alpha, gamma) } else { 1.0 });
+    let alpha = stage.share().map(|share| share.measured);
+    let expected = alpha.map(|alpha| {
+        let [low, high] =
+            [0.0, 1.0].map(|gamma| if alpha < 0.5 { selfish_revenue(alpha, gamma) } else { 1.0 });
+        Interval { low, high }
+    });
+    let remark = expected.map(|it| format!("Theory expects {:.3} to {:.3}.", it.low, it.high));
     Ok(Rewards {
-        interval: interval(&owners, alpha),
-        expected: Some(Interval { low, high }),
+        interval: alpha.and_then(|alpha| interval(&owners, alpha)),
+        expected,
         found: Some(found),
-        remark: format!("Theory expects {low:.3} to {high:.3}."),
+        remark: remark.unwrap_or_default(),
         is_complete: matches!(end, End::Grown | End::Renewed),
         ..Rewards::of(&owners)
     })
@@ -115,7 +120,7 @@ impl End {
 /// renewal point of the process. A pool with half of the hash rate may never reach one, so it ends
 /// at once.
 async fn grow(stage: &mut Stage, first_height: u64) -> End {
-    let Params { share, blocks, duration, .. } = stage.attack.params;
+    let Params { blocks, duration, .. } = stage.attack.params;
     let started_at = stage.now();
     let mut counted_at = started_at;
     let mut told = 0;
@@ -132,7 +137,7 @@ async fn grow(stage: &mut Stage, first_height: u64) -> End {
             stage.tell(format!("the best chain has grown by {growth} blocks")).await;
         }
         let is_grown = growth >= blocks;
-        if is_grown && share >= 0.5 {
+        if is_grown && stage.share().is_some_and(|share| share.measured >= 0.5) {
             return End::Grown;
         }
         if is_grown && pause_at_renewal(stage).await {

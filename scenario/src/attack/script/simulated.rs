@@ -1,10 +1,11 @@
 //! The simulator as the backend of an attack.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use synod_consensus::engine::About;
+use synod_consensus::engine::{About, Makers, ValidatorId};
 use synod_consensus::{Command as ReplicaCommand, PowRule, Replica, TxStatus};
-use synod_ledger::{SharedHeader, Tx};
+use synod_ledger::{Address, SharedHeader, Tx};
 use synod_machine::{PeerId, Time};
 use synod_peer::{Behaviour, Command, Peer};
 use synod_sim::model::Span;
@@ -12,13 +13,13 @@ use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites, World};
 
 use super::{
     Answer, Attack, BlocksFound, Branch, Ended, Family, NodeState, PaymentStatus, Payments, Play,
-    Request, Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
+    Power, Request, Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
 };
 use crate::chain_experiment::FullPeers;
 use crate::config::{Action, AdversaryConfig, PeerSelection, ValidatorBehaviour};
 use crate::payer::signer;
 use crate::twins::TWINS;
-use crate::{Found, Scenario, ScenarioError, Trial, advance};
+use crate::{Found, Scenario, ScenarioError, ScenarioPlan, Trial, advance};
 
 /// The [`finality_wait_min`](super::Params::finality_wait_min) of simulated networks, whose time is
 /// cheap.
@@ -47,6 +48,18 @@ pub fn validators(
 pub fn target(scenario: &Scenario, merchant: usize) -> Result<Target, ScenarioError> {
     let names = (0..scenario.peers).map(|peer| format!("p{peer}")).collect();
     Ok(Target::new(scenario.chain()?, names, merchant))
+}
+
+/// The hash rate with which each node of a plan begins, or its stake under proof of stake.
+#[doc(hidden)]
+pub fn planned_power(plan: &ScenarioPlan) -> Vec<u64> {
+    if plan.chain.about().makers() != Makers::Stakers {
+        return plan.power.clone();
+    }
+    let balances = plan.chain.genesis().balances.iter();
+    let stakes = BTreeMap::from_iter(balances.map(|it| (it.address, it.stake.0)));
+    let stake = |node| stakes.get(&signer(peer(node)).address()).copied().unwrap_or(0);
+    (0..plan.power.len()).map(stake).collect()
 }
 
 /// Plays one double spend against a new run of a scenario, in which the attacker makes no blocks.
@@ -115,6 +128,8 @@ pub struct SimulatedTry {
     copies: Vec<PeerId>,
     /// The payment to the merchant, and the conflicting one.
     pair: Option<[Tx; 2]>,
+    /// The addresses of the nodes' stakes, which take long to derive.
+    stakers: Vec<Address>,
     cuts: Vec<CutId>,
     /// The connections that were added, so that a cut divides neither side.
     links: Vec<(PeerId, PeerId)>,
@@ -143,6 +158,7 @@ impl SimulatedTry {
             attackers,
             copies: Vec::new(),
             pair: None,
+            stakers: Vec::new(),
             cuts: Vec::new(),
             links: Vec::new(),
         }
@@ -238,6 +254,7 @@ impl SimulatedTry {
                     trial.set_resting(net, peer(*attacker), *is_paused);
                 }
             }
+            Request::ReadPower => return Some(Answer::Powers(self.powers(trial, net))),
             Request::Rejoin => {
                 self.copies.iter().for_each(|copy| net.crash(*copy, UnsyncedWrites::Lost));
                 self.partition(net, &[]);
@@ -264,6 +281,28 @@ impl SimulatedTry {
             | Request::Wait => {}
         }
         Some(Answer::Done)
+    }
+
+    fn powers(&mut self, trial: &Trial, net: &NetOf<Trial>) -> Vec<Power> {
+        let plan = trial.scenario_plan();
+        let makers = plan.chain.about().makers();
+        if makers == Makers::Stakers && self.stakers.is_empty() {
+            self.stakers = net.peers().map(|peer| signer(peer).address()).collect();
+        }
+        let validators = plan.chain.genesis().engine.validators().len();
+        let weight = |node: usize| {
+            let replica = replica(net, node).filter(|_| !trial.is_silent(peer(node)))?;
+            Some(match makers {
+                Makers::Miners | Makers::Stakers if trial.is_resting(peer(node)) => 0,
+                Makers::Miners => plan.power[node],
+                Makers::Stakers => replica.state().eligible_stake(&self.stakers[node]).0,
+                _ if node < validators => plan.chain.stakes().of(ValidatorId(node as u8)),
+                _ => 0,
+            })
+        };
+        (0..plan.power.len())
+            .map(|node| weight(node).map_or(Power::Unknown, Power::Weight))
+            .collect()
     }
 
     fn begin(&mut self, trial: &mut Trial, net: &NetOf<Trial>) -> Option<Payments> {

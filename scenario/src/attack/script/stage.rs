@@ -9,6 +9,7 @@ use std::time::Duration;
 use synod_ledger::U256;
 
 use super::play::Mailbox;
+use super::share::Meter;
 use super::words::{branch, counted, time};
 use super::{
     Answer, Attack, Branch, NodeState, Params, PaymentStatus, Payments, Request, Spend, Split,
@@ -56,6 +57,7 @@ pub(super) struct Stage {
     pub(super) culprits: Vec<usize>,
     /// The time limit of [`wait_for`](Self::wait_for).
     pub(super) wait_max: Duration,
+    pub(super) meter: RefCell<Meter>,
     book: DeliveryBook,
     first_height: u64,
     mailbox: Rc<RefCell<Mailbox>>,
@@ -85,6 +87,7 @@ impl Stage {
             reorganisation: 0,
             blocks: 0,
             culprits: Vec::new(),
+            meter: RefCell::default(),
             first_height: 0,
             mailbox,
         }
@@ -136,6 +139,7 @@ impl Stage {
     }
 
     pub(super) async fn wait(&self) {
+        self.read_meter_if_due().await;
         self.ask(Request::Wait).await;
     }
 
@@ -205,8 +209,14 @@ impl Stage {
         self.partition(&[]).await;
     }
 
+    /// Pauses or resumes the attacker's mining, and with it the measurement of its share.
     pub(super) async fn pause_mining(&self, is_paused: bool) {
         self.ask(Request::PauseMining(is_paused)).await;
+        if is_paused {
+            self.stop_meter().await;
+        } else {
+            self.run_meter().await;
+        }
     }
 
     /// The number of blocks that the merchant's node would take back to follow `other`.
@@ -269,7 +279,7 @@ impl Stage {
         self.ask(Request::Connect).await;
         self.wait_for_common_tip(&[&self.watched[..], &self.attackers].concat()).await?;
         // Earlier, it could extend its secret branch and change the outcome.
-        self.pause_mining(false).await;
+        self.ask(Request::PauseMining(false)).await;
         Ok(())
     }
 
@@ -279,6 +289,7 @@ impl Stage {
             panic!("{WRONG_ANSWER}")
         };
         self.payments = payments;
+        self.run_meter().await;
         self.first_height = self.look(self.merchant).await.height;
         let now = self.now();
         self.mailbox.borrow_mut().began_at = now;

@@ -162,3 +162,58 @@ fn a_grinder_wins_most_blocks_only_if_stakes_draw_from_the_parent() {
     let [parent, epoch] = ["parent", "epoch"].map(revenue);
     assert!(parent > 0.7 && epoch < 0.5, "{parent}, {epoch}");
 }
+
+#[test]
+fn a_double_spend_takes_its_theory_from_the_miners_that_run() {
+    let scenario = Scenario::parse(&format!("{MINERS}\nabsent = [2, 3, 4, 5, 6]"));
+    let scenario = scenario.expect("the scenario is valid");
+    let target = simulated::target(&scenario, 0).expect("the chain is valid");
+    let attack = |share| {
+        let params = Params { share, confirmations: 1, ..Params::of(&target.chain) };
+        Attack::new(Strategy::MAJORITY, target.clone(), params).expect("it applies")
+    };
+    let News::Ended(Ok(ended)) = play(&scenario, &attack(0.3), vec![7, 8, 9], 1) else {
+        panic!("it must end in time")
+    };
+    assert_eq!(ended.share.expect("nodes mine").text(), "60 % of the hashes instead of 30 %");
+    assert_eq!(ended.expected, attack(0.6).expected());
+}
+
+#[test]
+fn a_pool_takes_its_theory_from_the_share_that_it_has() {
+    let rewards = rewards(Strategy::SELFISH_MINING, POOL, 0.2, 5);
+    assert_eq!(rewards.share.expect("nodes mine").text(), "80 % of the hashes instead of 20 %");
+    assert_eq!(rewards.expected.map(|revenue| revenue.low), Some(1.0));
+}
+
+#[test]
+fn the_stake_of_a_node_that_is_down_or_rests_does_not_count() {
+    for fault in ["absent = [2]", "actions = [{ at = '0 s', do = 'rest', peers = [2] }]"] {
+        let stakers = format!(
+            "chain.block-time = '10 s'\nchain.engine = {{ kind = 'pos', minters = 4 }}\n{fault}"
+        );
+        let share = rewards(Strategy::GRINDING, &stakers, 0.25, 1).share.expect("nodes mint");
+        assert_eq!(share.text(), "33.3 % of the minting stake instead of 25 %");
+    }
+}
+
+#[test]
+fn theory_expects_no_fork_if_one_side_needs_a_silent_validator() {
+    let ended = against_pbft(4, None);
+    assert_eq!(ended.share.expect("nodes vote").text(), "50 % of the active validators' votes");
+    assert_eq!(ended.expected, Some(1.0));
+
+    let scenario = Scenario::parse(
+        "name = 'silent'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
+         stop.time = '1 h'\nchain.engine = { kind = 'pbft', validators = 4 }\n\
+         actions = [{ at = '0 s', do = 'turn', peers = [2], behaviour = 'mute' }]",
+    );
+    let scenario = scenario.expect("the scenario is valid");
+    let target = simulated::target(&scenario, 3).expect("the chain is valid");
+    let params = Params { limit: Duration::from_secs(20), ..Params::of(&target.chain) };
+    let attack = Attack::new(Strategy::TWINS, target, params).expect("it applies");
+    let ended = simulated::play(&scenario, &attack, 1, &|| false);
+    let ended = ended.expect("the run holds").expect("nothing stops it");
+    assert_eq!(ended.share.map(|share| share.measured), Some(0.666_667));
+    assert_eq!(ended.expected, Some(0.0));
+}

@@ -27,8 +27,8 @@ pub(super) const STRATEGY: Strategy = Strategy {
         steps: |stage| Box::pin(steps(stage)),
         gives_up,
         theory: |target, params| {
-            let can_fork = |count| is_enough(target, &colluders(target, count));
-            Some(f64::from(params.colluders.is_none_or(can_fork)))
+            let count = params.colluders.or_else(|| colluders_needed(target));
+            Some(f64::from(count.is_some_and(|count| can_fork(target, &colluders(target, count)))))
         },
     },
 };
@@ -71,6 +71,17 @@ fn colluders(target: &Target, count: usize) -> Vec<usize> {
 fn is_enough(target: &Target, colluders: &[usize]) -> bool {
     let far = far_side(target, colluders);
     !far.is_empty() && target.stake_of(&far) + target.stake_of(colluders) >= quorum(target)
+}
+
+/// Whether they still have one without the validators that are idle.
+fn can_fork(target: &Target, colluders: &[usize]) -> bool {
+    let has_quorum = |side: &Side| {
+        let mut active = [&side.honest[..], colluders].concat();
+        active.retain(|peer| !target.idle.contains(peer));
+        target.stake_of(&active) >= quorum(target)
+    };
+    let Split { sides, .. } = split_of(target, colluders, &far_side(target, colluders));
+    is_enough(target, colluders) && sides.iter().all(has_quorum)
 }
 
 /// The fewest of the heaviest validators with which both sides of a partition have a quorum.

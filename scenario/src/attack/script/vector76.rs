@@ -23,8 +23,8 @@ pub(super) const STRATEGY: Strategy = Strategy {
         steps: |stage| Box::pin(steps(stage)),
         gives_up: at_limit,
         theory: |target, params| {
-            let peers = target.names.len();
-            target.has_equal_miners.then(|| success(params.share, peers, params.confirmations))
+            let equal = target.has_equal_miners.then(|| 1.0 / target.names.len() as f64);
+            Some(success(params.share, target.merchant_share.or(equal)?, params.confirmations))
         },
     },
 };
@@ -44,13 +44,17 @@ fn needs(target: &Target, params: &Params) -> Result<Needs, String> {
     ))
 }
 
-/// The probability of success against honest nodes of equal hash rate. The attacker stops mining
-/// once it has its blocks, so an honest node finds the block that decides between the branches.
-fn success(share: f64, peers: usize, confirmations: u64) -> f64 {
-    let merchant = (1.0 - share) / peers as f64;
+/// The probability of success if the merchant's node has `merchant_share` of the honest hash rate.
+/// The attacker stops mining once it has its blocks, so an honest node finds the block that decides
+/// between the branches.
+fn success(share: f64, merchant_share: f64, confirmations: u64) -> f64 {
+    if merchant_share >= 1.0 {
+        return 0.0;
+    }
+    let merchant = (1.0 - share) * merchant_share;
     // The theory lets the attacker mine the deciding block too: it has the factor `1 - merchant`
     // for that block.
-    let correction = (1.0 - 1.0 / peers as f64) / (1.0 - merchant);
+    let correction = (1.0 - merchant_share) / (1.0 - merchant);
     theory::vector76(share, merchant, confirmations) * correction
 }
 
@@ -181,7 +185,7 @@ mod tests {
         // probability is q (1 - 1/n)^2: neither of the two blocks is found by the merchant's node.
         for (share, peers) in [(0.4, 5), (0.6, 5), (0.1, 2)] {
             let others = 1.0 - 1.0 / peers as f64;
-            assert!((success(share, peers, 1) - share * others * others).abs() < 1e-12);
+            assert!((success(share, 1.0 - others, 1) - share * others * others).abs() < 1e-12);
         }
     }
 }

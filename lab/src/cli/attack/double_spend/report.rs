@@ -4,7 +4,7 @@
 use comfy_table::{Cell, Color};
 use synod_consensus::engine::Makers;
 use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
-use synod_scenario::attack::script::{Outcome, coins};
+use synod_scenario::attack::script::{Outcome, Share, coins};
 
 use crate::cli::attack::story::Story;
 use crate::cli::attack::{marked, page, status_table};
@@ -70,6 +70,9 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
         0 => "The merchant has lost nothing.".to_owned(),
         _ => format!("The merchant has lost {}.", coins(report.lost)),
     };
+    if let Some(sentence) = page::measured_share(report) {
+        conclusion += &format!(" {sentence}");
+    }
     match (report.tried, report.expected) {
         (2.., _) => conclusion += &format!(" {}.", page::summary(report)),
         (1, Some(chance)) if !report.forks_final_blocks && report.undone == 0 && chance > 0.5 => {
@@ -87,6 +90,21 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
     format!("\n{}", wrap(shell, &marked(&conclusion, report.is_complete)))
 }
 
+/// Names the attempt whose share was furthest from the wish, if any differs.
+pub(super) fn share_warning(report: &DoubleSpendReport) -> Option<String> {
+    let shares = report.runs.iter().filter_map(|run| run.measured);
+    let differing: Vec<Share> = shares.filter(Share::differs).collect();
+    let distance = |share: &Share| (share.measured - share.asked).abs();
+    let warning = differing.iter().max_by(|a, b| distance(a).total_cmp(&distance(b)))?.warning()?;
+    Some(match report.tried {
+        1 => warning,
+        tried => format!(
+            "the share differed in {} of {tried} attacks; at worst, {warning}",
+            differing.len()
+        ),
+    })
+}
+
 /// The head of the attempts' table, and the row of one. Rows are printed one by one, so each column
 /// has room for any value. Columns that mean nothing for this attack are left out.
 fn table_lines(shell: Shell, plan: &DoubleSpendReport, run: &DoubleSpendRun) -> [String; 2] {
@@ -102,6 +120,8 @@ fn table_lines(shell: Shell, plan: &DoubleSpendReport, run: &DoubleSpendRun) -> 
         columns.push(("#REORG DEPTH", Cell::new(run.reorganisation)));
     }
     if plan.makes_blocks_as.is_some() {
+        let share = run.measured.map_or_else(|| "-".to_owned(), |it| format!("{:.3}", it.measured));
+        columns.push(("#SHARE", Cell::new(share)));
         columns.push(("#ATTACKER BLOCKS", Cell::new(costs.blocks)));
     }
     if plan.makes_blocks_as == Some(Makers::Miners) {
