@@ -4,6 +4,8 @@
 //! Formats for people show control characters as `\n` or `\u001b`. Formats for programs (CSV, JSON
 //! and shell commands) keep them, so that a reader gets the original text.
 
+pub(crate) mod latex_letters;
+
 use std::borrow::Cow;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -94,8 +96,8 @@ pub fn markdown(text: &str) -> String {
     escaped
 }
 
-/// Escapes a text for a caption or a table cell of LaTeX. Line breaks become spaces. The signs of
-/// reports become commands; other letters beyond ASCII stay, and need a font that has them.
+/// Escapes a text for a caption or a table cell of LaTeX. Line breaks become spaces. Greek letters
+/// and mathematical signs become formulas. Other scripts need the command that a table defines.
 pub fn latex(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in lines(text).chars() {
@@ -109,11 +111,9 @@ pub fn latex(text: &str) -> String {
             '~' => escaped.push_str(r"\textasciitilde{}"),
             '<' | '>' | '|' => escaped.extend(['$', letter, '$']),
             '-' if escaped.ends_with('-') => escaped.push_str("{}-"),
-            '±' => escaped.push_str(r"$\pm$"),
-            '−' => escaped.push_str("$-$"),
             '–' => escaped.push_str(r"\textendash{}"),
-            'µ' => escaped.push_str(r"$\mu$"),
-            letter => escaped.push(letter),
+            _ if letter.is_ascii() => escaped.push(letter),
+            _ => escaped.push_str(&latex_letters::escape(letter)),
         }
     }
     escaped
@@ -242,6 +242,9 @@ mod tests {
             ("^^5c ~", r"\textasciicircum{}\textasciicircum{}5c \textasciitilde{}"),
             ("[1]*\n\n--a", "{[}1{]}{*}  -{}-a"),
             ("< 2 ± 1 µs", r"$<$ 2 $\pm$ 1 $\mu$s"),
+            ("Δ ≤ α₁ Größe", r"$\Delta$ $\leq$ $\alpha$$_1$ Größe"),
+            ("ą", r"{\synodletter{ą}{\fontencoding{T1}\selectfont ą}}"),
+            ("节", r"{\synodletter{节}{[U+8282]}}"),
         ] {
             assert_eq!(latex(text), escaped);
         }

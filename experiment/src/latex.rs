@@ -1,7 +1,8 @@
 //! A table of a report in LaTeX. It needs the package `booktabs`.
 
+use crate::Summary;
 use crate::answer::{ColumnKind, Entry, Row, Table};
-use crate::escape;
+use crate::escape::{self, latex_letters};
 use crate::words::capitalised;
 
 /// The table as floats over all columns of a page: one, unless it is longer than a page.
@@ -9,6 +10,16 @@ pub(crate) fn table(table: &Table) -> String {
     let heading = Table { rows: Vec::new(), ..table.clone() };
     let part = |rows: &[Row]| float(&Table { rows: rows.to_vec(), ..heading.clone() });
     table.rows.chunks(ROWS_MAX).map(part).collect()
+}
+
+/// A warning if pdflatex cannot print all letters in the names of an experiment's cells.
+pub fn tables_warning(summary: &Summary) -> Option<String> {
+    let names = summary.axes.iter().flat_map(|axis| axis.values.iter().chain([&axis.name]));
+    let letter = names.flat_map(|name| name.chars()).find(|it| !latex_letters::is_printed(*it))?;
+    Some(format!(
+        "pdflatex prints letters such as {letter} in the tables as code points; use LuaLaTeX or \
+         XeLaTeX with a font that has them, or change these names"
+    ))
 }
 
 /// The rows that fit on a page.
@@ -45,6 +56,9 @@ fn float(table: &Table) -> String {
         lines.push(line(family.into_iter().chain(entries)));
     }
     lines.extend([r"\bottomrule", r"\end{tabular}", r"\end{table*}"].map(str::to_owned));
+    if lines.iter().any(|line| line.contains(latex_letters::COMMAND)) {
+        lines.insert(1, latex_letters::DEFINITION.to_owned());
+    }
     lines.join("\n") + "\n"
 }
 

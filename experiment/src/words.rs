@@ -159,6 +159,10 @@ pub(crate) fn list<T: AsRef<str>>(items: &[T], conjunction: &str) -> String {
 
 /// A text with a capital first letter.
 pub fn capitalised(text: &str) -> String {
+    // A Greek letter is a symbol, and δ is not Δ.
+    if text.starts_with(|letter| matches!(letter, 'α'..='ω' | 'µ')) {
+        return text.to_owned();
+    }
     let mut letters = text.chars();
     letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }

@@ -9,6 +9,7 @@ use synod_experiment::diff::Comparison;
 use synod_experiment::plot::figures_warning;
 use synod_experiment::protocols;
 use synod_experiment::table::format_number;
+use synod_experiment::tables_warning;
 use synod_experiment::{REPORT_FILE, Summary, escape};
 
 use super::super::layout;
@@ -53,9 +54,11 @@ pub(super) fn results_text(shell: Shell, results: &ExperimentResults) -> String 
     lines.join("\n")
 }
 
-/// Warns if the PDF files of the figures cannot show all letters.
+/// Warns if the PDF files of the figures, or the tables in LaTeX, cannot show all letters.
 pub(super) fn warn_of_letters(summary: &Summary) {
-    figures_warning(summary).iter().for_each(|warning| write_remark("warning", warning));
+    for warning in [figures_warning(summary), tables_warning(summary)].into_iter().flatten() {
+        write_remark("warning", &warning);
+    }
 }
 
 /// Formats the answer: one sentence and its table, and then the details.
