@@ -15,8 +15,8 @@ use synod_scenario::{ScenarioError, Watch};
 use crate::grid::field_error;
 use crate::words::percent;
 
-/// The section `[attack]`. The fields mean what the options of `synod attack` mean; a kind ignores
-/// those that it has no use for.
+/// The section `[attack]`. The fields mean what the options of `synod attack` mean. A field that
+/// the kind has no use for gets a warning.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct AttackConfig {
@@ -40,7 +40,8 @@ pub struct AttackConfig {
     /// The share of honest miners that mine on the attacker's block in a tie. By default 0, and 1
     /// for pre-mining.
     pub gamma: Option<f64>,
-    /// Whether stakes that sign two blocks are slashed.
+    /// Whether stakes that sign two blocks are slashed. No kind of experiment signs two; see
+    /// `synod attack double-spend --sim --stake`.
     pub slasher: bool,
     /// From which seed stakes draw.
     pub lottery: Lottery,
@@ -168,6 +169,41 @@ impl AttackConfig {
             AttackKind::Validators => Model::VALIDATORS,
             AttackKind::Vector76 => Model::VECTOR76,
         }
+    }
+
+    /// Whether a field of this section has an effect on this attack.
+    pub(crate) fn uses(&self, field: &str) -> bool {
+        let has_validators = self.kind == AttackKind::Validators;
+        let reads = |name: &str| self.model().parameters.iter().any(|it| it.name == name);
+        match field {
+            "confirmations" | "give-up" if has_validators => !self.has_twins(),
+            "share" if has_validators => self.has_twins(),
+            "engine" | "kind" | "share" | "tries" => true,
+            // Here a staker mints on one branch only, which is no offence.
+            "slasher" => false,
+            "trusted-block" => reads("has_trusted_block"),
+            _ => reads(&field.replace('-', "_")),
+        }
+    }
+
+    /// Whether the attacker has validators, which run twice.
+    fn has_twins(&self) -> bool {
+        engine::find(self.attacked_engine()).is_some_and(|engine| engine.is_final())
+    }
+
+    /// Says so if the attacker's share is no whole number of validators.
+    pub(crate) fn rounding_warning(&self) -> Option<String> {
+        let case = self.study(0).cases[0];
+        let (colluders, validators) =
+            (self.has_twins().then(|| case.colluders())?, case.validators);
+        let share = percent(colluders as f64 / validators as f64);
+        (share != percent(self.share)).then(|| {
+            format!(
+                "`attack.share = {}` gives the attacker {colluders} of {validators} validators, \
+                 which is {share}",
+                self.share
+            )
+        })
     }
 
     /// Whether `tries` counts blocks instead of attempts.

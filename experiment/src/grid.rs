@@ -30,6 +30,8 @@ pub struct GridCell {
     pub window: Window,
     /// The texts of the files that the scenario names, from [`inputs::load`](crate::inputs::load).
     pub files: BTreeMap<String, Arc<str>>,
+    /// The fields of the workload that the file sets for this cell.
+    pub(crate) given: Table,
     /// The fields of the scenario, if some of them stand for the run's seed.
     seeded: Option<Table>,
 }
@@ -62,6 +64,15 @@ impl GridCell {
         match &self.workload {
             Workload::Chain(scenario) => Some(scenario),
             Workload::Attack(_) | Workload::Search(_) => None,
+        }
+    }
+
+    /// Says so if the network or the attacker has fewer validators than the file suggests.
+    pub(crate) fn validators_warning(&self) -> Option<String> {
+        match &self.workload {
+            Workload::Attack(attack) => attack.rounding_warning(),
+            Workload::Chain(scenario) => scenario.validators_warning(),
+            Workload::Search(_) => None,
         }
     }
 
@@ -167,6 +178,7 @@ fn cell(
 ) -> Result<GridCell, ExperimentError> {
     let section = experiment.section();
     let table = fields(experiment, indices, &values, text)?;
+    let given = table.clone();
     let mut seeded = None;
     let axes: Vec<String> = experiment.axes.iter().map(|axis| axis.name.clone()).collect();
     let mut window = Window {
@@ -203,7 +215,7 @@ fn cell(
             place,
         }
     })?;
-    Ok(GridCell { number, values, workload, window, files: BTreeMap::new(), seeded })
+    Ok(GridCell { number, values, workload, window, files: BTreeMap::new(), given, seeded })
 }
 
 fn read<T: DeserializeOwned>(value: impl Into<Value>) -> Result<T, ScenarioError> {

@@ -96,6 +96,19 @@ impl SearchConfig {
         self.mode.parse().ok()
     }
 
+    /// Whether a field of this section has an effect on these searches.
+    pub(crate) fn uses(&self, field: &str) -> bool {
+        let is = |mode| self.overlay() == Some(mode);
+        match field {
+            "leaves" | "redundancy" | "superpeer-degree" => is(Mode::Superpeer),
+            "replace-neighbours" => is(Mode::Flood),
+            // Every mode sets the servers of an index apart, so that all get the same searches.
+            "stable-servers" => self.churn.is_some(),
+            "ttl" => is(Mode::Flood) || is(Mode::Superpeer),
+            _ => true,
+        }
+    }
+
     /// The largest number of nodes that a flood can reach over the four links that each node has.
     pub(crate) fn flood_reach(&self) -> f64 {
         2.0 * (3_f64.powi(self.settings().ttl.into()) - 1.0)

@@ -412,6 +412,7 @@ fn start(
 ) -> Result<Exit, CommandError> {
     let to_error = |source| CommandError::Experiment { file: file.clone(), source };
     let mut experiment = Experiment::parse(&text).map_err(to_error)?;
+    let is_preset = preset.is_some();
     let origin = choose_grid(&mut experiment, preset, &args).map_err(to_error)?;
     let mut cells = cells(&experiment, &text).map_err(to_error)?;
     if args.print {
@@ -421,6 +422,10 @@ fn start(
     inputs::load(&mut cells, file.parent().unwrap_or(&file)).map_err(to_error)?;
     warn_once(inputs::check(&cells, experiment.first_seed).map_err(to_error)?);
     let platform = if args.real { Platform::Real } else { Platform::Simulated };
+    // A preset has the fields of all its cells, whichever of them the user has chosen.
+    if !is_preset {
+        warn_once(synod_experiment::idle_fields::warnings(&experiment, &cells, platform));
+    }
     let args = args.within_memory(&experiment, &cells, platform).map_err(to_error)?;
     let mut execution = Execution::new(args.real, &args)?;
     let manifest = Manifest {

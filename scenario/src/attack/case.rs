@@ -79,6 +79,12 @@ impl Default for Case {
 }
 
 impl Case {
+    /// The number of validators that the attacker's share gives it, rounded down.
+    #[doc(hidden)]
+    pub fn colluders(&self) -> u64 {
+        self.attacker() * self.validators / PARTS
+    }
+
     /// The attacker's share in [`PARTS`].
     pub(super) fn attacker(&self) -> u64 {
         parts(self.share)

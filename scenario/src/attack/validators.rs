@@ -8,7 +8,7 @@ use synod_consensus::engine::{self, Makers};
 use synod_ledger::VALIDATORS_MAX;
 
 use super::StudyError;
-use super::case::{Case, PARTS, Parameter};
+use super::case::{Case, Parameter};
 use super::double_spend::seed_of;
 use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
@@ -89,7 +89,7 @@ fn set_up(case: &Case) -> Result<(Scenario, Attack), String> {
     let params = Params {
         confirmations: case.confirmations,
         give_up: case.give_up,
-        colluders: Some((case.attacker() * case.validators / PARTS) as usize),
+        colluders: Some(case.colluders() as usize),
         finality_wait_min: simulated::FINALITY_WAIT_MIN,
         limit: Duration::from_secs(86_400),
         ..Params::of(&target.chain)

@@ -4,7 +4,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::EngineType;
 use synod_ledger::{Engine, EngineFields, FieldValue, VALIDATORS_MAX};
 
-use super::{EngineConfig, kinds};
+use super::{EngineConfig, Scenario, kinds};
 
 /// An engine that the program has added. In a file, `kind` is its name, and its parameters stand
 /// beside it.
@@ -23,6 +23,28 @@ impl OtherEngine {
     pub fn validator_count(&self, peers: u32) -> u32 {
         self.validators.unwrap_or(peers.min(VALIDATORS_MAX as u32))
     }
+}
+
+impl Scenario {
+    /// Says so if all nodes would be validators by default, but there are too many.
+    #[doc(hidden)]
+    pub fn validators_warning(&self) -> Option<String> {
+        let EngineConfig::Other(engine) = &self.chain.engine else { return None };
+        let is_default = self.chain.enabled && engine.validators.is_none();
+        validator_limit_warning(self.peers as usize, "chain.engine.validators")
+            .filter(|_| is_default)
+    }
+}
+
+/// Says so if not all of so many nodes can be validators. `setting` chooses their number.
+#[doc(hidden)]
+pub fn validator_limit_warning(nodes: usize, setting: &str) -> Option<String> {
+    (nodes > VALIDATORS_MAX).then(|| {
+        format!(
+            "only {VALIDATORS_MAX} of the {nodes} nodes are validators, which is the limit, and \
+             the others follow the chain; set `{setting}` if that is what you want"
+        )
+    })
 }
 
 pub(super) fn serialize<S: Serializer>(

@@ -2,8 +2,10 @@
 //!
 //! The names of all fields, kinds and values come from the schema and from the engines. Each needs
 //! a comparison in `effect_tests/cases.toml`, or an exception there with its reason.
+//! `experiments` does the same for the files of experiments.
 
 mod cases;
+mod experiments;
 mod names;
 mod real;
 

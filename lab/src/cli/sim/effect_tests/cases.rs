@@ -126,7 +126,7 @@ fn compare_actions(base: &Value, actions: &[Table], time: &str) -> Comparison {
     Comparison { path: "actions".to_owned(), time: Some(time.to_owned()), scenarios }
 }
 
-fn with_value(base: &Value, path: &str, value: &Value) -> Value {
+pub(super) fn with_value(base: &Value, path: &str, value: &Value) -> Value {
     let mut scenario = base.clone();
     *field(&mut scenario, path) = value.clone();
     scenario

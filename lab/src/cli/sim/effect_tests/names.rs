@@ -40,7 +40,7 @@ pub(super) fn at_time(name: &str, time: &str) -> String {
 }
 
 /// Adds the names below `path`, whose value has this schema.
-fn walk(root: &Json, schema: &Json, path: &str, names: &mut BTreeSet<String>) {
+pub(super) fn walk(root: &Json, schema: &Json, path: &str, names: &mut BTreeSet<String>) {
     let properties = &schema["properties"];
     let kind = TAGS.iter().find_map(|tag| properties[tag]["const"].as_str());
     let path = &with_kind(path, kind);

@@ -1,0 +1,110 @@
+//! Finds the fields of an experiment's file that have no effect, or not the one that they state.
+//! Released files set such fields, so they get a warning and no error.
+
+use std::collections::BTreeSet;
+
+use synod_consensus::engine::Makers;
+use synod_scenario::Scenario;
+use synod_scenario::energy::EnergyModel;
+use synod_sim::model::{Span, Topology};
+use synod_sim::trace::TRACED_PEERS_MAX;
+
+use crate::Experiment;
+use crate::config::Attacker;
+use crate::grid::{GridCell, Workload};
+use crate::overrides::get;
+use crate::summary::Platform;
+
+/// A warning for each such field. One that some cells use is not idle, because a grid over kinds
+/// has the fields of all.
+pub fn warnings(experiment: &Experiment, cells: &[GridCell], platform: Platform) -> Vec<String> {
+    let mut warnings = of_experiment(experiment, cells, platform);
+    warnings.extend(of_workload(experiment, cells));
+    warnings.extend(BTreeSet::from_iter(cells.iter().filter_map(of_degree)));
+    warnings
+}
+
+/// The fields outside the workload. `--print` writes their defaults, so those count as not set.
+fn of_experiment(experiment: &Experiment, cells: &[GridCell], platform: Platform) -> Vec<String> {
+    let Experiment { attacker, blocks, duration, energy, explain, payments_max, .. } = *experiment;
+    let any = |holds: fn(&Scenario) -> bool| cells.iter().filter_map(GridCell::scenario).any(holds);
+    let has_window =
+        cells.iter().any(|it| it.scenario().is_some() && !it.given.contains_key("duration"));
+    let has_chain = any(|it| it.chain.enabled);
+    let has_miners =
+        any(|it| it.chain.enabled && it.chain.engine.about().makers() == Makers::Miners);
+    let has_rate =
+        any(|it| it.load.as_ref().is_some_and(|it| it.rate.is_some() && it.changes.is_empty()));
+    let can_explain = platform == Platform::Simulated
+        && any(|it| it.chain.engine.about().is_final() && it.peers as usize <= TRACED_PEERS_MAX);
+    let usual = EnergyModel::default();
+
+    let mut warnings = Vec::new();
+    let mut warn =
+        |field: &str, when: &str| warnings.push(format!("`{field}` has no effect {when}"));
+    if attacker != Attacker::default() && !has_chain {
+        warn("attacker", "without a [scenario] that has a chain");
+    }
+    if blocks.is_some() && !has_window {
+        warn("blocks", "without a [scenario], or where an axis sets `duration`");
+    }
+    if duration != Span::ZERO && blocks.is_some() {
+        warn("duration", "beside `blocks`");
+    }
+    if energy.hash_rate != usual.hash_rate && !has_miners {
+        warn("energy.hash-rate", "without a [scenario] that has miners");
+    }
+    if energy.joules_per_hash != usual.joules_per_hash && !has_miners {
+        warn("energy.joules-per-hash", "without a [scenario] that has miners");
+    }
+    if energy.joules_per_byte != usual.joules_per_byte && !has_chain {
+        warn("energy.joules-per-byte", "without a [scenario] that has a chain");
+    }
+    if explain && !can_explain {
+        let nodes = format!("at most {TRACED_PEERS_MAX} simulated nodes");
+        warn("explain", &format!("without a [scenario] of {nodes} whose blocks are final at once"));
+    }
+    if payments_max.is_some() && !has_rate {
+        warn("payments-max", "without a steady `load.rate`");
+    }
+    warnings
+}
+
+fn of_workload(experiment: &Experiment, cells: &[GridCell]) -> Vec<String> {
+    let section = experiment.section().name();
+    let warning = |field: &String| {
+        let setting = cells.iter().filter(|cell| cell.given.contains_key(field));
+        let kinds: BTreeSet<String> =
+            setting.map(|cell| ignoring_kind(cell, field)).collect::<Option<_>>()?;
+        let kinds = Vec::from_iter(kinds).join(" or ");
+        Some(format!("`{section}.{field}` has no effect on {kinds} here; remove it"))
+    };
+    let fields = BTreeSet::from_iter(cells.iter().flat_map(|cell| cell.given.keys()));
+    fields.into_iter().filter_map(warning).collect()
+}
+
+/// The name of the cell's attack or search protocol, if that ignores the field.
+fn ignoring_kind(cell: &GridCell, field: &str) -> Option<String> {
+    match &cell.workload {
+        Workload::Attack(attack) if !attack.uses(field) => {
+            let kind = cell.given.get("kind").and_then(toml::Value::as_str);
+            Some(format!("`{}`", kind.unwrap_or(attack.model().name)))
+        }
+        Workload::Search(search) if !search.uses(field) => Some(format!("`{}`", search.mode)),
+        Workload::Attack(_) | Workload::Chain(_) | Workload::Search(_) => None,
+    }
+}
+
+/// The grid fits the degree of a regular topology to each number of nodes.
+fn of_degree(cell: &GridCell) -> Option<String> {
+    let Scenario { peers, topology, .. } = cell.scenario()?;
+    let asked = get(&cell.given, "topology.degree")?.as_integer()?;
+    let degree = if let Topology::RandomRegular { degree } = topology {
+        *degree
+    } else {
+        matches!(topology, Topology::Complete {}).then(|| peers - 1)?
+    };
+    (i64::from(degree) != asked).then(|| {
+        format!("`topology.degree = {asked}` does not fit {peers} nodes; each gets {degree} links")
+    })
+}
