@@ -200,6 +200,8 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
 pub(crate) trait ErasedEngine: Debug + Send + Sync {
     fn check(&self);
     fn check_new_header(&mut self, header: &Header, cx: &mut Context<'_>) -> Result<(), Reject>;
+    /// See [`Context::report_conflict`].
+    fn conflict(&self) -> Option<&str>;
     fn decided(&self) -> Vec<&Block>;
     fn describe(&self, description: &mut Description);
     fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool;

@@ -208,6 +208,11 @@ impl Replica {
         if let AnyEngine::Other(engine) = &self.engine { engine.decided() } else { Vec::new() }
     }
 
+    /// The first conflicting commits that this validator has found since its start, in a sentence.
+    pub fn commit_conflict(&self) -> Option<&str> {
+        if let AnyEngine::Other(engine) = &self.engine { engine.conflict() } else { None }
+    }
+
     /// The PBFT state machine, on a PBFT chain.
     pub fn agreement(&self) -> Option<&Agreement<Block>> {
         self.engine.pbft().map(|engine| &engine.agreement)

@@ -221,7 +221,8 @@ class Validator:
     def commit(self, ref: Ref) -> None:
         """Commits a vertex with its ancestors. If it is not available, call this again later."""
         text = _ref_text(ref)
-        if not self.is_ordered(ref):
+        # synod checks that an old vertex of a chain is an ancestor of the last commit.
+        if not self.is_ordered(ref) or (isinstance(self, Chain) and ref != self.last_committed):
             self._link.act("commit", text)
 
     def obtain(self, ref: Ref) -> bool:

@@ -213,6 +213,27 @@ def test_real_nodes_run_it_and_are_not_started_with_other_code() -> None:
     assert "stopped 4 nodes" in synod(f"{MINE} down")
 
 
+def test_commits_without_a_certificate_are_no_agreement() -> None:
+    """Each validator commits a block of its own."""
+    edit("mine.py", "self.leader(self.round) == self.me", "True")
+    own = "[self.commit(it.ref) for it in self.vertices_of(1) if it.author == self.me]"
+    edit("mine.py", "self.vote_rule()", own)
+    edit("mine.py", "block.author == self.leader(block.round)", "True")
+    assert "two blocks are final at height 1" in synod(f"{MINE} sim run small.toml", 5)
+    synod(f"{MINE} {UP}")
+    synod(f"{MINE} tx send --from alice --to bob --amount 1")
+    wait(lambda: "conflicting blocks at height 1" in synod(f"{MINE} logs peer1"))
+    assert "conflicting blocks at height 1" in synod(f"{MINE} status", 5)
+    status = synod_json(f"{MINE} status", 5)
+    assert not status["agree"]
+    assert all(peer["status"] for peer in status["peers"])
+
+
+def test_a_commit_beside_the_chain_fails_a_run() -> None:
+    before_each_vote("self.commit(self.last_committed._replace(id='1' * 64))")
+    assert "neither extends the other" in synod(f"{MINE} sim run small.toml", 5)
+
+
 def test_a_node_ends_with_the_failure_of_its_protocol() -> None:
     edit("mine.py", "self.set_round(self.round)", "1 / 0")
     assert "ZeroDivisionError" in synod(f"{MINE} {UP}", 4)

@@ -341,6 +341,10 @@ impl<E: Addable> ErasedEngine for Host<E> {
         self.lend(cx, |host, cx| host.engines[0].check_new_header(header, cx))
     }
 
+    fn conflict(&self) -> Option<&str> {
+        self.validator.as_ref()?.conflict.as_deref()
+    }
+
     fn decided(&self) -> Vec<&Block> {
         self.engines[0].decided()
     }

@@ -38,6 +38,10 @@ pub enum EngineEvent {
     AggregateChecks(u32),
     /// A line that the engine has [noted](crate::engine::Context::note).
     Note(String),
+    /// The validator has [found](crate::engine::Context::report_conflict) conflicting commits.
+    Conflict(String),
+    /// Something of which the engine [warns](crate::engine::Context::warn).
+    Warning(String),
 }
 
 /// The judge of an engine's own safety properties. One oracle hears all honest validators of a

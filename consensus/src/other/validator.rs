@@ -30,6 +30,8 @@ pub(crate) struct Validator {
     pub(super) outputs: Vec<Output>,
     /// The latest valid proposals.
     pub(super) validated: VecDeque<ValidProposal>,
+    /// The first [conflict](Context::report_conflict) since the start.
+    pub(super) conflict: Option<String>,
 }
 
 #[derive(Debug)]
@@ -122,6 +124,22 @@ impl Context<'_> {
     /// Writes a line into the trace of a simulation, or into the log of a node.
     pub fn note(&mut self, line: String) {
         self.validator_mut().outputs.push(Output::Emit(EngineEvent::Note(line)));
+    }
+
+    /// Like [`note`](Self::note), as a warning. Bound the warnings that a peer can cause.
+    pub fn warn(&mut self, line: String) {
+        self.validator_mut().outputs.push(Output::Emit(EngineEvent::Warning(line)));
+    }
+
+    /// Reports commits that violate safety, in a sentence that names them. A simulated run then
+    /// fails its checks. A real node logs the sentence, shows it in its status, and keeps running.
+    /// Only the first report counts, because later conflicts follow from it.
+    pub fn report_conflict(&mut self, sentence: String) {
+        let validator = self.validator_mut();
+        if validator.conflict.is_none() {
+            validator.conflict = Some(sentence.clone());
+            validator.outputs.push(Output::Emit(EngineEvent::Conflict(sentence)));
+        }
     }
 
     /// Tells the engine's [`Oracle`](super::Oracle) a fact, if this replica is a validator.

@@ -17,6 +17,7 @@ use synod_consensus::engine::{
 use crate::availability::{Incomplete, Item, Urgency, WANTED_MAX};
 use crate::batches::{BatchId, Batches, Maker, Origin, Pace};
 use crate::blocks::{Blocks, Position};
+use crate::conflicts::Conflicts;
 use crate::dag::Dag;
 use crate::dissemination::Spreading;
 use crate::endorsements::Endorsements;
@@ -63,6 +64,7 @@ pub(crate) struct Core<P: Ordering> {
     pub(crate) dag: Dag<P::Data>,
     pub(crate) blocks: Blocks,
     pub(crate) endorsements: Endorsements,
+    pub(crate) conflicts: Conflicts,
     pub(crate) pacemaker: Pacemaker,
     pub(crate) numbers: Numbers,
     /// The last committed vertices, for the live page.
@@ -281,6 +283,7 @@ impl<P: Ordering> Core<P> {
             dag: Dag::new(),
             blocks: Blocks::default(),
             endorsements: Endorsements::default(),
+            conflicts: Conflicts::default(),
             pacemaker: Pacemaker::new(timeout, policy.timeouts_grow, rounds_until_turn),
             numbers: Numbers::new(),
             recent_commits: VecDeque::new(),
@@ -392,13 +395,13 @@ impl<P: Ordering> Validator<'_, '_, P> {
     fn on_tip(&mut self) {
         let position: Position = seal_of(self.host.tip().header()).unwrap_or_default();
         self.core.endorsements.on_tip(self.host.tip().height());
-        let is_overruled = self.core.blocks.on_tip(&position, self.host);
-        if is_overruled {
-            self.host.count("overruled commits");
+        let overruled = self.core.blocks.on_tip(&position, self.host);
+        if let Some((height, own)) = overruled {
+            self.on_overruled(height, own);
         }
         let frontier = position.frontier;
         let decided = self.core.dag.decided();
-        if is_overruled || frontier.commits >= decided.commits && frontier != *decided {
+        if overruled.is_some() || frontier.commits >= decided.commits && frontier != *decided {
             self.core.dag.decide(frontier.clone());
             self.core.batches.propose_only_own();
         }

@@ -92,15 +92,18 @@ impl Blocks {
         None
     }
 
-    /// Follows a new tip. Returns whether it contradicts a block of this validator, whose commits
-    /// are then dropped.
-    pub(crate) fn on_tip(&mut self, position: &Position, cx: &Context<'_>) -> bool {
+    /// Follows a new tip. If it contradicts a block of this validator, returns that block and
+    /// drops the commits.
+    pub(crate) fn on_tip(
+        &mut self,
+        position: &Position,
+        cx: &Context<'_>,
+    ) -> Option<(Height, BlockId)> {
         let tip = cx.tip();
         let passed = self.uncertified().take_while(|block| block.height() <= tip.height()).count();
         let last = self.uncertified.drain(..passed).next_back();
-        let is_overruled =
-            last.is_some_and(|it| !cx.tree().is_on_chain(&it.block().id(), &tip.id()));
-        if is_overruled {
+        let overruled = last.filter(|it| !cx.tree().is_on_chain(&it.block().id(), &tip.id()));
+        if overruled.is_some() {
             self.uncertified.clear();
             self.executed.iter_mut().for_each(|(height, _)| *height = tip.height());
             (0..self.commits.len()).for_each(|_| self.finish_commit(cx));
@@ -108,7 +111,7 @@ impl Blocks {
         if self.uncertified.is_empty() {
             self.position = position.clone();
         }
-        is_overruled
+        overruled.map(|it| (it.block().height(), it.block().id()))
     }
 
     /// The batches whose blocks are all in the chain.

@@ -4,7 +4,7 @@
 //! committed vertex, and that sends the certificate to all. If none comes, the endorsement goes to
 //! all.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -18,7 +18,6 @@ use synod_consensus::engine::{
 use crate::adapter::Timer;
 use crate::blocks::{NewBlock, UNCERTIFIED_MAX};
 use crate::message::MessageOf;
-use crate::oracle::Fact;
 use crate::{Ordering, Validator};
 
 /// The most endorsements of a message.
@@ -60,6 +59,7 @@ struct Collection {
     is_owed: bool,
     /// When its own endorsement goes to all.
     due: Option<Time>,
+    /// Whether an endorsement has differed from this validator's own.
     has_conflict: bool,
 }
 
@@ -211,30 +211,24 @@ impl<P: Ordering> Validator<'_, '_, P> {
             collection.is_owed = false;
             self.host.broadcast(MessageOf::<P>::EndorsedBlock(certificate.clone()));
         }
-        if P::IS_PROBABILISTIC {
-            self.report_conflict(height);
-        }
-    }
-
-    /// Counts a height at which another validator has committed another block. If no block can get
-    /// a certificate any more, the chain has ended, and the oracle learns that.
-    fn report_conflict(&mut self, height: Height) {
-        let Some(collection) = self.core.endorsements.heights.get_mut(&height) else { return };
-        let all = &collection.endorsements;
-        let ids: BTreeSet<BlockId> = all.values().map(|it| it.0.id).collect();
-        if ids.len() < 2 || !all.contains_key(&self.me) {
-            return;
-        }
-        let is_blocked = |id: &BlockId| {
-            let opponents = all.iter().filter(|(_, it)| it.0.id != *id);
-            self.core.config.stakes.is_blocking(opponents.map(|(signer, _)| *signer))
+        let Some(own) = collection.endorsements.get(&self.me).map(|it| it.0.id) else { return };
+        let differs = if from == self.me {
+            collection.endorsements.values().any(|it| it.0.id != own)
+        } else {
+            id != own
         };
-        if ids.iter().all(is_blocked) {
-            self.host.report(Fact::Split(height));
-        }
-        if !collection.has_conflict {
+        if differs && !collection.has_conflict {
             collection.has_conflict = true;
-            self.host.count("conflicting commits");
+            self.host.count(if P::IS_PROBABILISTIC {
+                "conflicting commits"
+            } else {
+                "conflicting endorsements"
+            });
+        }
+        if collection.has_conflict {
+            let all = collection.endorsements.iter().map(|(signer, it)| (*signer, it.0.id));
+            let all = BTreeMap::from_iter(all);
+            self.check_endorsements(height, own, &all);
         }
     }
 

@@ -22,6 +22,7 @@ mod availability;
 mod batches;
 mod blocks;
 mod bridge;
+mod conflicts;
 mod dag;
 mod dissemination;
 mod endorsements;
@@ -168,7 +169,7 @@ pub type Mischief<P> = fn(&mut P, &mut Validator<'_, '_, P>);
 #[non_exhaustive]
 pub enum Shape {
     /// A vertex has one parent, and refers to the batches of any validator. Each vertex is a commit
-    /// of its own.
+    /// of its own, and must extend the commit before it.
     Chain,
     /// A vertex has many parents, and refers to the batches of its author. A committed vertex
     /// orders its whole history.

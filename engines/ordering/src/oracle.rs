@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use core::any::Any;
 
-use synod_consensus::engine::{Height, Oracle, ValidatorId};
+use synod_consensus::engine::{Oracle, ValidatorId};
 
 use crate::{Ordering, Ref, Validator, Vertex};
 
@@ -24,8 +24,6 @@ pub(crate) enum Fact {
     CommittedDirectly(u64),
     /// A validator makes no vertex of this round.
     Skipped(u64),
-    /// Validators have endorsed different blocks of this height, and none can get a quorum.
-    Split(Height),
 }
 
 /// An occasion on which there may be only one choice.
@@ -128,11 +126,6 @@ impl Oracle for Lemmas {
                     by.0
                 )),
             },
-            Fact::Split(height) => Err(format!(
-                "validators have committed conflicting blocks at height {}, and none of these can \
-                 get a certificate",
-                height.0
-            )),
         }
     }
 }

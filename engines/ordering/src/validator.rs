@@ -276,13 +276,20 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// Commits a vertex with its history. Has no effect if it is ordered. If it is not available,
     /// it is only fetched, so call this again.
+    ///
+    /// In a chain, it is a safety violation to commit two vertices of which neither extends the
+    /// other.
     pub fn commit(&mut self, leader: Ref) {
-        if self.is_ordered(leader) || !self.obtain(leader) {
+        if self.is_ordered(leader) {
+            return self.check_old_commit(leader);
+        }
+        if !self.obtain(leader) {
             return;
         }
         let history = Vec::from_iter(self.history(leader).into_iter().cloned());
         match P::SHAPE {
             Shape::Chain => {
+                self.check_new_commits(&history);
                 self.host.report(Fact::CommittedDirectly(leader.round));
                 for link in history {
                     self.order(self.core.dag.decided().after_link(link.reference()), &[link]);
