@@ -7,6 +7,7 @@ use serde::Serialize;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Status, ViolationInfo};
 
+use crate::conflicts;
 use crate::error::LocalnetError;
 use crate::machines::MachineStatus;
 use crate::network::{Network, PeerState};
@@ -19,9 +20,12 @@ pub struct NetworkStatus {
     pub chain_id: String,
     /// How the nodes agree on blocks.
     pub consensus: Consensus,
-    /// Whether all nodes that answer have the same tip; false if no node answers.
+    /// Whether all nodes that answer have the same tip and no `conflict`; false if none answers.
     pub agree: bool,
-    /// The common tip, if they agree.
+    /// Conflicting commits of honest nodes, in a sentence that names them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conflict: Option<String>,
+    /// The common tip, if they have one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tip: Option<BlockId>,
     /// The greatest height of any node.
@@ -104,10 +108,12 @@ impl Network {
         let answering = Vec::from_iter((0..peers.len()).filter(|it| peers[*it].status.is_some()));
         let (cut, joined) = join(self.is_cut(&answering), self.joined(&answering)).await;
         let tip = common_tip(&peers);
+        let conflict = conflicts::find(reported(&peers));
         NetworkStatus {
             chain_id: self.manifest().chain_id.clone(),
             consensus: self.manifest().settings.consensus,
-            agree: tip.is_some(),
+            agree: tip.is_some() && conflict.is_none(),
+            conflict,
             tip,
             height_max: reported(&peers).map(|status| status.height).max(),
             cut,

@@ -36,6 +36,7 @@ use self::starts::Starts;
 use crate::by_role::Roles;
 use crate::compat::ReleasedPlan;
 use crate::history::History;
+use crate::measure::LoadSamples;
 use crate::mining_process::Race;
 use crate::observe::Observed;
 use crate::oracle::check_view_start;
@@ -97,8 +98,8 @@ pub struct Trial {
     race: Race,
     /// The number of the current mining timer; ticks of earlier timers are ignored.
     seal_timer: u64,
-    /// Whether mining and transactions have ended.
-    is_over: bool,
+    /// When mining and transactions ended, if they have.
+    pub(crate) over_at: Option<Time>,
     /// Whether the run ends when nodes agree at the planned height. The oracles switch this off
     /// when they watch a healed network settle.
     pub(crate) ends_at_height: bool,
@@ -127,6 +128,7 @@ pub struct Trial {
     violations: Vec<(PeerId, SafetyViolation)>,
     pub(crate) engine_log: EngineLog,
     pub(crate) limits: LimitLog,
+    pub(crate) load_samples: LoadSamples,
     churn: Vec<(PeerId, ChurnSchedule)>,
     /// Nodes that a fault action stopped. Churn does not start them.
     kept_down: BTreeSet<PeerId>,
@@ -173,7 +175,7 @@ impl Trial {
             race: Race::new(plan.seed, &plan.power, rate, target),
             observed: Observed::new(&plan),
             seal_timer: 0,
-            is_over: false,
+            over_at: None,
             ends_at_height: true,
             payer: Payer::new(&plan),
             arrivals: ArrivalSchedule::of(&plan),
@@ -191,6 +193,7 @@ impl Trial {
             violations: Vec::new(),
             engine_log: EngineLog::new(&plan.chain),
             limits: LimitLog::default(),
+            load_samples: LoadSamples::default(),
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
             starts: Starts::new(plan.graph.peer_count()),
@@ -246,7 +249,6 @@ impl Trial {
     /// ([`Found::arrival`](crate::Found::arrival)).
     pub const fn keep_arrivals(&mut self) {
         self.observed.keeps_arrivals = true;
-        self.observed.finality.finds_forks = true;
     }
 
     /// The rounds, moves and forks so far.
@@ -256,8 +258,22 @@ impl Trial {
             rounds: &self.schedule.rounds,
             moves: &self.schedule.changes,
             fork: self.observed.finality.fork.as_ref(),
-            lemma: self.engine_log.violation.as_deref(),
+            lemma: self.engine_log.violation.as_deref().or(self.engine_log.conflict.as_deref()),
             counts: &self.engine_log.counts,
+        }
+    }
+
+    /// The first conflicting commits of honest nodes, with or without certificates.
+    ///
+    /// A probabilistic engine may overrule a commit, so its validators report only what ends the
+    /// chain. A schedule is an attack on safety, however, and there each fork counts.
+    pub(crate) fn conflicting_commits(&self) -> Option<String> {
+        let finality = &self.observed.finality;
+        let may_overrule =
+            self.chain().about().profile().is_probabilistic && self.plan.schedule.is_empty();
+        match finality.fork {
+            Some(fork) if !may_overrule => Some(fork.to_string()),
+            _ => finality.violation.as_ref().or(self.engine_log.conflict.as_ref()).cloned(),
         }
     }
 
@@ -315,7 +331,7 @@ impl Trial {
     /// Stops or restarts mining. If a transaction falls due while mining is stopped, the
     /// transactions end.
     pub fn set_mining(&mut self, net: &mut NetOf<Self>, is_on: bool) {
-        self.is_over = !is_on;
+        self.over_at = if is_on { None } else { self.over_at.or(Some(net.now())) };
         self.restart_seal_timer(net);
     }
 
@@ -358,7 +374,7 @@ impl Trial {
 
     fn restart_seal_timer(&mut self, net: &mut NetOf<Self>) {
         self.seal_timer += 1;
-        if self.race.has_miners() && !self.is_over {
+        if self.race.has_miners() && self.over_at.is_none() {
             net.alarm(net.now() + self.race.wait(), Alarm::Seal(self.seal_timer));
         }
     }
@@ -434,6 +450,7 @@ impl Trial {
                 let Some(replica) = net.full_peer(peer).map(Peer::replica) else { return };
                 self.observed.tip(net.now(), peer, replica, tip, height, depth);
                 self.note_leader(net, peer, height);
+                self.load_samples.on_tip(net, &self.limits, &self.observed);
                 self.on_committed_blocks(net, peer);
                 self.stop_if_done(net);
                 self.on_progress(net, peer);
@@ -458,7 +475,10 @@ impl Trial {
                 {
                     self.engine_log.decided.entry((block, peer)).or_insert(net.now());
                 }
-                if let EngineEvent::Note(line) = &event {
+                if let EngineEvent::Conflict(line)
+                | EngineEvent::Note(line)
+                | EngineEvent::Warning(line) = &event
+                {
                     net.note(peer, line);
                 }
                 self.limits.on_engine_event(&event);
@@ -486,7 +506,7 @@ impl Trial {
         if self.observed.height() < self.plan.stop.blocks {
             return;
         }
-        if !self.is_over {
+        if self.over_at.is_none() {
             self.set_mining(net, false);
         }
         let is_pending = |peer| {
@@ -514,6 +534,9 @@ impl Experiment for Trial {
     }
 
     fn on_alarm(&mut self, net: &mut NetOf<Self>, alarm: Alarm) {
+        if matches!(alarm, Alarm::Client(_) | Alarm::Pay) {
+            self.load_samples.on_load(net, &self.limits);
+        }
         match alarm {
             Alarm::Churn(index, change) => self.on_churn(net, index, change),
             Alarm::Client(client) => self.on_client(net, client),

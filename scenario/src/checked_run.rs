@@ -180,9 +180,8 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
     for check in checks {
         match check {
             Check::Agreement => {
-                let has_schedule = !trial.scenario_plan().schedule.is_empty();
-                if let Some(fork) = trial.history().fork.filter(|_| has_schedule) {
-                    return broken(fork.to_string());
+                if let Some(reason) = trial.conflicting_commits() {
+                    return broken(reason);
                 }
                 let expected = trial.scenario_plan().stop.blocks;
                 let height = trial.observed().height();

@@ -9,7 +9,7 @@ use synod_machine::Time;
 
 use crate::observe::FORK;
 
-/// The history of a run. Rounds and forks are followed only if the run has a schedule or
+/// The history of a run. Rounds are followed only if the run has a schedule or
 /// [keeps arrivals](crate::Trial::keep_arrivals).
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -20,7 +20,8 @@ pub struct History<'a> {
     pub moves: &'a [MoveChange],
     /// The first two conflicting blocks that honest nodes have decided.
     pub fork: Option<&'a Fork>,
-    /// The first lemma that the engine's own oracle has found violated.
+    /// The first lemma that the engine's own oracle has found violated, or else the first
+    /// conflicting commits that an honest validator has reported.
     pub lemma: Option<&'a str>,
     /// What the engine counts, such as timeouts, summed over all nodes.
     pub counts: &'a BTreeMap<&'static str, u64>,

@@ -15,9 +15,11 @@ mod log;
 mod saturation;
 mod search;
 mod simulated;
+mod stall;
 mod theory;
 mod throughput;
 pub(crate) mod traffic;
+mod under_load;
 pub mod waits;
 
 use std::collections::BTreeMap;
@@ -30,9 +32,11 @@ use self::computed::Computed;
 use self::formulas::Run;
 pub use self::latency::LatencyHistogram;
 pub use self::log::{LoggedBlock, LoggedTx, ProcessUsage, RunLog};
+pub(crate) use self::saturation::LoadSamples;
 use self::saturation::Sample;
 pub use self::saturation::{Bound, Busiest, CoreUse, Saturation};
 use self::simulated::SimulatedRun;
+pub use self::stall::Stall;
 pub use self::throughput::{Throughput, carried_per_second};
 pub(crate) use self::traffic::is_sent_per_transaction;
 pub use crate::compat::measure::*;
@@ -127,7 +131,8 @@ impl Measurement {
         }
         let sent = sent_between(&samples[0], &samples[1]);
         let computed = computed[1].since(computed[0]);
-        let mut measurement = Self::new(&world, params, energy, sent, computed);
+        let mut measurement =
+            Self::new(&world, params, energy, sent, computed, Throughput::InWindow);
         measurement.log.saturation = Some(Saturation::between(&world, &loads[0], &loads[1]));
         if let Some(searches) = meter.and_then(|meter| meter.finish(&world)) {
             measurement.figures.add_searches(&searches, has_chain);
@@ -136,14 +141,24 @@ impl Measurement {
     }
 
     /// Measures a run from its beginning until now. The figures of clients need
-    /// [`Trial::keep_arrivals`], and those of processors a scenario that has them.
+    /// [`Trial::keep_arrivals`], and those of processors a scenario that has them. Rates are those
+    /// of the [time under load](RunLog::under_load).
     pub fn so_far(world: &World<Trial>) -> Self {
         let computed = Computed::so_far(world);
         let params = MeasureParams::so_far(world);
         let energy = EnergyModel::default();
-        let mut measurement = Self::new(world, &params, &energy, sent_so_far(world), computed);
-        measurement.log.saturation = Some(Saturation::so_far(world));
+        let mut measurement =
+            Self::new(world, &params, &energy, sent_so_far(world), computed, Throughput::UnderLoad);
+        measurement.log.saturation = Some(Saturation::under_load(world, &measurement.log));
         measurement
+    }
+
+    /// Whether the run of this plan had stopped confirming at the end of the window.
+    pub fn stall(&self, plan: &ScenarioPlan) -> Option<Stall> {
+        // Without miners nothing is confirmed, but validators go on.
+        let wound_down = self.log.wound_down.filter(|_| !plan.chain.about().is_final());
+        let end = wound_down.unwrap_or(self.log.window.end);
+        self.log.stall(end, Stall::patience(&plan.chain, plan.confirmations))
     }
 
     /// The window's transactions, in order of time. A bundle is one of them.
@@ -164,9 +179,10 @@ impl Measurement {
         energy: &EnergyModel,
         sent: SentByKind,
         computed: Computed,
+        throughput: Throughput,
     ) -> Self {
         let simulated = SimulatedRun::new(world, params);
-        let log = simulated.log(&sent, computed.time);
+        let log = simulated.log(&sent, computed.time, throughput);
         let run = Run::new(&log, world.experiment().scenario_plan(), energy);
         let figures = Figures::of_simulated_run(&run, &simulated, computed.signatures);
         Self { log, figures, sent }
@@ -232,7 +248,11 @@ pub fn measure_so_far(world: &World<Trial>) -> Measured {
 /// The log of a run from its beginning until now.
 pub(crate) fn log_so_far(world: &World<Trial>) -> RunLog {
     let params = MeasureParams::so_far(world);
-    SimulatedRun::new(world, &params).log(&sent_so_far(world), world.net().processor_time())
+    SimulatedRun::new(world, &params).log(
+        &sent_so_far(world),
+        world.net().processor_time(),
+        Throughput::UnderLoad,
+    )
 }
 
 /// Runs until a time, and tells `watch` which share of the whole run is done.

@@ -370,6 +370,9 @@ impl Oracles {
         if let Some(reason) = observed.finality.violation.as_ref().or(engines_own.as_ref()) {
             return Err(Verdict::Unsafe(Oracle::Agreement, reason.clone()));
         }
+        if let Some(reason) = world.experiment().conflicting_commits() {
+            return Err(Verdict::Unsafe(Oracle::Agreement, reason));
+        }
         if let Some((peer, height, reason)) =
             observed.stuck.iter().find(|(peer, ..)| !self.is_faulty(*peer))
         {

@@ -140,7 +140,8 @@ pub struct Payments {
     pub refused: BTreeMap<String, u64>,
     /// The number of reports of double spends; every node that detects one reports it.
     pub conflicts_seen: u64,
-    /// The number of committed transactions, acknowledged or not, per second of virtual time.
+    /// The number of committed transactions, acknowledged or not, per second of the
+    /// [time under load](RunLog::under_load).
     pub confirmed_per_second: f64,
 }
 
@@ -214,7 +215,11 @@ fn chain(trial: &Trial, log: &RunLog) -> ChainFigures {
     let main = observed.main_chain();
     let found = observed.found().len() as u64 - 1;
     let height = main.len() as u64 - 1;
-    let span = main.last().map_or(0.0, |tip| seconds(tip.at.since(synod_machine::Time::ZERO)));
+    // Validators make no blocks while they are idle.
+    let under_load = log.under_load().filter(|_| trial.chain().about().is_final());
+    let time = under_load.unwrap_or_else(|| log.window.clone());
+    let timed = || main[1..].iter().filter(|block| time.contains(&block.at));
+    let span = timed().next_back().map_or(0.0, |last| seconds(last.at.since(time.start)));
     let bytes: usize = main[1..].iter().map(|block| block.bytes).sum();
     ChainFigures {
         tip: observed.common_tip().id.to_string(),
@@ -224,7 +229,7 @@ fn chain(trial: &Trial, log: &RunLog) -> ChainFigures {
         stale: found - height,
         stale_rate: log.stale_rate().unwrap_or(f64::NAN),
         fork_rate: log.fork_rate().unwrap_or(f64::NAN),
-        interval_mean_seconds: ratio(span, height as f64),
+        interval_mean_seconds: ratio(span, timed().count() as f64),
         reorganisations: observed.reorganisations.clone(),
         block_bytes_mean: ratio(bytes as f64, height as f64),
     }
@@ -290,7 +295,7 @@ fn payments(trial: &Trial, log: &RunLog) -> Payments {
         confirmed: log.committed_count() as u64,
         refused: trial.refused.iter().map(|(reason, count)| (reason.to_string(), *count)).collect(),
         conflicts_seen: trial.observed().conflicts * u64::from(log.bundling.size()),
-        confirmed_per_second: log.throughput_by(Throughput::InWindow),
+        confirmed_per_second: log.throughput_by(Throughput::UnderLoad),
     }
 }
 

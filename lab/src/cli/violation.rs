@@ -3,6 +3,7 @@
 
 use std::fmt::Write as _;
 
+use synod_experiment::escape;
 use synod_localnet::status::SafetyViolation;
 use synod_node::api::types::{CertifiedBlock, ViolationInfo};
 
@@ -50,6 +51,12 @@ pub(super) fn text(proof: &ViolationInfo) -> String {
 
 fn names(block: &CertifiedBlock) -> Vec<&str> {
     block.votes.iter().map(|vote| vote.validator.as_str()).collect()
+}
+
+/// Tells of conflicting commits, with each block on a line of its own.
+pub(super) fn conflict_text(conflict: &str) -> String {
+    let conflict = escape::line(conflict).replacen(": ", ":\n  ", 1).replace("; ", "\n  ");
+    format!("Safety is violated: {conflict}")
 }
 
 /// Appends the violation to a command's output, if there is one.

@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::measure::ProcessUsage;
+use synod_scenario::measure::{ProcessUsage, Stall};
 use synod_scenario::metrics::Figures;
 
 /// What nodes have done.
@@ -114,6 +114,9 @@ pub struct MeasuredSpan {
     /// Why a check of the scenario has failed, if one has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
+    /// Since when nothing was confirmed, if the run has stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stall: Option<Stall>,
 }
 
 /// The messages of one kind that all nodes sent.
@@ -178,6 +181,7 @@ impl MeasuredSpan {
             wire_bytes: None,
             figures: Figures::default(),
             failed: None,
+            stall: None,
         }
     }
 }

@@ -40,11 +40,21 @@ pub(super) fn commits(seen: &Sightings) -> impl Iterator<Item = Commit> {
     })
 }
 
+/// What a window is of its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// A part of the time under load.
+    Part,
+    /// The whole run. It `is_drained` if nodes answer at its end, and all have empty mempools.
+    Whole { is_drained: bool },
+}
+
 /// Measures a window, in which the nodes have done what `counters` says.
 pub(super) fn of_chain(
     plan: &ScenarioPlan,
     seen: &Sightings,
     window: Range<Time>,
+    scope: Scope,
     counters: &Counters,
     energy: &EnergyModel,
 ) -> Measured {
@@ -53,11 +63,14 @@ pub(super) fn of_chain(
     let usage = counters.usage(seconds * f64::from(plan.graph.peer_count()));
     let mut log = log_of(counters);
     log.window = window;
-    log.transactions = has_load.then(|| transactions(seen));
+    log.transactions = has_load.then(|| transactions(seen, scope));
     log.refused = seen.refused;
     log.blocks = blocks(seen);
     log.reorganisation_depth = seen.reorganisation_depth;
-    log.throughput = Throughput::BetweenCommits;
+    log.throughput = match scope {
+        Scope::Part => Throughput::BetweenCommits,
+        Scope::Whole { .. } => Throughput::UnderLoad,
+    };
     log.saturation = Saturation::of_processes(&usage);
     Measured { figures: Figures::of_real_run(&log, &usage, plan, energy), log }
 }
@@ -71,7 +84,7 @@ pub(super) fn log_of(counters: &Counters) -> RunLog {
     log
 }
 
-fn transactions(seen: &Sightings) -> Vec<LoggedTx> {
+fn transactions(seen: &Sightings, scope: Scope) -> Vec<LoggedTx> {
     let commits: HashMap<TxId, Commit> = commits(seen).map(|it| (it.id, it)).collect();
     let logged = |(id, payment): (&TxId, &Payment)| {
         let commit = commits.get(id);
@@ -81,6 +94,7 @@ fn transactions(seen: &Sightings) -> Vec<LoggedTx> {
         tx.accepted = Some(payment.accepted_at);
         tx.committed = commit.and_then(|commit| commit.at_half);
         tx.client_latency = at_own_peer.map(|at| at.since(payment.due_at));
+        tx.is_dropped = commit.is_none() && scope == Scope::Whole { is_drained: true };
         tx
     };
     seen.payments.iter().map(logged).collect()

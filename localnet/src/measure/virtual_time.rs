@@ -30,5 +30,10 @@ pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) 
     let measured = Measurement::so_far(&run.world);
     let sent = measured.log.sent.iter().map(|(kind, count)| (kind.as_str(), count));
     let span = MeasuredSpan::new(plan, "simulated", extent, sent);
-    MeasuredSpan { figures: measured.figures, failed: run.broken.map(|it| it.reason), ..span }
+    MeasuredSpan {
+        stall: measured.stall(plan),
+        figures: measured.figures,
+        failed: run.broken.map(|it| it.reason),
+        ..span
+    }
 }

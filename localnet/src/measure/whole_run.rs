@@ -6,13 +6,16 @@ use std::time::Duration;
 use synod_machine::PeerId;
 use synod_scenario::config::Check;
 use synod_scenario::energy::EnergyModel;
+use synod_scenario::measure::Stall;
 
 use super::costs::{Extent, MeasuredSpan};
+use super::figures::Scope;
 use super::{Options, figures, on_network};
+use crate::conflicts;
 use crate::error::LocalnetError;
 use crate::lifecycle::StartProgress;
 use crate::scenario::{RealScenario, RunningScenario};
-use crate::status::SafetyViolation;
+use crate::status::{NetworkStatus, SafetyViolation};
 
 /// The interval at which a run looks whether it has ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -53,7 +56,10 @@ pub async fn run(
         };
         let window = from..run.now();
         let counters = run.runner.meter.total(run.network).await.since(&before);
-        let violation = violation(&run).await;
+        let status = run.network.status().await;
+        let violation = violation(&run, &status);
+        let scope =
+            Scope::Whole { is_drained: status.ready_count() > 0 && status.mempool_max() == 0 };
         let seen = run.seen();
         let extent = Extent {
             seconds: window.end.since(window.start).as_secs_f64(),
@@ -64,10 +70,13 @@ pub async fn run(
         let has_height = checks.contains(&Check::Agreement) && plan.stop.blocks != u64::MAX;
         let gossip = run.network.manifest().settings.gossip.name();
         let sent = counters.sent.iter().map(|(kind, count)| (kind.as_str(), count));
+        let measured =
+            figures::of_chain(plan, &seen, window, scope, &counters, &EnergyModel::default());
+        let patience = Stall::patience(&plan.chain, plan.confirmations);
         Ok(MeasuredSpan {
             wire_bytes: Some(counters.wire_bytes),
-            figures: figures::of_chain(plan, &seen, window, &counters, &EnergyModel::default())
-                .figures,
+            figures: measured.figures,
+            stall: measured.log.stall(measured.log.window.end, patience),
             failed: violation.filter(|_| !checks.is_empty()).or(shortfall.filter(|_| has_height)),
             ..MeasuredSpan::new(plan, gossip, extent, sent)
         })
@@ -97,11 +106,11 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
         .then(|| format!("no agreement: nodes have several tips, the highest at height {height}"))
 }
 
-async fn violation(run: &RunningScenario<'_>) -> Option<String> {
-    let status = run.network.status().await;
+fn violation(run: &RunningScenario<'_>, status: &NetworkStatus) -> Option<String> {
     let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
-    let violation = SafetyViolation::find(honest.filter_map(|(_, peer)| peer.status.as_ref()))?;
-    Some(violation.error().to_string())
+    let statuses = honest.filter_map(|(_, peer)| peer.status.as_ref());
+    let certified = SafetyViolation::find(statuses.clone()).map(|it| it.error().to_string());
+    certified.or_else(|| conflicts::find(statuses))
 }
 
 fn is_honest(run: &RunningScenario<'_>, index: usize) -> bool {

@@ -7,7 +7,7 @@ use synod_experiment::knee::Attempt;
 use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
-use super::figures::{self, Measured, commits};
+use super::figures::{self, Measured, Scope, commits};
 use super::{Options, on_network};
 use crate::error::LocalnetError;
 use crate::scenario::{RealScenario, RunningScenario, Sightings};
@@ -49,7 +49,7 @@ pub(super) async fn measure(
             }
         }
         let seen = run.seen();
-        Ok(figures::of_chain(&plan, &seen, window, &counters, energy))
+        Ok(figures::of_chain(&plan, &seen, window, Scope::Part, &counters, energy))
     })
     .await
 }

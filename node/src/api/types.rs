@@ -6,6 +6,7 @@
 //! clients can talk to newer nodes.
 
 mod chain;
+mod commits;
 mod discovery;
 mod ids;
 mod node;
@@ -21,6 +22,7 @@ pub use chain::{
     ChangedBlock, CoinbaseInfo, EventsQuery, EvidenceInfo, NodeStatus, ParseBlockRefError,
     SealInfo, SealKind, StakeHeader, TreeNode, TreeQuery,
 };
+pub use commits::CommitsInfo;
 pub use discovery::{
     BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest,
     HitInfo, IndexInfo, ItemInfo, KademliaInfo, LookupAnswer, LookupRequest, NewItem, NodeRef,

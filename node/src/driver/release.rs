@@ -250,6 +250,13 @@ impl Driver {
             EngineEvent::Count(name) => {
                 self.parts.chain_metrics.engine_events.get_or_create(&[("event", *name)]).inc();
             }
+            EngineEvent::Conflict(sentence) => {
+                tracing::error!(
+                    "safety is violated by conflicting commits: {}",
+                    sentence.escape_debug()
+                );
+            }
+            EngineEvent::Warning(line) => tracing::warn!("{}", line.escape_debug()),
             EngineEvent::Note(line) => tracing::info!("{line}"),
             EngineEvent::Retired => tracing::warn!(
                 "this validator has lost its records or cannot read them; it follows the chain, \

@@ -27,7 +27,7 @@ impl Trial {
     /// Submits a client's next transaction.
     pub(super) fn on_client(&mut self, net: &mut NetOf<Self>, client: u32) {
         let Some(clients) = self.plan.load.clients else { return };
-        if net.now() > self.plan.load.until || self.is_over {
+        if net.now() > self.plan.load.until || self.over_at.is_some() {
             return;
         }
         let retry_at = net.now() + clients.retry;

@@ -25,6 +25,8 @@ pub(crate) struct EngineLog {
     oracle: Option<Mutex<Box<dyn Oracle>>>,
     /// The first violation that the engine's oracle has found.
     pub(crate) violation: Option<String>,
+    /// The first conflicting commits that an honest validator has reported.
+    pub(crate) conflict: Option<String>,
 }
 
 impl EngineLog {
@@ -37,6 +39,7 @@ impl EngineLog {
             commit_steps: BTreeMap::new(),
             oracle: chain.other().and_then(|rule| rule.engine().oracle()).map(Mutex::new),
             violation: None,
+            conflict: None,
         }
     }
 
@@ -65,6 +68,9 @@ impl EngineLog {
             {
                 let oracle = oracle.get_mut().expect("only a lock can poison a mutex");
                 self.violation = oracle.on_fact(by, &*fact).err();
+            }
+            (EngineEvent::Conflict(sentence), _) if is_honest => {
+                self.conflict.get_or_insert_with(|| format!("node {}: {sentence}", peer.0));
             }
             _ => {}
         }

@@ -17,7 +17,7 @@ use crate::payer::{CONFLICT_DELAY, PaymentOrder, SUBMISSION_DRAWS};
 
 impl Trial {
     pub(super) fn on_pay(&mut self, net: &mut NetOf<Self>) {
-        if net.now() > self.plan.load.until || self.is_over {
+        if net.now() > self.plan.load.until || self.over_at.is_some() {
             return;
         }
         if let Some(next) = self.arrivals.after(net.now(), &mut self.rng) {

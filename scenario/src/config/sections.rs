@@ -72,9 +72,9 @@ pub struct StopConfig {
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum Check {
-    /// The chain reached the height `stop.blocks` in time, and all online nodes have the same tip.
-    /// Without `stop.blocks`, that is not checked. Under a `schedule`, no two honest nodes have
-    /// decided conflicting blocks either.
+    /// Honest nodes have committed no conflicting blocks, with or without certificates. With
+    /// `stop.blocks`, the chain has also reached that height in time, and all online nodes have the
+    /// same tip.
     Agreement,
     /// No oracle finds a violation. The oracles check blocks, UTXOs, fork choice, durability and
     /// limits with a ledger of their own, which is only practical for small networks. If the last

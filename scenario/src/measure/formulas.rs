@@ -36,7 +36,7 @@ fn formula(metric: ChainMetric) -> Formula {
         // Throughput.
         M::Knee => OfSeveralRuns,
         M::PaymentsPerSecond => Both(|run| run.throughput()),
-        M::OfferedPerSecond => Both(|run| Ok(run.accepted()? / run.log.seconds())),
+        M::OfferedPerSecond => Both(|run| Ok(run.accepted()? / run.log.seconds_of_offers())),
         M::PaymentsAccepted => Real(|run, _| run.accepted()),
         M::UnconfirmedShare => Both(|run| run.unconfirmed_share()),
         M::RefusedShare => Both(|run| run.refused_share()),
@@ -96,7 +96,7 @@ fn formula(metric: ChainMetric) -> Formula {
 
         // The chain.
         M::BlocksFound => Both(|run| Ok(run.log.found().count() as f64)),
-        M::BlocksPerSecond => Both(|run| Ok(run.log.on_chain().count() as f64 / run.log.seconds())),
+        M::BlocksPerSecond => Both(|run| Ok(run.blocks_per_second())),
         M::PaymentsPerBlock => Both(|run| run.payments_per_block()),
         M::StaleRate => Both(|run| run.log.stale_rate()),
         M::ForkRate => Both(|run| run.log.fork_rate()),
@@ -272,6 +272,15 @@ impl<'a> Run<'a> {
 
     pub(super) fn per_block(&self, count: u64) -> Figure {
         Ok(count as f64 / self.blocks()?)
+    }
+
+    /// Other engines than those with final blocks also make blocks without transactions.
+    fn blocks_per_second(&self) -> f64 {
+        if self.plan.chain.about().is_final() {
+            self.log.blocks_per_loaded_second()
+        } else {
+            self.log.on_chain().count() as f64 / self.log.seconds()
+        }
     }
 
     fn votes_per_block(&self) -> Figure {

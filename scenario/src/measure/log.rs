@@ -39,6 +39,9 @@ pub struct RunLog {
     pub throughput: Throughput,
     /// What was saturated within the window, if the backend has measured that.
     pub saturation: Option<Saturation>,
+    /// When a simulated run turned off its load and its miners, if it did. The rest of the window
+    /// serves its checks.
+    pub wound_down: Option<Time>,
 }
 
 /// The times of a transaction.
@@ -55,6 +58,9 @@ pub struct LoggedTx {
     pub committed: Option<Time>,
     /// The time from its submission until its client had it committed.
     pub client_latency: Option<Duration>,
+    /// Whether neither the chain nor a running node has it at the end, as with the loser of a
+    /// double spend. Nobody waits for it then.
+    pub is_dropped: bool,
 }
 
 /// A block that has been on a peer's chain.
@@ -90,6 +96,11 @@ pub struct ProcessUsage {
 }
 
 impl LoggedTx {
+    /// Whether it was accepted, and still waits for its commit.
+    pub(super) const fn is_pending(&self) -> bool {
+        self.accepted.is_some() && self.committed.is_none() && !self.is_dropped
+    }
+
     pub(super) fn is_accepted_in(&self, window: &Range<Time>) -> bool {
         self.accepted.is_some_and(|at| window.contains(&at))
     }
@@ -130,7 +141,8 @@ impl RunLog {
 
     /// The committed transactions per second, by an estimator.
     pub fn throughput_by(&self, estimator: Throughput) -> f64 {
-        let logged = estimator.of(self.transactions.as_deref().unwrap_or_default(), &self.window);
+        let window = self.time_of_rates(estimator);
+        let logged = estimator.of(self.transactions.as_deref().unwrap_or_default(), &window);
         logged * f64::from(self.bundling.size())
     }
 

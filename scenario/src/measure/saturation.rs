@@ -9,6 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use synod_sim::Resource;
 
+pub(crate) use self::simulated::LoadSamples;
 pub(super) use self::simulated::Sample;
 use super::ProcessUsage;
 

@@ -12,6 +12,7 @@ use super::client::{Phase, Phases};
 use super::formulas::Run;
 use super::{LoggedBlock, LoggedTx, MeasureParams, RunLog, SentByKind, Throughput, ratio, secs};
 use crate::attack::theory::{confirmations, confirmations_against_pre_mining};
+use crate::chain_experiment::FullPeers;
 use crate::metrics::Figure;
 use crate::outcome::{main_chain_blocks, stakes};
 use crate::private_mining::Wait;
@@ -37,7 +38,12 @@ impl<'a> SimulatedRun<'a> {
     }
 
     /// The log of the run. `sent` and `cpu_time` are those of the window.
-    pub(super) fn log(&self, sent: &SentByKind, cpu_time: Duration) -> RunLog {
+    pub(super) fn log(
+        &self,
+        sent: &SentByKind,
+        cpu_time: Duration,
+        throughput: Throughput,
+    ) -> RunLog {
         let trial = self.world.experiment();
         let depths = trial.observed().reorganisations.keys();
         RunLog {
@@ -50,8 +56,9 @@ impl<'a> SimulatedRun<'a> {
             sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
             rounds: trial.engine_log.rounds_in(self.params.from..self.params.until),
             cpu_seconds: (!cpu_time.is_zero()).then(|| secs(cpu_time)),
-            throughput: Throughput::InWindow,
+            throughput,
             saturation: None,
+            wound_down: trial.over_at,
         }
     }
 
@@ -60,11 +67,17 @@ impl<'a> SimulatedRun<'a> {
         let trial = self.world.experiment();
         let acknowledged = trial.acknowledged();
         let unacknowledged = self.heights.keys().filter(|id| !acknowledged.contains_key(id));
+        let net = self.world.net();
+        let running = net.peers().filter_map(|peer| net.full_peer(peer));
+        let mempools = Vec::from_iter(running.map(|peer| peer.replica().mempool()));
+        let is_in_no_mempool =
+            |id: &TxId| !mempools.is_empty() && !mempools.iter().any(|it| it.contains(id));
         let logged = |id: &TxId| LoggedTx {
             submitted: trial.submitted_at.get(id).copied(),
             accepted: acknowledged.get(id).map(|payment| payment.at),
             committed: self.committed_at(id),
             client_latency: self.phases.latency(id),
+            is_dropped: !self.heights.contains_key(id) && is_in_no_mempool(id),
         };
         let all = acknowledged.keys().chain(unacknowledged).map(logged);
         all.filter(|tx| tx.accepted.or(tx.committed).is_some()).collect()

@@ -17,6 +17,9 @@ pub enum Throughput {
     /// The rate of the window's own transactions between two commits ([`carried_per_second`]). It
     /// suits the short windows of real nodes.
     BetweenCommits,
+    /// The commits within the [time under load](super::RunLog::under_load), divided by its length.
+    /// It suits whole runs, which may idle before and after their load.
+    UnderLoad,
 }
 
 impl Throughput {
@@ -24,7 +27,7 @@ impl Throughput {
     pub(super) fn of(self, transactions: &[LoggedTx], window: &Range<Time>) -> f64 {
         let span = secs(window.end.since(window.start));
         let commit = |tx: &LoggedTx| tx.committed.filter(|at| window.contains(at));
-        if self == Self::InWindow {
+        if matches!(self, Self::InWindow | Self::UnderLoad) {
             return transactions.iter().filter_map(commit).count() as f64 / span;
         }
         let own = || transactions.iter().filter(|tx| tx.is_accepted_in(window));

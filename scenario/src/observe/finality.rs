@@ -28,9 +28,7 @@ pub(crate) struct Finality {
     committed: Vec<BlockId>,
     /// The first case of two conflicting final blocks, or of a node that has left one.
     pub(crate) violation: Option<String>,
-    /// Whether the next two fields are kept. They also know the blocks without certificates.
-    pub(crate) finds_forks: bool,
-    /// The first decision of an honest node at each height.
+    /// The first decision of an honest node at each height, with or without a certificate.
     decisions: HashMap<Height, Decision>,
     pub(crate) fork: Option<Fork>,
 }
@@ -63,7 +61,6 @@ impl Finality {
             times: plan.blocks_above().is_none().then(HashMap::new),
             committed: Vec::new(),
             violation: None,
-            finds_forks: !plan.schedule.is_empty(),
             decisions: HashMap::new(),
             fork: None,
         }
@@ -132,7 +129,7 @@ impl Finality {
 
     /// A validator has decided a block, which may have no certificate yet.
     pub(crate) fn on_decided(&mut self, now: Time, peer: PeerId, replica: &Replica, id: BlockId) {
-        if !self.finds_forks || self.faulty.contains(&peer) {
+        if self.faulty.contains(&peer) {
             return;
         }
         // A block that has its certificate by now comes with the next tip.
@@ -149,7 +146,7 @@ impl Finality {
         header: &SharedHeader,
         block: impl FnOnce() -> Option<Block>,
     ) {
-        if !self.finds_forks || self.fork.is_some() {
+        if self.fork.is_some() {
             return;
         }
         let height = header.height;

@@ -31,7 +31,8 @@ struct Row {
     factor: f64,
 }
 
-const ROWS: [Row; 7] = [
+const ROWS: [Row; 8] = [
+    Row { label: "throughput, tx/s", metric: ChainMetric::PaymentsPerSecond, factor: 1.0 },
     Row { label: "median latency, ms", metric: ChainMetric::LatencyP50, factor: 1e3 },
     Row {
         label: "median latency of clients, ms",
@@ -148,7 +149,11 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
     let totals = |span: &MeasuredSpan| {
         let duration = format_duration(Duration::from_secs_f64(span.seconds));
         let failure = span.failed.as_ref().map(|it| format!("; FAILED: {it}")).unwrap_or_default();
-        format!("{} blocks and {} transactions in {duration}{failure}", span.blocks, span.payments)
+        let stall = span.stall.map(|stall| format!("\n           {stall}")).unwrap_or_default();
+        format!(
+            "{} blocks and {} transactions in {duration}{failure}{stall}",
+            span.blocks, span.payments
+        )
     };
     let mut text = format!(
         "{file}, seed {seed}, {} nodes, gossip by {}\nsimulated  {}\nreal       {}\n\n{}",

@@ -8,7 +8,7 @@ use serde::Serialize;
 use synod_experiment::escape;
 use synod_experiment::protocols;
 use synod_scenario::measure::waits::Explanation;
-use synod_scenario::measure::{Measurement, Saturation};
+use synod_scenario::measure::{Measurement, Saturation, Stall};
 use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread, Trial};
@@ -44,6 +44,12 @@ pub(super) struct RunReport {
     /// Why the validators made no blocks at the end, if they were kept from it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stalled: Option<String>,
+    /// Since when nothing was confirmed, if the run has stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) stall: Option<Stall>,
+    /// The beginning and the end of the time that rates refer to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) under_load_seconds: Option<[f64; 2]>,
     /// What was saturated in words, and why the figures may not be the protocol's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) saturated: Option<String>,
@@ -106,6 +112,8 @@ impl RunReport {
             failed: None,
             outcome: None,
             stalled: None,
+            stall: None,
+            under_load_seconds: None,
             saturated: None,
             saturation: None,
             searches: Vec::new(),
@@ -118,10 +126,20 @@ impl RunReport {
     /// Adds the figures of a run that has not failed.
     pub(super) fn measure(&mut self, world: &World<Trial>) {
         self.searches = world.experiment().search_results(world.net());
-        self.figures = self.has_chain.then(|| Measurement::so_far(world).figures);
-        let saturation = Saturation::so_far(world);
-        self.saturated = Some(saturated(&saturation, &[]));
-        self.saturation = Some(saturation);
+        let measurement = Measurement::so_far(world);
+        self.stall = measurement.stall(world.experiment().scenario_plan());
+        let Measurement { log, figures, .. } = measurement;
+        self.under_load_seconds = log
+            .under_load()
+            .map(|time| [time.start, time.end].map(|at| Duration::from_nanos(at.0).as_secs_f64()));
+        self.figures = self.has_chain.then_some(figures);
+        self.saturated = log.saturation.as_ref().map(|saturation| saturated(saturation, &[]));
+        self.saturation = log.saturation;
+    }
+
+    /// Adds the stall of a run that has failed, which may be why it has.
+    pub(super) fn find_stall(&mut self, world: &World<Trial>) {
+        self.stall = Measurement::so_far(world).stall(world.experiment().scenario_plan());
     }
 
     pub(super) fn json(&self) -> String {
@@ -183,6 +201,9 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
         }
     }
     for run in runs {
+        if let Some(stall) = &run.stall {
+            shell.print(&format!("seed {} has {stall}", run.seed));
+        }
         if let Some(reason) = &run.stalled {
             shell.print(&format!("at the end of seed {}, the chain waited: {reason}", run.seed));
         }
@@ -208,7 +229,7 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
         }
     }
     lines.push(String::new());
-    lines.extend(run.has_chain.then(|| chain_lines(outcome)).into_iter().flatten());
+    lines.extend(run.has_chain.then(|| chain_lines(run, outcome)).into_iter().flatten());
     lines.extend([
         format!("rejects    {}", format_counts(&outcome.rejects, "none")),
         format!("lost       {} messages", outcome.messages_lost),
@@ -296,8 +317,9 @@ fn saturation_lines(runs: &[RunReport]) -> Vec<String> {
     groups.iter().map(line).collect()
 }
 
-fn chain_lines(outcome: &Outcome) -> Vec<String> {
+fn chain_lines(run: &RunReport, outcome: &Outcome) -> Vec<String> {
     let Outcome { chain, payments, .. } = outcome;
+    let time = run.under_load_seconds.map(|[from, to]| format!(" from {from:.1} s to {to:.1} s"));
     vec![
         format!("chain      height {}, {} blocks made", chain.height, chain.found),
         format!(
@@ -325,8 +347,9 @@ fn chain_lines(outcome: &Outcome) -> Vec<String> {
         format!("           refused: {}", format_counts(&payments.refused, "none")),
         format!("           double spends detected: {}", payments.conflicts_seen),
         format!(
-            "throughput {} tx/s",
-            format_figure(payments.confirmed_per_second, |rate| format!("{rate:.1}"))
+            "throughput {} tx/s{}",
+            format_figure(payments.confirmed_per_second, |rate| format!("{rate:.1}")),
+            time.unwrap_or_default()
         ),
     ]
 }

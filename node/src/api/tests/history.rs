@@ -284,6 +284,7 @@ fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
             settled: counter.fetch_add(1, Ordering::Relaxed) + 1 >= first_settled,
             tree: &tree,
             violation: None,
+            commits: None,
             waiting: None,
         });
         Ok(())

@@ -7,12 +7,12 @@ use serde::Deserialize;
 use synod_consensus::Chain;
 use synod_consensus::engine::params_of;
 use synod_machine::{PeerId, Time};
-use synod_sim::{BusyShare, BusyTimes, Resource, World};
+use synod_sim::{BusyShare, BusyTimes, NetOf, Resource, World};
 
 use super::{Bound, Busiest, Saturation};
 use crate::chain_experiment::LimitLog;
-use crate::measure::ratio;
-use crate::{Found, Trial};
+use crate::measure::{RunLog, log_so_far, ratio};
+use crate::{Found, Observed, Trial};
 
 /// The totals of a run at one moment. The default is its start.
 #[derive(Default)]
@@ -24,15 +24,53 @@ pub(in crate::measure) struct Sample {
 
 impl Sample {
     pub(in crate::measure) fn of(world: &World<Trial>) -> Self {
-        let limits = world.experiment().limits.clone();
-        Self { at: world.net().now(), busy: world.net().busy_times(), limits }
+        Self::new(world.net(), &world.experiment().limits)
+    }
+
+    fn new(net: &NetOf<Trial>, limits: &LimitLog) -> Self {
+        Self { at: net.now(), busy: net.busy_times(), limits: limits.clone() }
     }
 }
 
+/// The totals at the first transaction, and about at the last block that has any.
+#[derive(Default)]
+pub(crate) struct LoadSamples {
+    first: Option<Sample>,
+    last: Option<Sample>,
+}
+
+impl LoadSamples {
+    pub(crate) fn on_load(&mut self, net: &NetOf<Trial>, limits: &LimitLog) {
+        self.first.get_or_insert_with(|| Sample::new(net, limits));
+    }
+
+    pub(crate) fn on_tip(&mut self, net: &NetOf<Trial>, limits: &LimitLog, observed: &Observed) {
+        let (Some(first), Some(block)) = (&self.first, observed.found().last()) else { return };
+        let sampled = self.last.as_ref().unwrap_or(first).at;
+        if block.payments > 0 && block.at > sampled + sampled.since(first.at) / SAMPLE_PARTS {
+            self.last = Some(Sample::new(net, limits));
+        }
+    }
+}
+
+/// A sample reads all links, so the next waits until the load is older by one of this many parts.
+const SAMPLE_PARTS: u32 = 20;
+
 impl Saturation {
-    /// That of a run from its beginning until now.
+    /// That of a run until now, without the idle time before and after its load.
     pub fn so_far(world: &World<Trial>) -> Self {
-        Self::between(world, &Sample::default(), &Sample::of(world))
+        Self::under_load(world, &log_so_far(world))
+    }
+
+    pub(in crate::measure) fn under_load(world: &World<Trial>, log: &RunLog) -> Self {
+        let samples = &world.experiment().load_samples;
+        let start = Sample::default();
+        let now = Sample::of(world);
+        let is_idle = log.under_load().is_some_and(|time| time.end < now.at);
+        let first = samples.first.as_ref().unwrap_or(&start);
+        let last = samples.last.as_ref().filter(|_| is_idle).unwrap_or(&now);
+        // A bound may be the reason why the run is idle.
+        Self { bounds: bounds(&start.limits, &now.limits), ..Self::between(world, first, last) }
     }
 
     pub(in crate::measure) fn between(world: &World<Trial>, first: &Sample, last: &Sample) -> Self {
