@@ -40,7 +40,7 @@ pub fn read(
     }
     let mut columns = Columns::new(&table, choices, &roles)?;
     let rate_column = columns.find_optional(&RATE)?;
-    let column = columns.find(&TIME)?;
+    let column = columns.find_or(&TIME, has_timestamps)?;
     let unit = table.header.as_ref().map_or(Ok(None), |header| unit_of(header, column))?;
     let numbers = Numbers::new(Some(&table), vec![column], f64::INFINITY);
     let mut unused = Unused::new(&columns);
@@ -54,14 +54,19 @@ pub fn read(
         keep(&mut nanos, time, row.line)?;
         unused.note(&row)?;
     }
-    let rates =
-        rate_column.map(|column| rates::read(&table, column, &nanos, rate_max)).transpose()?;
+    let rates = rate_column.map(|column| rates::read(&table, column, &nanos, rate_max));
     nanos.sort_unstable();
+    let mut unused = unused.warning();
+    if rates::is_disproved(&columns, choices, &nanos) {
+        columns.release(RATE.name);
+        unused = Unused::new(&columns).warning();
+    }
+    let rates = columns.get(RATE.name).and(rates).transpose()?;
     let earliest = nanos[0];
     if earliest / SECOND >= TIMESTAMP_SECS_MIN {
         nanos.iter_mut().for_each(|time| *time -= earliest);
     }
-    let warnings = [table.title_warning(), unused.warning(), rates::warning(&columns, choices)];
+    let warnings = [table.title_warning(), unused, rates::warning(&columns, choices)];
     Ok(Times { nanos, rates, warnings: warnings.into_iter().flatten().collect() })
 }
 
@@ -147,6 +152,16 @@ fn fit(header: &Header<'_>, column: usize) -> Fit {
     } else {
         Fit::Unknown
     }
+}
+
+/// Whether a column such as `execution_time` has Unix timestamps, which are no durations.
+fn has_timestamps(columns: &Columns<'_>, column: usize) -> bool {
+    let unit = columns.header.and_then(|header| header.unit(column)).map(Unit::nanos);
+    let is_timestamp = |cell: &str| {
+        let nanos = Number::plain(cell).and_then(|it| it.times(unit.unwrap_or(unit_by_size(it))));
+        nanos.is_some_and(|nanos| nanos >= u128::from(TIMESTAMP_SECS_MIN * SECOND))
+    };
+    has_word(&words(columns.name(column)), &NAMES) && columns.cells(column).all(is_timestamp)
 }
 
 /// The nanoseconds in the unit that the header gives a column.

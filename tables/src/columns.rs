@@ -102,6 +102,11 @@ impl<'a> Columns<'a> {
         Ok(column)
     }
 
+    /// Leaves a role without a column again.
+    pub(crate) fn release(&mut self, role: &str) {
+        self.taken.retain(|(other, _)| *other != role);
+    }
+
     /// Takes the column of a role.
     pub(crate) fn find(&mut self, role: &Role) -> Result<usize, TableError> {
         if let Some(chosen) = self.get(role.name) {
@@ -136,6 +141,32 @@ impl<'a> Columns<'a> {
             self.unsure = Some(role.name);
         }
         self.take(role.name, best.column)
+    }
+
+    /// Like [`Self::find`]. If no name fits, takes the one column for which `may_serve` holds,
+    /// although its name usually means something else.
+    pub(crate) fn find_or(
+        &mut self,
+        role: &Role,
+        may_serve: fn(&Self, usize) -> bool,
+    ) -> Result<usize, TableError> {
+        self.find(role).or_else(|error| {
+            let all = self.candidates(role);
+            let serving = Vec::from_iter(all.iter().filter(|it| may_serve(self, it.column)));
+            match serving[..] {
+                [only] if all.iter().all(|it| it.fit <= Fit::Unknown) => {
+                    self.unsure = Some(role.name);
+                    self.take(role.name, only.column)
+                }
+                _ => Err(error),
+            }
+        })
+    }
+
+    /// Whether this column has values of a role, and no other can have them.
+    pub(crate) fn is_only_one_for(&self, role: &Role, column: usize) -> bool {
+        let all = self.candidates(role);
+        all.iter().any(|it| it.column == column && self.is_only_one(*it, &all))
     }
 
     /// Takes the column of a role that a table need not have, if it is chosen or named.
@@ -200,7 +231,9 @@ impl<'a> Columns<'a> {
             let values = self.cells(column).filter(|cell| (role.is_value)(cell)).count();
             let filled = self.cells(column).filter(|cell| !is_gap(cell)).count();
             let fit = self.header.map_or(Fit::Unknown, |header| (role.fit)(header, column));
-            Candidate { column, fit, has_values: values > 0 && 2 * values >= filled }
+            // Beside `1A`, `1B` is no billion.
+            let has_labels = values < filled && self.cells(column).all(is_label);
+            Candidate { column, fit, has_values: values > 0 && 2 * values >= filled && !has_labels }
         };
         // Data frames number their rows in a first column without a name.
         let first = usize::from(self.header.is_some() && self.name(0).is_empty());
@@ -224,11 +257,12 @@ impl<'a> Columns<'a> {
         counts_from(0) || counts_from(1)
     }
 
-    fn cells(&self, column: usize) -> impl Iterator<Item = &str> {
+    /// The first cells of a column.
+    pub(crate) fn cells(&self, column: usize) -> impl Iterator<Item = &str> {
         self.sample.iter().map(move |row| row.cell(column))
     }
 
-    fn name(&self, column: usize) -> &str {
+    pub(crate) fn name(&self, column: usize) -> &str {
         self.header.map_or("", |header| header.row.cell(column))
     }
 
@@ -244,6 +278,12 @@ impl<'a> Columns<'a> {
     fn error(&self, reason: String) -> TableError {
         TableError { line: self.top().map_or(1, |row| row.line), reason }
     }
+}
+
+/// Whether a cell has digits and then one letter.
+fn is_label(cell: &str) -> bool {
+    let digits = cell.strip_suffix(char::is_alphabetic);
+    digits.is_some_and(|digits| digits.parse::<u32>().is_ok())
 }
 
 fn how_to_choose(what: &str, role: &str) -> String {

@@ -108,13 +108,16 @@ pub fn read(text: &str, choices: Choices<'_>, calls_max: usize) -> Result<Calls,
         }
     }
     all.origin = times::assign(&mut all.calls, &spans);
-    match_values(&mut all.calls)?;
-    check_empty_names(&all.calls)?;
+    let spelling_warning = match_values(&mut all.calls);
     let warnings = [
         table.title_warning(),
         unused.warning(),
         clock.numbers.warning(),
-        status.and_then(|status| status.warning(&table)),
+        status.and_then(|status| status.warning(&table, Status::Info)),
+        status.and_then(|status| status.warning(&table, Status::Ok)),
+        spelling_warning,
+        empty_warning(&all.calls, "process", |call| call.process.is_empty()),
+        empty_warning(&all.calls, "key", |call| call.key.is_empty()),
         hash_warning(&all.calls),
     ];
     all.warnings.extend(warnings.into_iter().flatten());
@@ -272,9 +275,9 @@ impl<'a> Clock<'a> {
     }
 }
 
-/// Settles the reads of values that nobody writes. A gap such as `NA` is then no value, and a
-/// number that is written in another spelling has two readings.
-fn match_values(calls: &mut [Call]) -> Result<(), TableError> {
+/// Settles the reads of values that nobody writes. A gap such as `NA` is then no value. Returns a
+/// warning about the first number that is written in another spelling.
+fn match_values(calls: &mut [Call]) -> Option<String> {
     let writes = calls.iter().filter(|call| call.is_write);
     let written: BTreeSet<(&str, &str)> =
         writes.filter_map(|call| Some((call.key.as_str(), call.value.as_deref()?))).collect();
@@ -283,6 +286,7 @@ fn match_values(calls: &mut [Call]) -> Result<(), TableError> {
         .filter_map(|(key, value)| Some(((*key, Number::plain(value)?), *value)))
         .collect();
     let mut gaps = Vec::new();
+    let mut warning = None;
     for (index, Call { line, key, value, .. }) in calls.iter().enumerate() {
         let value = value.as_deref().filter(|value| !written.contains(&(key.as_str(), *value)));
         let Some(value) = value else { continue };
@@ -291,31 +295,29 @@ fn match_values(calls: &mut [Call]) -> Result<(), TableError> {
         } else if let Some(other) =
             Number::plain(value).and_then(|it| numbers.get(&(key.as_str(), it)))
         {
-            let reason = format!(
-                "{} can be the value {}, or one that nobody writes; spell both alike",
-                shown(value),
-                shown(other)
-            );
-            return Err(TableError { line: *line, reason });
+            warning.get_or_insert_with(|| {
+                format!(
+                    "line {line}: took {} as a value that nobody writes; if it is {}, spell both \
+                     alike",
+                    shown(value),
+                    shown(other)
+                )
+            });
         }
     }
     gaps.into_iter().for_each(|index| calls[index].value = None);
-    Ok(())
+    warning
 }
 
-/// Refuses an empty process or key among others, as merged cells leave them.
-fn check_empty_names(calls: &[Call]) -> Result<(), TableError> {
-    let empties = |call: &Call| [call.process.is_empty(), call.key.is_empty()];
-    for (index, column) in ["process", "key"].into_iter().enumerate() {
-        if let Some(call) = calls.iter().find(|call| empties(call)[index])
-            && calls.iter().any(|call| !empties(call)[index])
-        {
-            let reason =
-                format!("the empty {column} can be that of the line above, or another; name it");
-            return Err(TableError { line: call.line, reason });
-        }
-    }
-    Ok(())
+/// Warns of an empty process or key among others, as merged cells leave them.
+fn empty_warning(calls: &[Call], column: &str, is_empty: fn(&Call) -> bool) -> Option<String> {
+    let Call { line, .. } = calls.iter().find(|call| is_empty(call))?;
+    (!calls.iter().all(is_empty)).then(|| {
+        format!(
+            "line {line}: took the empty {column} as a {column} of its own; if it is that of the \
+             line above, name it"
+        )
+    })
 }
 
 /// Warns of a process such as `#alice` beside `alice`, whose line may be meant as a comment.

@@ -26,7 +26,7 @@ pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Stakes
         return Err(TableError { line: 1, reason });
     };
     let mut columns = Columns::new(&table, choices, &[STAKE.name])?;
-    let column = columns.find(&STAKE)?;
+    let column = columns.find_or(&STAKE, is_lone_self_stake)?;
     let (_, first_unit) = split_unit(first.cell(column));
     let numbers = Numbers::new(Some(&table), vec![column], f64::INFINITY);
     let mut unused = Unused::new(&columns);
@@ -71,8 +71,9 @@ const OTHER_WORDS: &str = "24h 30d 7d accounts age apr apy change commission cum
     deactivating delegators delta fee fees id inactive index limit max min minimum nominators own \
     pending rank reward rewards self stakers unbonding uptime yield";
 /// The words that name something else if they stand without one.
-const OTHER_WORDS_ALONE: &str = "block blocks count date epoch height latency no nr num number \
-    port pos position price rate score slot time timestamp version year";
+const OTHER_WORDS_ALONE: &str = "block blocks count date delay epoch height jitter latency ms no \
+    nr num number ping port pos position price rate rtt score seconds slot time timestamp \
+    version year";
 
 const STAKE: Role = Role { name: "stake", fit, is_value: is_amount, has_position: false };
 
@@ -125,6 +126,16 @@ fn fit(header: &Header<'_>, column: usize) -> Fit {
     } else {
         Fit::Unknown
     }
+}
+
+/// Whether a column has the validators' own stakes, and the table has no other amounts.
+fn is_lone_self_stake(columns: &Columns<'_>, column: usize) -> bool {
+    let mut words = words(columns.name(column));
+    words.retain(|word| word != "own" && word != "self");
+    (has_word(&words, &NAMES) || has_word_of(&words, SYNONYMS))
+        && !has_word_of(&words, OTHER_WORDS)
+        && !has_word_of(&words, OTHER_WORDS_ALONE)
+        && columns.is_only_one_for(&STAKE, column)
 }
 
 /// Whether a cell names the stakes, as `voting_power` and `Stake (ETH)` do. A title is longer.

@@ -1,14 +1,14 @@
 //! The column of rates in a table such as `time,tps`.
 
 use crate::columns::{Columns, Fit, Role};
-use crate::header::{has_only_words_of, has_word_of, words};
+use crate::header::{Header, has_only_words_of, has_word_of, words};
 use crate::number::{Number, Numbers, is_number, split_scale};
 use crate::table::Table;
 use crate::{Choices, TableError, keep, shown};
 
 pub(super) const RATE: Role = Role {
     name: "rate",
-    fit: |header, column| if is_name(header.row.cell(column)) { Fit::Known } else { Fit::Other },
+    fit,
     is_value: |cell| is_number(split_scale(cell).0),
     has_position: false,
 };
@@ -27,6 +27,24 @@ pub(super) fn is_name(name: &str) -> bool {
         (name.contains('/') || has_word_of(&words, "per")) && has_word_of(&words, "s sec second");
     let is_rate = is_per_second || has_word_of(&words, "rate throughput");
     has_word_of(&words, "qps rps tps") || (is_rate && has_only_words_of(&words, PLAIN_WORDS))
+}
+
+fn fit(header: &Header<'_>, column: usize) -> Fit {
+    let name = header.row.cell(column);
+    let is_wide = || header.row.cells.iter().filter(|name| !name.is_empty()).count() > 2;
+    if is_name(name) && !(is_bare(name) && is_wide()) { Fit::Known } else { Fit::Other }
+}
+
+/// Whether a name is only `rate`, which in a list of trades is a price.
+fn is_bare(name: &str) -> bool {
+    words(name) == ["rate"]
+}
+
+/// Whether equal times show that a bare `rate` has no transactions per second. `nanos` is sorted.
+pub(super) fn is_disproved(columns: &Columns<'_>, choices: Choices<'_>, nanos: &[u64]) -> bool {
+    choices.get(RATE.name).is_none()
+        && columns.get(RATE.name).is_some_and(|column| is_bare(columns.name(column)))
+        && nanos.windows(2).any(|pair| pair[0] == pair[1])
 }
 
 /// Reads the rates, and sorts them by `nanos`, which has the time of each row.

@@ -45,15 +45,18 @@ impl StatusColumn {
         Ok(found)
     }
 
-    /// The warning about the first status that is not known, such as `not_found`.
-    pub(super) fn warning(self, table: &Table<'_>) -> Option<String> {
+    /// The warning about the first status that is not known and counts as `guess`.
+    pub(super) fn warning(self, table: &Table<'_>, guess: Status) -> Option<String> {
         let is_unknown = |word: String| !is_gap(&word) && self.status(&word).is_none();
-        let row = table.rows().flatten().find(|row| is_unknown(self.word(row)))?;
+        let is_guessed = |row: &Row<'_>| is_unknown(self.word(row)) && self.read(row) == Ok(guess);
+        let row = table.rows().flatten().find(is_guessed)?;
         let status = shown(row.cell(self.column));
-        Some(format!(
-            "line {}: took the status {status} as `ok`; if not, write `fail` or `info`",
-            row.line
-        ))
+        let reading = if guess == Status::Ok {
+            "`ok`; if not, write `fail` or `info`"
+        } else {
+            "`info`, so the call may have taken effect; if you know, write `ok` or `fail`"
+        };
+        Some(format!("line {}: took the status {status} as {reading}", row.line))
     }
 
     /// Finds a column beside the `used` ones that has a fitting name, and some status. Without a
@@ -79,11 +82,12 @@ impl StatusColumn {
     }
 
     /// The status of a row's call. An empty cell or an unknown word marks nothing, so the call is
-    /// `ok`. An error or a mere invocation does not tell whether it has taken effect.
+    /// `ok`. After an error, it may have taken effect. A mere invocation is only half of a call.
     pub(super) fn read(self, row: &Row<'_>) -> Result<Status, String> {
         let word = self.word(row);
-        let is_unclear = ["err", "fail", "invoke", "time"].iter().any(|part| word.contains(part));
-        self.status(&word).or((!is_unclear).then_some(Status::Ok)).ok_or_else(|| {
+        let is_unclear = ["err", "fail", "time"].iter().any(|part| word.contains(part));
+        let guess = if is_unclear { Status::Info } else { Status::Ok };
+        self.status(&word).or((!word.contains("invoke")).then_some(guess)).ok_or_else(|| {
             format!(
                 "the status is {}; write `ok`, `fail` if the call has not taken effect, or `info` \
                  if it may have",

@@ -1,6 +1,6 @@
 //! Files with the times of arrivals.
 
-use super::Reading;
+use super::{Reading, assert_warned};
 use crate::arrivals::read;
 use crate::{Choices, TableError};
 
@@ -88,5 +88,20 @@ fn a_column_that_may_have_rates_is_offered_but_not_taken() {
         let times = read(&format!("time,{name}\n1,20\n"), Choices::NONE, 3, 1e6).expect(name);
         assert_eq!(times.rates, None);
         assert!(times.warnings[1].contains(&format!("`#rate={name}`")), "{:?}", times.warnings);
+    }
+}
+
+#[test]
+fn a_list_of_trades_has_a_transaction_in_each_row() {
+    let trades = "execution_time,price\n1700000000,5\n1700000002,7";
+    assert_warned(reading, "0\n2", &[(trades, "`execution_time` as the time; to be sure")]);
+    for (text, has_rates) in [
+        ("timestamp,amount,rate\n0,5,1.1\n2,7,1.2", false),
+        ("time,rate\n0,5\n0,7", false),
+        ("time,rate\n0,5\n2,7", true),
+    ] {
+        let times = read(text, Choices::NONE, 3, 1e6).expect(text);
+        assert_eq!(times.rates.is_some(), has_rates, "{text:?}");
+        assert!(times.warnings.concat().contains("`#rate=rate`"), "{text:?}");
     }
 }

@@ -76,10 +76,8 @@ fn errors_name_the_line_and_the_cause() {
         ("a;w;x;1;900;1,200", "line 1: `1,200` can be 1200 or 1.2"),
         ("a;w;x;1;900;950,5\nb;r;x;1;1.200;1.400", "line 2: `1.200` can be 1200 or 1.2"),
         ("a w x 1 2 1", "line 1: it ends at 1, before it begins at 2"),
-        ("a,w,x,1,0,1\n,r,x,1,2,3", "line 2: the empty process can be that of the line above"),
         ("a w x - 0 1", "line 1: a write needs a value"),
-        ("a w x 1 0 1\nb r x 1.0 2 3", "line 2: `1.0` can be the value `1`, or one that nobody"),
-        ("a w x 1 0 1 ok\na w x 2 2 3 error", "line 2: the status is `error`; write `ok`, `fail`"),
+        ("a w x 1 0 1 ok\na w x 2 2 3 invoke", "line 2: the status is `invoke`; write `ok`"),
         (&("a r x - 0 0\n".repeat(11) + "never read"), "line 11: a history has at most 10"),
     ];
     assert_refused(reading, &cases);
@@ -93,6 +91,15 @@ fn what_a_release_has_read_is_read_with_a_warning_about_the_other_reading() {
         ("client op key value begin end end\na w x 1 0 1.125 9\nb r x - 2 3 9", "`end` is not"),
     ];
     assert_warned(reading, "a w x 1 0 1.125\nb r x - 2 3", &cases);
+    let error = ("a w x 1 0 1 error", "line 1: took the status `error` as `info`");
+    assert_warned(reading, "a w x 1 0 1 info", &[error]);
+    for (text, warning) in [
+        ("a,w,x,1,0,1\n,r,x,1,2,3", "line 2: took the empty process as a process of its own"),
+        ("a,w,x,1,0,1\nb,w,,1,2,3", "line 2: took the empty key as a key of its own"),
+        ("a w x 1 0 1\nb r x 1.0 2 3", "line 2: took `1.0` as a value that nobody writes"),
+    ] {
+        assert_warned(reading, text, &[(text, warning)]);
+    }
     let hash = "a w x 1 0 1\n#a r x 1 2 3";
     assert_warned(reading, hash, &[(hash, "line 2: took `#a` as a process")]);
 }

@@ -1,4 +1,4 @@
-use super::{Reading, assert_alike, assert_refused};
+use super::{Reading, assert_alike, assert_refused, assert_warned};
 use crate::{Choices, TableError, stakes};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
@@ -39,7 +39,8 @@ fn what_is_no_stake_or_can_be_read_in_two_ways_is_refused() {
         ("4,1,1", "line 1: expected a column called `stake`"),
         ("stake_eth,stake_usd\n1,2", "line 1: the stake can be in column `stake_eth` or"),
         ("name,activated,stake_accounts\na,400,7", "line 1: expected a column called `stake`"),
-        ("Validator,Self Stake\na,4", "line 1: expected a column called `stake`"),
+        ("name,ping_ms\na,4", "line 1: expected a column called `stake`"),
+        ("Validator,Total,Self Stake\na,9,4", "line 1: expected a column called `stake`"),
         ("commission\n5\n7", "line 1: expected a column called `stake`"),
         ("#,Validator,Uptime\n1,a,high", "line 1: expected a column called `stake`"),
         ("1,a,$4 Mio\n2,b,$3 Mio", "line 1: expected a column called `stake`"),
@@ -62,4 +63,13 @@ fn the_lists_of_block_explorers_give_their_stakes() {
         ("own_stake,total_stake\n1,4M\n2,950k", "column `own_stake` is not used"),
     ];
     assert_alike(reading, "4000000\n950000", &cases);
+}
+
+#[test]
+fn the_only_amounts_of_a_table_are_taken_with_a_warning() {
+    let cases = [
+        ("validator,self_stake\na,4\nb,1\nc,1\nd,1", "`self_stake` as the stake; to be sure"),
+        ("1A,4\n1B,1\n2A,1\n2B,1", "took column 2 as the stake"),
+    ];
+    assert_warned(reading, "4\n1\n1\n1", &cases);
 }
