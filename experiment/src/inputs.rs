@@ -6,6 +6,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use synod_scenario::config::PlanDraft;
 use synod_scenario::{Scenario, ScenarioPlan, input};
 
 use crate::ExperimentError;
@@ -14,7 +15,7 @@ use crate::folder::ExperimentFolder;
 use crate::grid::GridCell;
 
 /// The subdirectory with the copies.
-const INPUTS: &str = "inputs";
+pub(crate) const INPUTS: &str = "inputs";
 
 /// Gives the cells the texts of their files. `folder` is that of the experiment's file. A copy in
 /// it counts before the original.
@@ -41,7 +42,8 @@ pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError
 pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, ExperimentError> {
     let mut warnings = BTreeSet::from_iter(cells.iter().filter_map(GridCell::validators_warning));
     for cell in cells.iter().filter(|cell| !cell.files.is_empty()) {
-        warnings.extend(cell.plan(seed, None).map_err(ExperimentError::Empty)?.warnings().to_vec());
+        let draft = cell.draft(seed, None).map_err(ExperimentError::Empty)?;
+        warnings.extend(draft.plan().warnings().to_vec());
     }
     Ok(warnings)
 }
@@ -70,10 +72,15 @@ impl GridCell {
     /// The plan of the cell's scenario, with another rate if one is given. Its bundles and coins
     /// follow that rate.
     pub(crate) fn plan(&self, seed: u64, rate: Option<f64>) -> Result<ScenarioPlan, String> {
+        self.draft(seed, rate)?.finish().map_err(|it| it.unplaced().to_string())
+    }
+
+    /// The draft of that [plan](Self::plan).
+    pub(crate) fn draft(&self, seed: u64, rate: Option<f64>) -> Result<PlanDraft, String> {
         let mut scenario = self.scenario_for(seed)?;
         if let Some(load) = &mut scenario.load {
             load.rate = rate.or(load.rate);
         }
-        scenario.draw(seed, |name| self.read(name)).map_err(|it| it.unplaced().to_string())
+        scenario.draft(seed, |name| self.read(name)).map_err(|it| it.unplaced().to_string())
     }
 }

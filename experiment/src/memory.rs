@@ -11,7 +11,7 @@ use std::num::NonZero;
 
 use synod_consensus::engine::{Family, Makers};
 use synod_machine::Time;
-use synod_scenario::config::Retarget;
+use synod_scenario::config::{PlanDraft, Retarget};
 use synod_scenario::overlay::compare::{Mode, SPAN};
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan};
@@ -66,7 +66,20 @@ struct Part {
 impl MemoryNeed {
     /// The memory in which a scenario with this many links starts.
     pub fn of_network(scenario: &Scenario, links: u64) -> Self {
-        let coins = f64::from(scenario.coins()) * f64::from(PEOPLE);
+        Self::with_coins(scenario, links, scenario.coins())
+    }
+
+    /// The memory in which a scenario starts, with the links and the load that its files have.
+    #[doc(hidden)]
+    pub fn of_start(scenario: &Scenario, draft: &PlanDraft) -> Self {
+        Self::with_coins(scenario, draft.plan().graph.link_count(), draft.coins())
+    }
+
+    fn with_coins(scenario: &Scenario, links: u64, coins_per_wallet: u32) -> Self {
+        // A number that the user has not set follows from the load.
+        let coins_field =
+            if coins_per_wallet > scenario.chain.coins { "load" } else { "chain.coins" };
+        let coins = f64::from(coins_per_wallet) * f64::from(PEOPLE);
         let named = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
         let modes = named.filter_map(|name| name.parse().ok()).chain(scenario.gossip.table());
         let overlays: f64 = BTreeSet::from_iter(modes).into_iter().map(overlay_bytes).sum();
@@ -83,20 +96,21 @@ impl MemoryNeed {
             )
             .with("searches.copies", "copies", copies as f64, COPY_BYTES)
             .with("topology", "links", links as f64, LINK_BYTES)
-            .with("chain.coins", "coins", coins, COIN_BYTES)
+            .with(coins_field, "coins", coins, GENESIS_COIN_BYTES)
     }
 
     /// The memory of a scenario with this many links at its end, without the load in its files.
     pub fn of_scenario(scenario: &Scenario, links: u64) -> Self {
-        Self::of_run(scenario, links, None)
+        Self::of_network(scenario, links).with_growth(scenario, None)
     }
 
     /// The memory of a scenario at its end, with the links and the load that its files have.
-    pub fn of_plan(scenario: &Scenario, plan: &ScenarioPlan) -> Self {
-        Self::of_run(scenario, plan.graph.link_count(), Some(plan))
+    #[doc(hidden)]
+    pub fn of_draft(scenario: &Scenario, draft: &PlanDraft) -> Self {
+        Self::of_start(scenario, draft).with_growth(scenario, Some(draft.plan()))
     }
 
-    fn of_run(scenario: &Scenario, links: u64, plan: Option<&ScenarioPlan>) -> Self {
+    fn with_growth(self, scenario: &Scenario, plan: Option<&ScenarioPlan>) -> Self {
         let Growth { blocks, payments } = Growth::of(scenario, plan);
         let engine = &scenario.chain.engine;
         let validators = f64::from(engine.validator_count(scenario.peers));
@@ -111,7 +125,7 @@ impl MemoryNeed {
         let has_dag = payments > 0.0 && engine.about().profile().family == Family::Dag;
         let dags = if has_dag { validators } else { 0.0 };
         let dag_bytes = DAG_BYTES_PER_VALIDATOR_PAIR * validators * validators;
-        let network = Self::of_network(scenario, links).with("peers", "DAGs", dags, dag_bytes);
+        let network = self.with("peers", "DAGs", dags, dag_bytes);
         network.with("stop", "blocks", blocks, block_bytes).with(
             "load",
             "transactions",
@@ -129,8 +143,8 @@ impl MemoryNeed {
             }
             (Workload::Chain(scenario), Platform::Simulated) => {
                 // `inputs::check` reports the mistakes in files.
-                match (!cell.files.is_empty()).then(|| cell.plan(scenario.seed, None)) {
-                    Some(Ok(plan)) => Self::of_plan(scenario, &plan),
+                match (!cell.files.is_empty()).then(|| cell.draft(scenario.seed, None)) {
+                    Some(Ok(draft)) => Self::of_draft(scenario, &draft),
                     Some(Err(_)) | None => Self::of_scenario(scenario, scenario.link_count()),
                 }
             }
@@ -305,6 +319,8 @@ const PEER_BYTES: f64 = 3_000.0;
 const LINK_BYTES: f64 = 300.0;
 /// An unspent output, which all nodes share.
 const COIN_BYTES: f64 = 100.0;
+/// An output of the genesis, while that is being built.
+const GENESIS_COIN_BYTES: f64 = 350.0;
 /// An empty block, which all nodes share.
 const BLOCK_BYTES: f64 = 1_500.0;
 /// A block in one node's tree and on its disk.
@@ -401,9 +417,21 @@ mod tests {
         let of_rate = need("peers = 4\nstop.time = '2002 s'\nload.rate = 1.0").bytes();
         let times = Vec::from_iter((0..2_000).map(|time| time.to_string())).join("\n");
         for file in [&times, "time,tps\n0,1"] {
-            let plan = scenario.draw(1, |_| Ok(file.to_owned())).expect("the file is valid");
-            assert_eq!(MemoryNeed::of_plan(&scenario, &plan).bytes(), of_rate);
+            let draft = scenario.draft(1, |_| Ok(file.to_owned())).expect("the file is valid");
+            assert_eq!(MemoryNeed::of_draft(&scenario, &draft).bytes(), of_rate);
         }
+    }
+
+    #[test]
+    fn the_utxos_for_the_load_of_a_file_count_before_they_are_made() {
+        let text = "name = 'a'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '1 ms'\n\
+                    stop.time = '22 s'\nload.times = 'a.csv'";
+        let scenario = Scenario::parse(text).expect("the scenario is valid");
+        let draft = scenario.draft(1, |_| Ok("time,tps\n0,100000".to_owned())).expect("a draft");
+        assert_eq!(draft.plan().chain.state().coins().len(), 800);
+        let need = MemoryNeed::of_start(&scenario, &draft);
+        let error = MemoryBound::stated(2.5e8).check(&need).expect_err("too large").to_string();
+        assert!(error.starts_with("load: ") && error.contains("800000 coins"), "{error}");
     }
 
     #[test]

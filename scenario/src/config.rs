@@ -10,6 +10,7 @@ mod bundles;
 mod certificates;
 mod chain;
 mod coins;
+mod draft;
 mod error;
 mod genesis;
 mod gossip;
@@ -48,6 +49,8 @@ pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
 pub use certificates::Certificates;
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
+#[doc(hidden)]
+pub use draft::PlanDraft;
 pub use error::{ScenarioError, TextPosition};
 pub use genesis::Founders;
 pub use gossip::{
@@ -227,6 +230,16 @@ impl Scenario {
         seed: u64,
         read: impl Fn(&str) -> io::Result<String>,
     ) -> Result<ScenarioPlan, ScenarioError> {
+        self.draft(seed, read)?.finish()
+    }
+
+    /// The first step of [`Scenario::draw`], after which the memory of the run can be estimated.
+    #[doc(hidden)]
+    pub fn draft(
+        &self,
+        seed: u64,
+        read: impl Fn(&str) -> io::Result<String>,
+    ) -> Result<PlanDraft, ScenarioError> {
         self.check()?;
         let mut drawn = self.draw_peers(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
@@ -264,9 +277,9 @@ impl Scenario {
             None => Workload::PLAIN,
         };
         let coins = self.coins_for(&drawn.load, &workload, &mut warnings);
-        let chain = with_stakes.draw_chain(seed, coins, workload.bundle)?;
+        let chain = with_stakes.draw_chain(seed, self.chain.coins, workload.bundle)?;
         warnings.extend(self.bundle_warning(&chain));
-        Ok(ScenarioPlan {
+        let plan = ScenarioPlan {
             name: self.name.clone(),
             seed,
             chain,
@@ -294,7 +307,8 @@ impl Scenario {
             workload,
             has_real_signatures: self.real_signatures,
             warnings,
-        })
+        };
+        Ok(PlanDraft { scenario: with_stakes, plan, coins })
     }
 
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the

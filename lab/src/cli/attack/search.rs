@@ -116,15 +116,16 @@ struct SearchReport {
 
 pub(super) fn run(shell: Shell, args: &SearchArgs) -> Result<Exit, CommandError> {
     let network = args.network()?;
-    let plan = network.plan(network.scenario.seed)?;
+    let draft = network.draft(network.scenario.seed)?;
+    let jobs = network.jobs(&draft, args.tries.max(RUNS_MIN), args.jobs)?;
+    let plan = network.finish(draft)?;
     let destination = Destination::new(args.out.as_deref(), network.folder())?;
     let mut search = Search::new(network.scenario.clone(), args.goal);
     search.folder = network.folder().to_owned();
     search.faulty = args.byzantine;
     search.tries = args.tries;
     search.seed = args.seed;
-    search.threads =
-        simulation_threads(network.jobs(&plan, args.tries.max(RUNS_MIN), args.jobs)?);
+    search.threads = simulation_threads(jobs);
 
     let start = Instant::now();
     let findings = find(shell, search)?.map_err(|error| refusal(error, &network.path))?;

@@ -10,6 +10,7 @@ use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols;
 use synod_localnet::scenario::RealScenario;
 use synod_machine::text;
+use synod_scenario::config::PlanDraft;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
@@ -181,45 +182,54 @@ impl ScenarioFile {
     /// Plans the run of a seed, if its network fits into the memory. Other files that the scenario
     /// names are read from the scenario's folder.
     pub(in crate::cli) fn plan(&self, seed: u64) -> Result<ScenarioPlan, CommandError> {
-        let folder = self.folder();
-        let check =
-            |links| MemoryBound::of_process().check(&MemoryNeed::of_network(&self.scenario, links));
-        let plan = check(self.scenario.link_count())
-            .and_then(|()| self.scenario.draw_in(seed, folder))
-            // The links of an edge list are known only now.
-            .and_then(|plan| check(plan.graph.link_count()).map(|()| plan));
-        let plan = plan.inspect(|plan| warn_once(plan.warnings()));
-        plan.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
+        self.finish(self.draft(seed)?)
+    }
+
+    /// The first step of [`Self::plan`], which is enough for [`Self::jobs`].
+    pub(in crate::cli) fn draft(&self, seed: u64) -> Result<PlanDraft, CommandError> {
+        let scenario = &self.scenario;
+        let read = |name: &str| input::read_data(&self.folder().join(name));
+        let check = |need| MemoryBound::of_process().check(&need);
+        let draft = check(MemoryNeed::of_network(scenario, scenario.link_count()))
+            .and_then(|()| scenario.draft(seed, read))
+            // The links and the load of files are known only now.
+            .and_then(|draft| check(MemoryNeed::of_start(scenario, &draft)).map(|()| draft));
+        let draft = draft.inspect(|draft| warn_once(draft.plan().warnings()));
+        draft.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
+    }
+
+    /// The second step of [`Self::plan`].
+    pub(in crate::cli) fn finish(&self, draft: PlanDraft) -> Result<ScenarioPlan, CommandError> {
+        draft.finish().map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
     }
 
     /// The network of real nodes for a seed.
     pub(super) fn real_scenario(&self, seed: u64) -> Result<RealScenario, CommandError> {
         // These errors are the same for both hosts.
-        self.plan(seed)?;
+        self.draft(seed)?;
         let folder = self.folder();
         Ok(RealScenario::new(&self.scenario, seed, |name| input::read_data(&folder.join(name)))?)
     }
 
-    /// Checks that `runs` runs like that of `plan` fit into the memory up to their ends, and
+    /// Checks that `runs` runs like that of `draft` fit into the memory up to their ends, and
     /// returns how many to execute at a time. `chosen` is the value of `--jobs`.
     ///
     /// A scenario without a real end is meant to be interrupted, so it only gets a warning.
     pub(in crate::cli) fn jobs(
         &self,
-        plan: &ScenarioPlan,
+        draft: &PlanDraft,
         runs: u64,
         chosen: Option<u16>,
     ) -> Result<usize, CommandError> {
         let bound = MemoryBound::of_process();
-        let links = plan.graph.link_count();
-        let mut need = MemoryNeed::of_plan(&self.scenario, plan);
+        let mut need = MemoryNeed::of_draft(&self.scenario, draft);
         let stop = self.scenario.stop;
         if stop.blocks.is_none() && stop.time >= OPEN_END && bound.check(&need).is_err() {
             write_remark(
                 "warning",
                 &format!("this run will outgrow {bound} before `stop.time`; end it with Ctrl-C"),
             );
-            need = MemoryNeed::of_network(&self.scenario, links);
+            need = MemoryNeed::of_start(&self.scenario, draft);
         }
         let jobs = bound
             .check(&need)

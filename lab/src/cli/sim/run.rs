@@ -182,13 +182,14 @@ pub(super) fn run(context: &Context, args: RunArgs) -> Result<Exit, CommandError
         fs::create_dir_all(folder).map_err(|error| CommandError::io(folder, error))?;
     }
     // Plan the first run early, to report errors in the scenario before any run starts.
-    let first_plan = file.plan(*seeds.start())?;
-    check_load(&args, &file.scenario, &first_plan)?;
+    let draft = file.draft(*seeds.start())?;
+    check_load(&args, &file.scenario, draft.plan())?;
+    let run_count = (seeds.end() - seeds.start()).saturating_add(1);
+    let jobs = file.jobs(&draft, run_count, args.jobs)?;
+    let first_plan = file.finish(draft)?;
     let timeline_files = args.timeline.as_deref().map(TimelineFiles::new).transpose()?;
     let recorder =
         args.record.is_some().then(|| Recorder::new(&file.scenario, &first_plan)).transpose()?;
-    let run_count = (seeds.end() - seeds.start()).saturating_add(1);
-    let jobs = file.jobs(&first_plan, run_count, args.jobs)?;
     let bar = progress_bar(shell, run_count);
     let record = filter.map(|filter| TraceOptions { filter, from_step: 0 });
     let options = RunOptions { checks: file.scenario.checks.clone(), record, steps_max: None };
