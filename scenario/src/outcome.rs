@@ -310,11 +310,13 @@ pub(crate) fn peer_at_common_tip(world: &World<Trial>) -> Option<PeerId> {
 }
 
 /// The blocks of the chain of the most common tip with their heights, read from a node that has it.
+/// If all nodes are down, their disks still have the blocks.
 pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (usize, Block)> + '_ {
     let net = world.net();
     let trial = world.experiment();
     let peer_at_tip = peer_at_common_tip(world);
-    let records = peer_at_tip.into_iter().flat_map(|peer| net.disk(peer).records());
+    let holders = net.peers().filter(|peer| peer_at_tip.is_none_or(|at_tip| at_tip == *peer));
+    let records = holders.flat_map(|peer| net.disk(peer).records());
     let stored: HashMap<BlockId, &Block> = records
         .filter_map(|(_, record)| match record {
             Record::Replica(synod_consensus::Record::Body(block)) => Some((block.id(), block)),

@@ -63,6 +63,36 @@ fn nobody_waits_for_the_losers_of_double_spends() {
     assert_eq!(report["stall"], Value::Null);
 }
 
+#[test]
+fn neither_stranded_transactions_nor_a_single_one_are_divided_by_the_whole_run() {
+    let stranded = "load = { rate = 10.0, until = '10 s' }
+        actions = [{ do = 'crash', at = '9 s', peers = [2, 3] }]";
+    let single = "load = { rate = 1.0, arrivals = 'constant', from = '2 s', until = '2500 ms' }";
+    for fields in [stranded, single] {
+        let report = report("jolteon", &format!("{fields}\nstop.time = '60 s'"));
+        assert!(report["under_load_seconds"][1].as_f64().expect("a load") < 11.0, "{report}");
+    }
+}
+
+#[test]
+fn transactions_stay_confirmed_when_all_nodes_crash() {
+    let fields = "load = { rate = 10.0, until = '4 s' }\nstop.time = '20 s'\nchecks = []
+        actions = [{ do = 'crash', at = '8 s', peers = [0, 1, 2, 3] }]";
+    for engine in ["jolteon", "pbft", "raft"] {
+        let report = report(engine, fields);
+        let payments = &report["outcome"]["payments"];
+        assert!(payments["confirmed"].as_u64() > Some(0), "{engine}: {payments}");
+        assert_eq!(payments["confirmed"], payments["acknowledged"], "{engine}");
+        assert_eq!(report["stall"], Value::Null, "{engine}");
+    }
+}
+
+#[test]
+fn a_load_that_lacks_utxos_names_the_remedy() {
+    let text = text("jolteon", "load.rate = 100.0\nchain.coins = 1\nstop.time = '3 s'", &[]);
+    assert!(text.contains("raise `chain.coins`"), "{text}");
+}
+
 fn report(engine: &str, fields: &str) -> Value {
     json(&[engine], &run(engine, fields, &["--json"]))
 }

@@ -7,15 +7,12 @@ use synod_machine::Time;
 use super::{LoggedTx, RunLog, Throughput, secs};
 
 impl RunLog {
-    /// The time from the first transaction to the last commit, or to the end if any transaction is
-    /// still pending. `None` without transactions.
+    /// The time from the first transaction to the last one or to the last commit, whichever is
+    /// later. `None` without transactions.
     pub fn under_load(&self) -> Option<Range<Time>> {
         let offered = self.time_of_offers()?;
-        let done = |tx: &LoggedTx| match tx.committed {
-            Some(at) => Some(Time(at.0 + 1)),
-            None => tx.is_pending().then_some(self.load_end_max()),
-        };
-        let end = self.load().filter_map(done).fold(offered.end, Time::max);
+        let commits = self.load().filter_map(|tx| tx.committed);
+        let end = commits.map(|at| Time(at.0 + 1)).fold(offered.end, Time::max);
         Some(offered.start..end.min(self.window.end)).filter(|time| !time.is_empty())
     }
 
@@ -46,13 +43,14 @@ impl RunLog {
     }
 
     /// From the first transaction until one more would have been due: n of them take n intervals.
+    /// A single one takes no time.
     fn time_of_offers(&self) -> Option<Range<Time>> {
         let first = self.load().filter_map(|tx| tx.submitted.or(tx.accepted)).min()?;
         let first = first.max(self.window.start);
         let last = self.load().filter_map(|tx| tx.accepted).max()?;
         let intervals = self.load().count() as u64 - 1;
         let interval_ns = last.0.saturating_sub(first.0).checked_div(intervals);
-        let end = interval_ns.map_or(Time::MAX, |interval_ns| Time(last.0 + interval_ns));
+        let end = interval_ns.map_or(first, |interval_ns| Time(last.0 + interval_ns));
         Some(first..end.min(self.load_end_max()))
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_experiment::escape;
 use synod_experiment::protocols;
+use synod_machine::Reject;
 use synod_scenario::measure::waits::Explanation;
 use synod_scenario::measure::{Measurement, Saturation, Stall};
 use synod_scenario::metrics::Figures;
@@ -320,6 +321,8 @@ fn saturation_lines(runs: &[RunReport]) -> Vec<String> {
 fn chain_lines(run: &RunReport, outcome: &Outcome) -> Vec<String> {
     let Outcome { chain, payments, .. } = outcome;
     let time = run.under_load_seconds.map(|[from, to]| format!(" from {from:.1} s to {to:.1} s"));
+    let lacks_coins = payments.refused.contains_key(Reject::TxMissingCoin.name());
+    let remedy = if lacks_coins { MISSING_COIN_REMEDY } else { "" };
     vec![
         format!("chain      height {}, {} blocks made", chain.height, chain.found),
         format!(
@@ -344,7 +347,7 @@ fn chain_lines(run: &RunReport, outcome: &Outcome) -> Vec<String> {
             "txs        {} acknowledged, {} confirmed",
             payments.acknowledged, payments.confirmed
         ),
-        format!("           refused: {}", format_counts(&payments.refused, "none")),
+        format!("           refused: {}{remedy}", format_counts(&payments.refused, "none")),
         format!("           double spends detected: {}", payments.conflicts_seen),
         format!(
             "throughput {} tx/s{}",
@@ -353,6 +356,10 @@ fn chain_lines(run: &RunReport, outcome: &Outcome) -> Vec<String> {
         ),
     ]
 }
+
+/// A load with too few UTXOs spends change that the receiving node does not know yet.
+const MISSING_COIN_REMEDY: &str = "\n           unless a missing coin was spent twice, the load \
+                                   has too few UTXOs; raise `chain.coins`";
 
 /// Formats the delays of blocks, and the stakes.
 fn block_tables(shell: Shell, outcome: &Outcome) -> Vec<String> {

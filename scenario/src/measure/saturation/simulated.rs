@@ -66,9 +66,10 @@ impl Saturation {
         let samples = &world.experiment().load_samples;
         let start = Sample::default();
         let now = Sample::of(world);
-        let is_idle = log.under_load().is_some_and(|time| time.end < now.at);
+        let end = log.under_load().map_or(now.at, |time| time.end);
+        let is_nearer = |last: &&Sample| last.at.0.abs_diff(end.0) < now.at.0.abs_diff(end.0);
         let first = samples.first.as_ref().unwrap_or(&start);
-        let last = samples.last.as_ref().filter(|_| is_idle).unwrap_or(&now);
+        let last = samples.last.as_ref().filter(is_nearer).unwrap_or(&now);
         // A bound may be the reason why the run is idle.
         Self { bounds: bounds(&start.limits, &now.limits), ..Self::between(world, first, last) }
     }
