@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_ledger::{BlockId, Height};
-use synod_node::api::types::{ConnectedPeer, Faults};
+use synod_node::api::types::{ConnectedPeer, Faults, Status};
 
+use crate::conflicts;
 use crate::error::LocalnetError;
 use crate::faults;
 use crate::network::Network;
@@ -16,7 +17,8 @@ use crate::network::Network;
 pub struct Connectivity {
     /// The number of nodes that have enough connections and a settled tip.
     pub connected: usize,
-    /// Whether all nodes have the same tip, or tips of equal weight in a devnet.
+    /// Whether all nodes have the same tip, or tips of equal weight in a devnet, and report no
+    /// conflicting commits.
     pub agree: bool,
 }
 
@@ -69,7 +71,9 @@ impl Network {
                 let first = side[0].tip.as_ref();
                 side.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same))
             });
-            on_change(Connectivity { connected, agree });
+            // Waiting would not end a conflict, so it is only reported.
+            let conflict = conflicts::find(peers.iter().filter_map(|peer| peer.status.as_ref()));
+            on_change(Connectivity { connected, agree: agree && conflict.is_none() });
             let are_sides_whole = || sides.iter().all(|side| is_one_network(&members(side)));
             if connected == indices.len() && agree && are_sides_whole() {
                 return self.restore_faults(indices).await;
@@ -137,10 +141,11 @@ impl Network {
     async fn connections(&self, index: usize) -> Connections {
         let client = self.client(index);
         let (status, others) = futures::join!(client.status(), client.peers());
-        let tip = status.ok().filter(|status| status.settled).map(|status| Tip {
+        let status = status.ok();
+        let tip = status.as_ref().filter(|status| status.settled).map(|status| Tip {
             id: status.tip,
             height: status.height,
-            work: status.work,
+            work: status.work.clone(),
             is_light: status.light,
         });
         Connections {
@@ -148,6 +153,7 @@ impl Network {
             peer_id: self.peers()[index].peer_id.clone(),
             others: others.unwrap_or_default(),
             tip,
+            status,
         }
     }
 }
@@ -159,6 +165,7 @@ struct Connections {
     others: Vec<ConnectedPeer>,
     /// `None` while the node does not answer or is changing its tip.
     tip: Option<Tip>,
+    status: Option<Status>,
 }
 
 struct Tip {
@@ -223,6 +230,7 @@ mod tests {
             peer_id: peer.to_owned(),
             others: others.iter().map(other).collect(),
             tip: None,
+            status: None,
         }
     }
 

@@ -10,6 +10,7 @@ use synod_experiment::duration::format_duration;
 use synod_ledger::{
     Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, Output, PaymentBuilder, Tx, TxId,
 };
+use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
 
@@ -67,7 +68,8 @@ pub struct PaymentReceipt {
     pub status: &'static str,
     /// Whether the node had the transaction already, so that nothing more is paid.
     pub known: bool,
-    /// The number of confirmations.
+    /// The number of confirmations. If the node has pruned the block, this is a lower bound, and
+    /// `block` and `height` are missing.
     pub confirmations: u64,
     /// The block that contains the transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -140,7 +142,8 @@ pub async fn submit(
     if matches!(&found, Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned)) {
         // No reorganisation reaches its block, and no wait would learn more about it.
         let receipt = PaymentReceipt::new(peer, tx, None);
-        return Ok(PaymentReceipt { status: "confirmed", known, confirmations: 1, ..receipt });
+        let confirmations = PRUNED_CONFIRMATIONS_MIN;
+        return Ok(PaymentReceipt { status: "confirmed", known, confirmations, ..receipt });
     }
     let found = found.ok();
     let awaited = wait_unless_interrupted(peer, id, wait, interrupt, on_confirmations).await?;

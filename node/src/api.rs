@@ -43,6 +43,8 @@ use self::error::Failure;
 pub use self::history::FILE as HISTORY_FILE;
 use self::history::History;
 #[doc(hidden)]
+pub use self::lookup::PRUNED_CONFIRMATIONS_MIN;
+#[doc(hidden)]
 pub use self::openapi::openapi_document;
 pub(crate) use self::routes::faults::parse as parse_faults;
 pub use self::server::serve;

@@ -267,7 +267,8 @@ impl Trial {
     ///
     /// A probabilistic engine may overrule a commit, so its validators report only what ends the
     /// chain. A schedule is an attack on safety, however, and there each fork counts.
-    pub(crate) fn conflicting_commits(&self) -> Option<String> {
+    #[doc(hidden)]
+    pub fn conflicting_commits(&self) -> Option<String> {
         let finality = &self.observed.finality;
         let may_overrule =
             self.chain().about().profile().is_probabilistic && self.plan.schedule.is_empty();

@@ -384,6 +384,10 @@ fn receipt_text(receipt: &PaymentReceipt, recipient: &str) -> String {
             let confirmations = counted(receipt.confirmations, "confirmation");
             let _ = write!(text, " in block {height}, {confirmations}");
         }
+        None if receipt.confirmations > 0 => {
+            let confirmations = counted(receipt.confirmations, "confirmation");
+            let _ = write!(text, " in a pruned block, at least {confirmations}");
+        }
         None => {}
     }
     if receipt.known {
@@ -447,5 +451,7 @@ mod tests {
             "0".repeat(64)
         );
         assert_eq!(receipt_text(&receipt, "bob"), expected);
+        let pruned = PaymentReceipt { confirmations: 65, block: None, height: None, ..receipt };
+        assert!(receipt_text(&pruned, "bob").contains("pruned block, at least 65 confirmations"));
     }
 }

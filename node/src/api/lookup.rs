@@ -114,7 +114,7 @@ impl BlockPosition {
 
     /// Whether the block is so old that it must be on disk, unless it was pruned.
     pub(super) const fn is_old(&self) -> bool {
-        self.confirmations > RECENT_BLOCKS as u64
+        self.confirmations >= PRUNED_CONFIRMATIONS_MIN
     }
 
     /// Why the block is neither in memory nor on disk: it was pruned, or else the reason is
@@ -381,6 +381,8 @@ fn in_block(
 /// The number of recent blocks to search in memory. The index on disk lags behind by at most this
 /// many blocks.
 const RECENT_BLOCKS: usize = 64;
+/// A block that the API calls pruned has at least this many confirmations.
+pub const PRUNED_CONFIRMATIONS_MIN: u64 = RECENT_BLOCKS as u64 + 1;
 
 /// The interval at which a lookup tries again while the driver is not settled.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);

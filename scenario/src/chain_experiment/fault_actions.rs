@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::engine::Makers;
-use synod_consensus::{Command as ReplicaCommand, GossipId, GossipItem};
+use synod_consensus::{Command as ReplicaCommand, GossipId, GossipItem, adversary};
 use synod_ledger::{State, Tx};
 use synod_machine::{Host, PeerId};
 use synod_peer::{Behaviour, Command, Message, Peer, Record};
@@ -274,9 +274,12 @@ impl Trial {
         }
     }
 
-    /// Whether a node that is up sends nothing, because it is paused or mute.
+    /// Whether a node that is up sends nothing, because it is paused, mute or a silent adversary.
     pub(crate) fn is_silent(&self, peer: PeerId) -> bool {
-        self.roles.paused.contains(&peer) || self.dishonest.get(&peer) == Some(&Behaviour::Mute)
+        // A plugin has its own adversary of that name.
+        self.behaviour_of(peer).name() == adversary::Behaviour::Silent.name()
+            || self.roles.paused.contains(&peer)
+            || self.dishonest.get(&peer) == Some(&Behaviour::Mute)
     }
 
     pub(crate) fn is_resting(&self, peer: PeerId) -> bool {

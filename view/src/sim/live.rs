@@ -135,7 +135,7 @@ impl Simulation {
                 }
             };
             self.recorder.note_moves(self.world.experiment());
-            let fork = self.world.experiment().history().fork;
+            let fork = self.world.experiment().conflicting_commits();
             let fork = fork.filter(|_| self.scenario.checks.contains(&Check::Agreement));
             let ending = fork.map(|fork| format!("A check has failed: {fork}")).or(ending);
             let verdict = self.oracles.as_mut().and_then(|oracles| match ending {

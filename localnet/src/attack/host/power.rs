@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{Makers, ValidatorId};
 use synod_node::api::client::ClientError;
 use synod_node::api::types::AddressQuery;
@@ -30,6 +31,7 @@ impl Host<'_> {
         let weight = match target.chain.about().makers() {
             // Its blocks and votes reach nobody.
             _ if faults.behaviour.as_deref() == Some("mute") => 0,
+            _ if status.adversary.as_deref() == Some(Behaviour::Silent.name()) => 0,
             Makers::Miners => return Ok(Power::Hashes(status.hashes_total)),
             Makers::Stakers if faults.resting => 0,
             Makers::Stakers => {

@@ -217,3 +217,16 @@ fn theory_expects_no_fork_if_one_side_needs_a_silent_validator() {
     assert_eq!(ended.share.map(|share| share.measured), Some(0.666_667));
     assert_eq!(ended.expected, Some(0.0));
 }
+
+#[test]
+fn a_validator_with_the_adversary_silent_is_not_active() {
+    let scenario = Scenario::parse(
+        "name = 'silent'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
+         stop.time = '1 h'\nchain.engine = { kind = 'pbft', validators = 4 }\n\
+         adversaries = [{ peers = [2], behaviour = 'silent' }]",
+    );
+    let plan = scenario.and_then(|it| it.draw(1, |_| Ok(String::new()))).expect("it is valid");
+    let world = crate::Trial::world(plan);
+    let silent = world.net().peers().filter(|peer| world.experiment().is_silent(*peer));
+    assert_eq!(Vec::from_iter(silent.map(|peer| peer.0)), [2]);
+}
