@@ -5,6 +5,7 @@ use std::path::Path;
 use crate::answer::Table;
 use crate::folder::{EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, SUMMARY_FILE, to_json};
 use crate::grid::GridCell;
+use crate::inputs::INPUTS;
 use crate::notebook::render_notebook;
 use crate::page::page_in_folder;
 use crate::recordings::recordable_runs;
@@ -69,10 +70,14 @@ pub fn write_results(
 /// Whether `folder` has results, and the path `inner` within it belongs to them. Users may keep
 /// pages of their own beside the report.
 pub fn is_part_of_results(folder: &Path, inner: &Path) -> bool {
-    let is_own_page = inner.iter().count() == 1 && inner.extension() == Some("html".as_ref());
-    let is_taken = inner == Path::new(REPORT_FILE) || folder.join(inner).exists() && !is_own_page;
+    let is_data = |ending: &std::ffi::OsStr| DATA_ENDINGS.iter().any(|known| ending == *known);
+    let is_stored = inner.starts_with(INPUTS) || inner.extension().is_some_and(is_data);
+    let is_taken = inner == Path::new(REPORT_FILE) || is_stored && folder.join(inner).exists();
     is_taken && folder.join(MANIFEST_FILE).is_file() && folder.join(EXPERIMENT_FILE).is_file()
 }
+
+const DATA_ENDINGS: [&str; 11] =
+    ["csv", "ipynb", "json", "jsonl", "md", "parquet", "pdf", "svg", "tex", "toml", "txt"];
 
 /// The LaTeX file of a table, relative to the folder.
 pub(crate) fn table_file(table: &Table) -> String {

@@ -305,7 +305,8 @@ fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
     let mut program = definition();
     let mut matches = program.try_get_matches_from_mut(arguments)?;
     let outputs = Outputs::of(&matches);
-    let cli = Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))?;
+    let cli =
+        Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))?;
     Ok(Cli { outputs, ..cli })
 }
 

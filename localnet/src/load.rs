@@ -270,14 +270,21 @@ pub async fn run(
         let _ = reservations.end_load(&claim).await;
         return result.map(|(counts, machines)| LoadReport { machines, ..counts.report(&plan) });
     };
-    let loan = Loan::new(&plan, payers, &wallets, &peer, &targets, stop.clone());
+    let loan = Loan::new(&plan, payers, &wallets, &peer, &targets, stop.clone())?;
     let groups = loan.pay_out(reservations).await?.into_iter().map(|coin| vec![coin]).collect();
     let clients = ClientCoins::new(distribute(groups, plan.clients), &wallets, loan.keys());
     let funded =
         Funded { plan: &plan, clients, witness: peer.clone(), targets: targets.clone(), workers };
-    let (counts, machines) = funded.send(out, stop, on_progress).await?;
-    let unreturned = Some(loan.pay_back(&counts.spending.left).await);
-    Ok(LoadReport { machines, unreturned, ..counts.report(&plan) })
+    let result = funded.send(out, stop, on_progress).await;
+    if result.is_err() {
+        loan.recover().await;
+    }
+    let (counts, machines) = result?;
+    let mut unreturned = loan.pay_back(&counts.spending.left).await;
+    if unreturned > Amount::ZERO || machines.iter().any(|machine| machine.error.is_some()) {
+        unreturned = loan.recover().await.unwrap_or(unreturned);
+    }
+    Ok(LoadReport { machines, unreturned: Some(unreturned), ..counts.report(&plan) })
 }
 
 /// A load whose clients have their UTXOs.

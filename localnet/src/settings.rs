@@ -615,6 +615,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn more_nodes_than_validators_get_a_warning() {
+        let devnet = Settings { consensus: Consensus::Pbft, nodes: 129, ..Settings::default() };
+        assert!(
+            devnet.validators_warning().is_some_and(|it| it.starts_with("only 128 of the 129"))
+        );
+    }
+
+    #[test]
     fn an_empty_file_means_the_default_settings() {
         let settings: Settings = toml::from_str("").expect("every setting has a default");
         assert_eq!(settings, Settings::default());

@@ -5,18 +5,18 @@
 
 use std::pin::pin;
 
-use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, Tx, digest};
-use synod_node::api::types::CoinInfo;
+use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, Tx};
+use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
 use super::prepare::{COINS_PER_CLIENT, await_block, stopped};
-use super::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin, Target, unless_stopped};
+use super::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin, Target, witness_of};
 use crate::error::LocalnetError;
 use crate::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
-use crate::spending::{Spender, is_spendable, outpoint, take_until, to_coin};
-use crate::wallets::UnlockedWallet;
+use crate::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::wallets::{UnlockedWallet, new_key};
 
 /// The temporary keys of a load. In [`OwnCoin::wallet`], they are numbered after the wallets.
 pub(super) struct Loan<'a> {
@@ -29,7 +29,7 @@ pub(super) struct Loan<'a> {
 }
 
 impl<'a> Loan<'a> {
-    /// Derives each of `payers` keys from the wallet that lends to it.
+    /// Makes `payers` keys. The wallets take turns as their lenders.
     pub(super) fn new(
         plan: &'a LoadPlan,
         payers: usize,
@@ -37,12 +37,9 @@ impl<'a> Loan<'a> {
         peer: &'a ReachablePeer,
         targets: &'a [Target],
         stop: watch::Receiver<bool>,
-    ) -> Self {
-        let derive = |(number, lender): (u64, &UnlockedWallet)| {
-            SecretKey::from_bytes(digest("load-payer", &(&*lender.secret.to_bytes(), number)).0)
-        };
-        let keys = (0..).zip(wallets.iter().cycle()).take(payers).map(derive).collect();
-        Self { plan, keys, wallets, peer, targets, stop }
+    ) -> Result<Self, LocalnetError> {
+        let keys = (0..payers).map(|_| new_key()).collect::<Result<_, _>>()?;
+        Ok(Self { plan, keys, wallets, peer, targets, stop })
     }
 
     pub(super) fn keys(&self) -> &[SecretKey] {
@@ -58,8 +55,10 @@ impl<'a> Loan<'a> {
         let result = self.lend_all(reservations, &mut numbered).await;
         numbered.sort_unstable_by_key(|(number, _)| *number);
         let coins: Vec<OwnCoin> = numbered.into_iter().map(|(_, coin)| coin).collect();
-        if result.is_err() {
-            self.pay_back(&coins).await;
+        match result {
+            Ok(()) => {}
+            Err(LocalnetError::UnknownResult { .. }) => _ = self.recover().await,
+            Err(_) => _ = self.pay_back(&coins).await,
         }
         result.map(|()| coins)
     }
@@ -74,10 +73,9 @@ impl<'a> Loan<'a> {
             for batch in std::mem::take(&mut owed).chunks(BATCH_MAX) {
                 let mut results = Vec::new();
                 if is_answering {
-                    let submitting = target.client.submit_batch(batch);
-                    match unless_stopped(submitting, self.stop.clone()).await {
-                        Ok(Ok(answers)) => results = answers,
-                        Ok(Err(_)) | Err(_) => is_answering = false,
+                    match target.client.submit_batch(batch).await {
+                        Ok(answers) => results = answers,
+                        Err(_) => is_answering = false,
                     }
                 }
                 for (index, tx) in batch.iter().enumerate() {
@@ -95,6 +93,21 @@ impl<'a> Loan<'a> {
             let _ = wait_unless_interrupted(self.peer, id, Some(wait), stopped, |_| {}).await;
         }
         Amount(owed.iter().map(|tx| tx.outputs[0].amount.0).sum())
+    }
+
+    /// Like [`pay_back`](Self::pay_back), for a load that has lost track of its UTXOs. It asks a
+    /// node about each key, which is slow. `None` if no node answers.
+    pub(super) async fn recover(&self) -> Option<Amount> {
+        let witness = witness_of(self.targets).await.ok()?;
+        let mut coins = Vec::new();
+        for (wallet, key) in (self.wallets.len()..).zip(&self.keys) {
+            let query = AddressQuery { coins: Some(COINS_MAX) };
+            let listed = witness.client.address(key.address(), query).await.ok()?.coins;
+            let own =
+                |coin: CoinInfo| OwnCoin { point: outpoint(&coin), amount: coin.amount, wallet };
+            coins.extend(listed.into_iter().filter(is_spendable).map(own));
+        }
+        Some(self.pay_back(&coins).await)
     }
 
     /// UTXO number `n` belongs to key `n`, modulo the number of keys.

@@ -65,7 +65,10 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
     let seed = args.scenario.seed;
     let shell = context.shell;
     let file = args.scenario.read()?;
-    file.protect(&context.outputs)?;
+    let path =
+        args.out.clone().unwrap_or_else(|| default_output(args.scenario.file.as_deref(), seed));
+    let default = args.out.is_none().then(|| path.clone());
+    file.protect(&context.outputs.clone().writing("--out", default))?;
     let Some(reason) = failure_reason(file.clone(), seed)? else {
         if is_interrupted() {
             return Err(LocalnetError::Interrupted.into());
@@ -92,8 +95,6 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
             .is_ok_and(|reason| reason.is_some_and(|reason| failure_kind(&reason) == original_kind))
     });
     spinner.finish_and_clear();
-    let path =
-        args.out.clone().unwrap_or_else(|| default_output(args.scenario.file.as_deref(), seed));
     let mut scenario = shrunk.scenario;
     let folder = |path: &Path| path.parent().unwrap_or(Path::new("")).to_path_buf();
     if folder(&path) != folder(&file.path) {

@@ -10,7 +10,6 @@ use synod_experiment::grid::{GridCell, cells};
 use synod_experiment::record::{Runner as _, SimulationRunner};
 use synod_experiment::summary::Platform;
 use synod_experiment::{Experiment, idle_fields, inputs, summarise};
-use synod_localnet::settings::{Consensus, Settings};
 use toml::{Table, Value};
 
 use super::cases::with_value;
@@ -107,8 +106,6 @@ fn a_number_that_is_capped_or_rounded_gets_a_warning() {
     let scenario = parse(&file("peers = 129")).1[0].scenario_for(1).expect("a scenario");
     let plan = scenario.draw(1, |_| unreachable!("it names no file")).expect("a valid scenario");
     assert_eq!(plan.warnings(), capped);
-    let devnet = Settings { consensus: Consensus::Pbft, nodes: 129, ..Settings::default() };
-    assert!(devnet.validators_warning().is_some_and(|it| it.starts_with("only 128 of the 129")));
 
     assert_eq!(
         warnings(&file("peers = 4")),
