@@ -1,13 +1,16 @@
 //! The column that says how a call ended, with the three outcomes of Jepsen's histories.
 
 use crate::columns::Columns;
-use crate::header::words;
+use crate::header::{has_word_of, words};
 use crate::number::is_gap;
 use crate::rows::Row;
 use crate::table::Table;
 use crate::{TableError, shown};
 
 pub(super) const ROLE: &str = "status";
+/// Words in the statuses of calls that were carried out, such as `not_found`.
+const ANSWER_WORDS: &str = "200 201 204 404 ack applied complete completed created done empty \
+    found hit miss missing notfound stored updated";
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,12 +84,13 @@ impl StatusColumn {
         })
     }
 
-    /// The status of a row's call. An empty cell or an unknown word marks nothing, so the call is
-    /// `ok`. After an error, it may have taken effect. A mere invocation is only half of a call.
+    /// The status of a row's call. An empty cell marks nothing, so the call is `ok`. With an
+    /// unknown word it may have taken effect, unless the word tells of an answer. A mere invocation
+    /// is only half of a call.
     pub(super) fn read(self, row: &Row<'_>) -> Result<Status, String> {
         let word = self.word(row);
-        let is_unclear = ["err", "fail", "time"].iter().any(|part| word.contains(part));
-        let guess = if is_unclear { Status::Info } else { Status::Ok };
+        let is_answered = is_gap(&word) || has_word_of(&words(&word), ANSWER_WORDS);
+        let guess = if is_answered { Status::Ok } else { Status::Info };
         self.status(&word).or((!word.contains("invoke")).then_some(guess)).ok_or_else(|| {
             format!(
                 "the status is {}; write `ok`, `fail` if the call has not taken effect, or `info` \

@@ -14,10 +14,10 @@ pub(super) const ROLES: [&str; 3] = ["source", "target", LATENCY.name];
 const LATENCY: Role = Role { name: "latency", fit, is_value: is_number, has_position: true };
 
 /// The words that name something else than a latency.
-const OTHER_WORDS: &str = "bandwidth bps count date dev deviation distance epoch errors gbit gbps \
-    hops id index interval jitter kbit kbps km latitude lon longitude loss lost mbit mbps mdev \
-    miles num percent port price rank received sd sent seq std stddev stdev throughput timeout \
-    timestamp ts ttl var variance";
+const OTHER_WORDS: &str = "age bandwidth bps count date dev deviation distance epoch errors gbit \
+    gbps hops id index interval jitter kbit kbps km latitude lon longitude loss lost mbit mbps \
+    mdev miles num percent port price rank received sd sent seq std stddev stdev temperature \
+    throughput timeout timestamp ts ttl uptime var variance";
 /// The words that do so unless the column has a unit of time, as `ping (64 bytes, ms)` has.
 const METHOD_WORDS: &str = "bytes n packets probes samples size";
 
@@ -62,13 +62,23 @@ pub(super) fn read(
     Ok(())
 }
 
-/// The columns of sender and receiver: by their names, or else the first two behind the numbers of
-/// the rows.
+/// The columns of sender and receiver: by their names, or else the first two behind a column that
+/// numbers, dates or groups the rows.
 fn places(header: &Header<'_>, first: &Row<'_>) -> [usize; 2] {
     let is_numbered = is_number(first.cell(0))
         && (is_name(first.cell(2))
             || (header.row.cell(0).is_empty() && header.row.filled().len() > 3));
-    ends(&header.row.cells).unwrap_or(if is_numbered { [1, 2] } else { [0, 1] })
+    let is_dated = has_word_of(&words(header.row.cell(0)), "date datetime day time timestamp ts");
+    let is_labelled = (is_dated && is_name(first.cell(2))) || are_twins(header, 1);
+    ends(&header.row.cells).unwrap_or(if is_numbered || is_labelled { [1, 2] } else { [0, 1] })
+}
+
+/// Whether this column and the next have names such as `city1` and `city2`.
+fn are_twins(header: &Header<'_>, column: usize) -> bool {
+    let [one, other] = [column, column + 1].map(|it| header.row.cell(it).to_lowercase());
+    [('1', '2'), ('a', 'b')].into_iter().any(|(first, second)| {
+        one.strip_suffix(first).is_some_and(|stem| other.strip_suffix(second) == Some(stem))
+    })
 }
 
 fn fit(header: &Header<'_>, column: usize) -> Fit {

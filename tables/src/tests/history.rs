@@ -93,6 +93,8 @@ fn what_a_release_has_read_is_read_with_a_warning_about_the_other_reading() {
     assert_warned(reading, "a w x 1 0 1.125\nb r x - 2 3", &cases);
     let error = ("a w x 1 0 1 error", "line 1: took the status `error` as `info`");
     assert_warned(reading, "a w x 1 0 1 info", &[error]);
+    let rejected = ("a w x 1 0 1 ok\na w x 2 2 3 rejected", "took the status `rejected` as `info`");
+    assert_warned(reading, "a w x 1 0 1 ok\na w x 2 2 3 info", &[rejected]);
     for (text, warning) in [
         ("a,w,x,1,0,1\n,r,x,1,2,3", "line 2: took the empty process as a process of its own"),
         ("a,w,x,1,0,1\nb,w,,1,2,3", "line 2: took the empty key as a key of its own"),

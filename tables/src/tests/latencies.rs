@@ -188,3 +188,12 @@ fn what_a_release_has_read_is_read_with_a_warning_about_the_other_reading() {
     assert!(reading("5,2,30\n2,5,40\n30,40,5").is_ok());
     assert!(reading("a b c\na 0 1\nb 1 0 2\nc 3 2 0").is_ok());
 }
+
+#[test]
+fn a_column_that_labels_the_rows_is_no_place() {
+    let cases = [
+        ("date,here,there,rtt\n2026-01-01,a,b,12", "`date` is not used"),
+        ("provider,site1,site2,rtt\nours,a,b,12", "`provider` is not used"),
+    ];
+    assert_warned(reading, "a,b,12", &cases);
+}
