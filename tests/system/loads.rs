@@ -58,7 +58,7 @@ async fn temporary_payers_sign_the_load_and_cost_the_wallets_only_fees() {
         .await;
     if cfg!(target_os = "linux") {
         // It borrows half of the money, and fails at its first acknowledgement.
-        let line = "load --rate 0.01 --duration 1y --payers 2 --peer peer1 --out /dev/full";
+        let line = "load --rate 0.01 --duration 100d --payers 2 --peer peer1 --out /dev/full";
         let failed = net.synod(&Vec::from_iter(line.split(' ')));
         assert_eq!(failed.status.code(), Some(1), "{failed:?}");
         wait("the recovery", async || balance("alice") + balance("bob") > 199 * Amount::COIN / 100)

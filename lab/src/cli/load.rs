@@ -16,6 +16,7 @@ use synod_localnet::load::{
 };
 use synod_localnet::network::Network;
 use synod_localnet::wallets::UnlockedWallet;
+use synod_node::config::MineWhen;
 use synod_scenario::config::Action;
 use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
@@ -121,6 +122,9 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         None => context.reach(&args.peer).await?.status.chain.fee_min,
     };
     let network = own_network(context, &args.peer)?;
+    if args.payers.is_some() && network.as_ref().is_some_and(mines_on_demand) {
+        write_remark("note", "the payers wait for a block with their money; run `synod mine`");
+    }
     let chain = network.as_ref().and_then(|network| network.chain().ok());
     let plan = LoadPlan {
         rate: args.rate.0,
@@ -229,6 +233,10 @@ impl<'a> MeasuredLoad<'a> {
 /// The network under load, unless its node is named by an address.
 fn own_network(context: &Context, peer: &PeerArg) -> Result<Option<Network>, CommandError> {
     context.by_name(peer).address().is_none().then(|| context.network()).transpose()
+}
+
+fn mines_on_demand(network: &Network) -> bool {
+    network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
 }
 
 /// The actions of the network's journal.

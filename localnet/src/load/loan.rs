@@ -142,7 +142,7 @@ impl<'a> Loan<'a> {
     }
 
     /// The transaction that makes the UTXOs with these numbers. The wallet makes `total` UTXOs, of
-    /// at most half its money unless it is poor.
+    /// at most half its money unless the schedule needs more.
     fn lending(
         &self,
         wallet: &UnlockedWallet,
@@ -154,7 +154,12 @@ impl<'a> Loan<'a> {
         let sum: u64 = spendable().map(|coin| coin.amount.0).sum();
         let cost = self.plan.cost_max().0;
         let wanted = cost.saturating_mul(self.transactions_per_coin());
-        let each = wanted.min(sum / 2 / total as u64).max(cost.saturating_add(1));
+        // A schedule is paid for in full, or refused.
+        let scheduled = self.plan.schedule().map_or(1, |schedule| schedule.count());
+        let per_client = scheduled.div_ceil(self.plan.clients as u64);
+        let least = per_client.div_ceil((self.coin_count() / self.plan.clients) as u64);
+        let each =
+            wanted.min(sum / 2 / total as u64).max(cost.saturating_mul(least).saturating_add(1));
         let expected =
             Amount(each.saturating_mul(numbers.len() as u64).saturating_add(self.plan.fee.0));
         let chosen = take_until(spendable(), expected).map_err(|got| LocalnetError::Funds {
