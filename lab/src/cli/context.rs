@@ -44,7 +44,8 @@ impl Context {
     /// Opens the network in the directory.
     pub(super) fn network(&self) -> Result<Network, CommandError> {
         process::raise_open_files(); // Some commands connect to every node at once.
-        let network = Network::open(&self.dir, &program()?)?;
+        let mut network = Network::open(&self.dir, &program()?)?;
+        network.follow_nodes();
         warn_once(network.ignored_settings());
         Ok(network)
     }

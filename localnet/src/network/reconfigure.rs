@@ -101,10 +101,19 @@ impl Network {
         self.indices().into_iter().map(|index| read_config(&self.config_path(index))).collect()
     }
 
+    /// Takes the settings that can change from the nodes' configurations, and writes nothing. It
+    /// does nothing while a change is under way, or if a configuration cannot be read.
+    pub fn follow_nodes(&mut self) {
+        if !self.dir.join(PENDING).exists()
+            && let Ok(configs) = self.configs()
+        {
+            self.ignored_settings.extend(self.manifest.follow_nodes(&configs));
+        }
+    }
+
     /// Writes the settings that the genesis and the nodes have to `net.toml`, if it has others.
     pub(crate) fn correct_settings(&mut self) -> Result<(), LocalnetError> {
-        let configs = self.configs()?;
-        self.ignored_settings.extend(self.manifest.follow_nodes(&configs));
+        self.follow_nodes();
         if self.ignored_settings.is_empty() {
             return Ok(());
         }
