@@ -76,25 +76,34 @@ async fn one_attempt_is_told_with_the_share_and_the_work_and_without_statistics(
     assert!(!text.contains("confidence"), "{text}");
 }
 
-/// The attacker's hash rate follows from the network's setting, but neither node mines.
+/// The attacker's hash rate follows from the network's setting, but the nodes hardly mine.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_attack_reports_the_share_that_it_had_and_warns_if_that_is_not_the_wish() {
     let mut net = Net::create(2, configure_fast_blocks);
     let setting = format!("hash_rate = {}", net.network.manifest().settings.hash_rate);
-    for path in [0, 1].map(|index| net.network.config_path(index)) {
+    for index in [0, 1] {
+        let path = net.network.config_path(index);
+        let own = format!("hash_rate = {index}");
         let text = std::fs::read_to_string(&path).expect("a readable file");
-        std::fs::write(&path, text.replace(&setting, "hash_rate = 0")).expect("a writable file");
+        std::fs::write(&path, text.replace(&setting, &own)).expect("a writable file");
     }
     net.start(&[0, 1]).await;
     let output = net.synod(&["attack", "double-spend", "--share", "0.3", "-z", "0", "--json"]);
     let warning = String::from_utf8_lossy(&output.stderr);
-    assert!(warning.contains("had 100 % of the hashes instead of 30 %"), "{warning}");
+    assert!(warning.contains("of the hashes instead of 30 %"), "{warning}");
     let report: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
     for part in [&report, &report["runs"][0]] {
         assert_eq!(part["asked_share"], 0.3, "{report:#}");
-        assert_eq!(part["measured_share"], 1.0, "{report:#}");
+        assert!(part["measured_share"].as_f64() > Some(0.6), "{report:#}");
         assert_eq!(part["share_differs"], true, "{report:#}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_share_of_no_hash_rate_is_refused() {
+    let net = Net::up(2, |settings| settings.hash_rate = 0).await;
+    let output = net.synod(&["attack", "double-spend", "--share", "0.3", "--timeout", "1s"]);
+    assert!(String::from_utf8_lossy(&output.stderr).contains("has no miners"), "{output:?}");
 }
 
 /// A merchant that delivers without waiting for a block loses to a Finney attack, which uses a

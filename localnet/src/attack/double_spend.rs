@@ -143,6 +143,7 @@ impl Series {
         let mut attacker = match attack.needs.makes_blocks {
             true if !attackers.is_empty() => Some(Attacker::with_stakes(network, attackers)),
             true => {
+                network.check_miners()?;
                 on_progress(AttackProgress::Step("starting the attacker's node"));
                 let node = AttackerNode::start(network, program, attack.params.share).await?;
                 Some(Attacker::with_work(network, node))

@@ -88,10 +88,7 @@ async fn take_over(network: &mut AttackedNetwork, minter: &str) -> Result<Attack
 }
 
 fn pool(network: &AttackedNetwork, program: &Path, share: f64) -> Result<Attacker, LocalnetError> {
-    if network.network.manifest().settings.hash_rate == 0 {
-        let message = "this network has no miners; create one with a `--hash-rate` above 0";
-        return Err(invalid(message.to_owned()));
-    }
+    network.check_miners()?;
     network.check_honest()?;
     Ok(Attacker::with_work(network, AttackerNode::new(network, program, share)))
 }

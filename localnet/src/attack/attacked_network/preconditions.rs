@@ -73,6 +73,15 @@ impl AttackedNetwork {
         }
     }
 
+    /// Refuses a network without a hash rate, of which an attacker can have no share.
+    pub(in crate::attack) fn check_miners(&self) -> Result<(), LocalnetError> {
+        if self.network.manifest().settings.hash_rate > 0 {
+            return Ok(());
+        }
+        let message = "this network has no miners; create one with a `--hash-rate` above 0";
+        Err(LocalnetError::InvalidRequest { message: message.to_owned() })
+    }
+
     /// Refuses a network with Byzantine nodes: their behaviour would distort the results.
     pub fn check_honest(&self) -> Result<(), LocalnetError> {
         let Some((peer, behaviour)) =
