@@ -52,7 +52,7 @@ async fn temporary_payers_sign_the_load_and_cost_the_wallets_only_fees() {
     let fees = (2 + 40 + 30) * 1_000;
     let balance = |name| {
         let shown = net.synod_json(&["wallet", "balance", name]);
-        shown["wallets"][0]["peers"][0]["balance"].as_u64().expect("a balance")
+        shown["peers"][0]["balance"].as_u64().expect("a balance")
     };
     wait("the repayments", async || balance("alice") + balance("bob") == 2 * Amount::COIN - fees)
         .await;

@@ -168,7 +168,9 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     bar.finish_and_clear();
     let measured = MeasuredLoad::new(&report, cores.and_then(CoreWatch::wait_share));
     context.shell.result(&measured, || text(context, &report));
-    measured.warn();
+    if !context.shell.json {
+        measured.warn();
+    }
     if let Some((files, timeline)) = timeline_files.zip(report.timeline.clone()) {
         let faults = faults_since(context, &args.peer, start.get().copied())?;
         files.write(&timeline.with_faults(&faults))?;

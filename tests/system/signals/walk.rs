@@ -183,7 +183,9 @@ fn check_output(case: &Case, user: User, output: &str, name: &str) {
         assert!(output.to_lowercase().contains(partial.text), "{name}: {output}");
         return;
     }
-    let value: Value = serde_json::from_str(output)
+    // The output includes standard error, where a busy machine can cause a warning.
+    let json: String = output.lines().filter(|line| !line.starts_with("warning: ")).collect();
+    let value: Value = serde_json::from_str(&json)
         .unwrap_or_else(|error| panic!("{name} printed invalid JSON ({error}): {output}"));
     let last = value.as_array().map_or(0, |list| list.len().saturating_sub(1));
     let mark = value.pointer(&partial.pointer.replace("LAST", &last.to_string()));
