@@ -149,9 +149,9 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
 }
 
 /// Checks that the search finds a small attack whose saved scenario forks the patched engine. The
-/// tests of the crate `search` check that it finds none without the patch.
+/// tests of the crate `attack-search` check that it finds none without the patch.
 fn check_search_forks(patch: &Patch, tree: &Path, engine: &str) -> Result<(), String> {
-    let program = build_example(patch, tree, "synod-search", "search");
+    let program = build_example(patch, tree, "synod-attack-search", "search");
     let ran = Command::new(program).args([engine, "safety", &TRIES.to_string()]).output();
     let findings: serde_json::Value =
         serde_json::from_slice(&ran.expect("the search runs").stdout).expect("it prints JSON");

@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
 const EDGES: [(&str, &[&str]); 28] = [
-    ("child", &["consensus", "ordering"]),
+    ("engines/subprocess", &["consensus", "ordering"]),
     (
         "classics",
         &[
@@ -54,12 +54,22 @@ const EDGES: [(&str, &[&str]); 28] = [
     ("engines/tendermint", &["consensus"]),
     (
         "experiment",
-        &["child", "consensus", "dht", "ledger", "machine", "parallel", "peer", "scenario", "sim"],
+        &[
+            "subprocess",
+            "consensus",
+            "dht",
+            "ledger",
+            "machine",
+            "parallel",
+            "peer",
+            "scenario",
+            "sim",
+        ],
     ),
     (
         "lab",
         &[
-            "child",
+            "subprocess",
             "classics",
             "consensus",
             "dht",
@@ -73,7 +83,7 @@ const EDGES: [(&str, &[&str]); 28] = [
             "parallel",
             "peer",
             "scenario",
-            "search",
+            "attack-search",
             "sim",
             "view",
         ],
@@ -96,12 +106,12 @@ const EDGES: [(&str, &[&str]); 28] = [
     ),
     ("machine", &[]),
     ("node", &["consensus", "dht", "ledger", "machine", "peer"]),
-    ("parallel", &[]),
+    ("support/parallel", &[]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),
     ("scenario", &["consensus", "dht", "ledger", "machine", "parallel", "peer", "sim", "tables"]),
-    ("search", &["consensus", "machine", "parallel", "scenario", "sim"]),
+    ("attack-search", &["consensus", "machine", "parallel", "scenario", "sim"]),
     ("sim", &["machine", "tables"]),
-    ("tables", &[]),
+    ("support/tables", &[]),
     (
         "view",
         &[

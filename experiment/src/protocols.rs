@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
-use synod_child::{LoadError, Protocol};
+use synod_subprocess::{LoadError, Protocol};
 
 use crate::escape;
 use crate::grid::{GridCell, Workload};
@@ -57,7 +57,7 @@ pub enum ProtocolError {
 impl Fingerprint {
     /// The fingerprint of an engine, if it is a loaded protocol.
     pub fn of(engine: &str) -> Option<Self> {
-        let protocol = synod_child::find(engine)?;
+        let protocol = synod_subprocess::find(engine)?;
         Some(Self { name: engine.to_owned(), digest: protocol.digest().to_owned() })
     }
 
@@ -74,7 +74,7 @@ impl Fingerprint {
     /// Checks that a protocol of this name is loaded. That is enough to read what it has made.
     pub fn check_loaded(&self, subject: &'static str) -> Result<&Protocol, ProtocolError> {
         let missing = || ProtocolError::Missing { name: self.name.clone(), subject };
-        synod_child::find(&self.name).ok_or_else(missing)
+        synod_subprocess::find(&self.name).ok_or_else(missing)
     }
 
     /// Checks that the loaded protocol has this digest too, as it must before it runs.
@@ -101,7 +101,7 @@ pub(crate) fn absolute_options() -> String {
 
 /// Gives another process of this program the protocols of this one, and no others.
 pub fn pass_to(process: &mut Command) -> &mut Command {
-    let commands = Vec::from_iter(synod_child::loaded().into_iter().map(Protocol::command));
+    let commands = Vec::from_iter(synod_subprocess::loaded().into_iter().map(Protocol::command));
     process.env(INHERITED, serde_json::Value::from(commands).to_string())
 }
 
@@ -117,11 +117,11 @@ const INHERITED: &str = "SYNOD_INHERITED_PROTOCOLS";
 /// Whether the reason of a failed run is a mistake of a loaded protocol. A run's failure is only a
 /// panic's message, so its words must tell.
 pub fn is_failure(reason: &str) -> bool {
-    let mut names = synod_child::loaded().into_iter().map(Protocol::name);
+    let mut names = synod_subprocess::loaded().into_iter().map(Protocol::name);
     names.any(|name| reason.contains(&format!("the protocol `{name}` ")))
 }
 
 fn options_with(command: impl Fn(&Protocol) -> String) -> String {
     let option = |protocol| format!(" --protocol {}", escape::shell(command(protocol)));
-    synod_child::loaded().into_iter().map(option).collect()
+    synod_subprocess::loaded().into_iter().map(option).collect()
 }

@@ -8,8 +8,8 @@ use std::io::Write as _;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use synod_child::Example;
 use synod_consensus::engine;
+use synod_subprocess::Example;
 
 use self::source::Source;
 use super::context::Context;
@@ -184,7 +184,7 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
 
 fn python(context: &Context, name: &str, example: PythonExample) -> Result<(), CommandError> {
     // A program that has loaded the protocol has its name, too.
-    if engine::find(name).is_some() && synod_child::find(name).is_none() {
+    if engine::find(name).is_some() && synod_subprocess::find(name).is_none() {
         return Err(CommandError::usage(format!(
             "an engine is called `{name}`; take another name, such as my-{name}"
         )));

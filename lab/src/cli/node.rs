@@ -230,7 +230,7 @@ pub(super) fn serve(
         process::end_with(supervisor).map_err(StartError::System)?;
     }
     process::raise_open_files();
-    synod_child::set_mode(synod_child::Mode::Node);
+    synod_subprocess::set_mode(synod_subprocess::Mode::Node);
     // Fields can have the text of other nodes, which must not add lines to the log.
     let fields = debug_fn(|line, field, value| {
         if field.name() != "message" {

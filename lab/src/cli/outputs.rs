@@ -63,7 +63,8 @@ impl Outputs {
                 _ => all.reading(paths.cloned()),
             };
         }
-        let protocols = synod_child::loaded().into_iter().flat_map(|protocol| protocol.files());
+        let protocols =
+            synod_subprocess::loaded().into_iter().flat_map(|protocol| protocol.files());
         all.reading(protocols.map(Path::to_owned))
     }
 

@@ -31,7 +31,9 @@ pub(super) fn load(arguments: &[OsString]) -> Result<(), CommandError> {
         None => given.into_iter().map(text).collect::<Result<_, _>>()?,
     };
     for command in commands {
-        synod_child::load(&command).map_err(ProtocolError::Load).map_err(LocalnetError::from)?;
+        synod_subprocess::load(&command)
+            .map_err(ProtocolError::Load)
+            .map_err(LocalnetError::from)?;
     }
     Ok(())
 }
@@ -42,7 +44,7 @@ pub(super) fn catch_failure(
     command: impl FnOnce() -> Result<Exit, CommandError>,
 ) -> Result<Exit, CommandError> {
     static FIRST: OnceLock<String> = OnceLock::new();
-    if synod_child::loaded().is_empty() {
+    if synod_subprocess::loaded().is_empty() {
         return command();
     }
     let print = panic::take_hook();

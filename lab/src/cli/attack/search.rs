@@ -10,11 +10,11 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use indicatif::ProgressBar;
 use serde::Serialize;
+use synod_attack_search::{Findings, Goal, Progress, Search, SearchError};
 use synod_experiment::protocols::{self, ProtocolError};
 use synod_ledger::VALIDATORS_MAX;
 use synod_localnet::LocalnetError;
 use synod_localnet::settings::Consensus;
-use synod_search::{Findings, Goal, Progress, Search, SearchError};
 
 use self::saving::Destination;
 use crate::cli::signals::workers;
@@ -152,7 +152,7 @@ impl SearchArgs {
         }
         let engine = self.consensus.expect("clap requires an engine without a scenario");
         let name = Path::new(engine.about().name);
-        let scenario = synod_search::network(self.goal, engine.about().name, self.nodes);
+        let scenario = synod_attack_search::network(self.goal, engine.about().name, self.nodes);
         ScenarioFile::generated(name, scenario.map_err(CommandError::usage)?, &self.set)
     }
 

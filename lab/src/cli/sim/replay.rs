@@ -122,10 +122,10 @@ fn debug(
     shell: Shell,
     run: impl FnOnce() -> Result<RunReport, CommandError>,
 ) -> Result<Exit, CommandError> {
-    if synod_child::loaded().is_empty() {
+    if synod_subprocess::loaded().is_empty() {
         return Err(CommandError::usage("`--debug` needs `--protocol`"));
     }
-    synod_child::set_mode(synod_child::Mode::Debug);
+    synod_subprocess::set_mode(synod_subprocess::Mode::Debug);
     let report = run()?;
     shell.result(&report, || report.failure().unwrap_or("the run did not fail".to_owned()));
     Ok(exit(&report))

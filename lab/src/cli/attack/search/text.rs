@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use synod_attack_search::{Attack, Estimate, Findings, Goal, Rival, Violation};
 use synod_consensus::engine::{ValidatorId, params_of};
 use synod_experiment::answer::describe_network;
 use synod_experiment::{escape, protocols};
 use synod_scenario::{Scenario, ScenarioPlan};
-use synod_search::{Attack, Estimate, Findings, Goal, Rival, Violation};
 
 use super::SearchReport;
 use crate::cli::adversaries;

@@ -2,9 +2,9 @@
 //! findings as JSON. `synod attack search` has more options; this example needs no network code and
 //! builds faster.
 
+use synod_attack_search::{Search, network};
 use synod_scenario::Watch;
 use synod_scenario::checked_run::{RunOptions, examine};
-use synod_search::{Search, network};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments = Vec::from_iter(std::env::args().skip(1));

@@ -1,11 +1,11 @@
 //! The examples, and the template with parameters of its own.
 
-use synod_child::load;
 use synod_consensus::engine::{EngineEvent, EngineFields, EngineType, Time};
 use synod_machine::Effect;
 use synod_scenario::measure::{MeasureParams, measure};
 use synod_scenario::{Trial, Watch};
 use synod_sim::NetEvent;
+use synod_subprocess::load;
 
 use crate::{edited, first_failure, plan};
 
@@ -74,7 +74,7 @@ fn parameters_are_checked_and_reach_the_protocol_which_may_print() {
 }
 
 fn examples() -> [&'static str; 4] {
-    let script = load("node ../clients/javascript/examples/baton.js").expect("it loads");
+    let script = load("node ../../clients/javascript/examples/baton.js").expect("it loads");
     [example("baton.py"), example("jolteon.py"), example("dag.py"), script.name()]
 }
 

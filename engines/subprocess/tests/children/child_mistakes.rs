@@ -5,9 +5,9 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use synod_child::{Example, load};
 use synod_scenario::Watch;
 use synod_scenario::swarm::EVENT_BUDGET;
+use synod_subprocess::{Example, load};
 
 use crate::{edited, first_failure, load_source, plan};
 

@@ -1,12 +1,12 @@
 //! The search against the engines that come with synod. `tests/planted.rs` lets it find their
 //! planted bugs.
 
+use synod_attack_search::{Findings, Goal, Search, Stage, network};
 use synod_consensus::engine::{self, Makers};
 use synod_parallel::ParallelMap;
 use synod_scenario::checked_run::{RunOptions, examine};
 use synod_scenario::config::MoveKind;
 use synod_scenario::{Scenario, Watch};
-use synod_search::{Findings, Goal, Search, Stage, network};
 
 fn search(goal: Goal, engine: &str, tries: u64) -> Search {
     synod_engines::register_all();

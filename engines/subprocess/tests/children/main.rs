@@ -7,9 +7,9 @@ mod child_mistakes;
 use std::fs;
 use std::path::Path;
 
-use synod_child::{Example, LoadError, Protocol, load};
 use synod_scenario::swarm::{SeedRun, Swarm, SwarmTest};
 use synod_scenario::{Scenario, ScenarioPlan};
+use synod_subprocess::{Example, LoadError, Protocol, load};
 
 /// Loads the template under another name, with some replacements.
 fn edited(name: &str, edits: &[(&str, &str)]) -> Result<&'static Protocol, LoadError> {
