@@ -24,9 +24,9 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use crate::error::LocalnetError;
-use crate::files::ScratchDir;
-use crate::network::Network;
-use crate::settings::Settings;
+use crate::nodes::network::Network;
+use crate::setup::files::ScratchDir;
+use crate::setup::settings::Settings;
 
 pub use self::connect::connect;
 pub use self::decode::decode;

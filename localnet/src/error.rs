@@ -10,7 +10,7 @@ use synod_ledger::{Amount, KeyFileError, PaymentError, TxId};
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
 
-use crate::faults::PeerListError;
+use crate::control::faults::PeerListError;
 
 /// Why an operation on a local network failed.
 #[derive(Debug, thiserror::Error)]

@@ -43,11 +43,11 @@ use self::report::Counts;
 use self::signing::Payers;
 use crate::error::LocalnetError;
 use crate::machines::Machines;
-use crate::network::Network;
-use crate::reach::ReachablePeer;
-use crate::reservations::Reservations;
-use crate::wallets::UnlockedWallet;
-use crate::witness::{self, Candidate};
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::nodes::witness::{self, Candidate};
+use crate::pay::reservations::Reservations;
+use crate::pay::wallets::UnlockedWallet;
 
 pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};

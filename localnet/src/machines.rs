@@ -48,7 +48,7 @@ pub(crate) use self::share::local_folder;
 pub use self::survey::MachineStatus;
 use self::survey::Survey;
 use crate::error::LocalnetError;
-use crate::network::Network;
+use crate::nodes::network::Network;
 
 /// The machines of a network, as a command reaches them.
 #[derive(Debug)]

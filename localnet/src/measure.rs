@@ -25,10 +25,10 @@ pub(crate) use self::metrics_page::sent;
 pub use self::virtual_time::simulate;
 pub use self::whole_run::run;
 use crate::error::LocalnetError;
-use crate::files;
 use crate::machines::{Deadline, Placement};
-use crate::network::Network;
+use crate::nodes::network::Network;
 use crate::scenario::{RealScenario, first_peers};
+use crate::setup::files;
 
 /// Where real nodes run.
 #[derive(Clone, Debug)]
@@ -79,7 +79,7 @@ const START_LIMIT: Duration = Duration::from_secs(60);
 async fn on_network<T>(
     real_scenario: &RealScenario,
     options: &Options<'_>,
-    on_start: impl FnMut(crate::lifecycle::StartProgress),
+    on_start: impl FnMut(crate::nodes::lifecycle::StartProgress),
     work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
 ) -> Result<T, LocalnetError> {
     let network = Network::prepare_scenario(

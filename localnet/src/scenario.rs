@@ -27,8 +27,8 @@ pub(crate) use self::schedule::Schedule;
 pub(crate) use self::schedule_runner::{Clock, ScheduleRunner};
 pub(crate) use self::sightings::{Payment, Sightings};
 use crate::error::LocalnetError;
-use crate::files;
-use crate::manifest::Manifest;
+use crate::setup::files;
+use crate::setup::manifest::Manifest;
 
 /// The scenario in the directory of a network that was made from one.
 pub(crate) const SCENARIO: &str = "scenario.toml";

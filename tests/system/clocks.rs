@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use synod_consensus::{Chain, Command, Event, Limits, Params, Replica, Solution};
 use synod_ledger::{Address, Height};
-use synod_localnet::settings::Consensus;
+use synod_localnet::setup::settings::Consensus;
 use synod_machine::{Bytes, Effect, Host, Input, Protocol, Time, wire};
 use synod_node::config::load_genesis;
 use synod_node::miner::{Job, Miner};

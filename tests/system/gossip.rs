@@ -1,6 +1,6 @@
 //! Networks that spread blocks and payments with each gossip protocol.
 
-use synod_localnet::settings::Gossip;
+use synod_localnet::setup::settings::Gossip;
 
 use crate::outside::{NetDir, get, text};
 use crate::support::{Net, metric, wait};

@@ -203,7 +203,7 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
     write(invitation);
     let _guest = start("join invitation --out guest");
     wait("the guest to have a block", async || {
-        let run = synod_localnet::create::run_file(&racks.0.path().join("guest/data"));
+        let run = synod_localnet::setup::create::run_file(&racks.0.path().join("guest/data"));
         run.is_some_and(|run| succeeds(&format!("block show 1 --peer {}", run.api)))
     })
     .await;

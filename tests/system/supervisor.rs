@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
-use synod_localnet::network::Network;
-use synod_localnet::process::{PeerProcess, find_peers};
+use synod_localnet::nodes::network::Network;
+use synod_localnet::nodes::process::{PeerProcess, find_peers};
 use tempfile::TempDir;
 
 use crate::support::{Net, Running, json, program, synod_in, wait};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use synod_dht::content_routing::search_key;
 use synod_dht::search::Question;
-use synod_localnet::overlays::search_message_kinds;
+use synod_localnet::search::overlays::search_message_kinds;
 use synod_node::api::types::FindMode;
 use synod_peer::observation::{MessageFacts, ShortId, short_id};
 

@@ -13,8 +13,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use synod_localnet::network::Network;
-use synod_localnet::wallets::{Wallets, is_test};
+use synod_localnet::nodes::network::Network;
+use synod_localnet::pay::wallets::{Wallets, is_test};
 use synod_node::api::types::FindMode;
 
 use crate::Feed;
@@ -160,7 +160,7 @@ fn header(network: &Network) -> Header {
     let settings = &network.manifest().settings;
     let full = settings.nodes - settings.light;
     let validators = settings.validator_count();
-    let node = |(index, peer): (usize, &synod_localnet::manifest::PeerEntry)| NodeFacts {
+    let node = |(index, peer): (usize, &synod_localnet::setup::manifest::PeerEntry)| NodeFacts {
         name: peer.name.clone(),
         address: Some(peer.miner),
         share: (index < full && validators == 0).then_some(1.0 / full as f64),

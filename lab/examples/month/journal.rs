@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fmt, fs, io};
 
 use serde::{Deserialize, Serialize};
-use synod_localnet::settings::Consensus;
+use synod_localnet::setup::settings::Consensus;
 
 use crate::schedule::Kind;
 use crate::tools::SmallDisk;

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use synod_consensus::Limits;
 use synod_experiment::plot::{Plot, Series};
 use synod_ledger::BLOCK_BYTES_MAX;
-use synod_localnet::network::Network;
-use synod_localnet::process::ResourceUsage;
+use synod_localnet::nodes::network::Network;
+use synod_localnet::nodes::process::ResourceUsage;
 use synod_node::api::client::Client;
 
 /// Measures all peers at an interval.

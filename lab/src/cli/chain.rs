@@ -11,9 +11,9 @@ use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use serde_json::{Value, json};
 use synod_ledger::Height;
-use synod_localnet::block_tree::BlockTree;
-use synod_localnet::status::SafetyViolation;
-use synod_localnet::transactions::Partial;
+use synod_localnet::inspect::block_tree::BlockTree;
+use synod_localnet::inspect::status::SafetyViolation;
+use synod_localnet::inspect::transactions::Partial;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockInfo, BlockRef, BlockSummary, ChainQuery, IdBeginning, MempoolInfo, MempoolQuery,

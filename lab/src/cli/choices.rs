@@ -5,7 +5,7 @@ use synod_consensus::{PaymentRoute, engine};
 use synod_dht::added;
 use synod_ledger::Lottery;
 use synod_localnet::attack::FloodKind;
-use synod_localnet::settings::{Consensus, Gossip, Transport};
+use synod_localnet::setup::settings::{Consensus, Gossip, Transport};
 use synod_node::config::MineWhen;
 use synod_scenario::config::GossipConfig;
 use synod_scenario::overlay::Overlay;

@@ -13,7 +13,8 @@ use synod_classics::{
     Classic, Effort, Example, ExampleError, Report, SEEDS, Setup, Subject, Verdict, diagram,
     examine,
 };
-use synod_localnet::{LocalnetError, files};
+use synod_localnet::LocalnetError;
+use synod_localnet::setup::files;
 use synod_scenario::Watch;
 use synod_scenario::input;
 use synod_view::{Source, recording};

@@ -3,11 +3,11 @@
 
 use std::path::PathBuf;
 
-use synod_localnet::network::Network;
-use synod_localnet::process;
-use synod_localnet::reach::{ReachablePeer, UnreachablePeer};
-use synod_localnet::reservations::Reservations;
-use synod_localnet::wallets::{UnlockedWallet, Wallets};
+use synod_localnet::nodes::network::Network;
+use synod_localnet::nodes::process;
+use synod_localnet::nodes::reach::{ReachablePeer, UnreachablePeer};
+use synod_localnet::pay::reservations::Reservations;
+use synod_localnet::pay::wallets::{UnlockedWallet, Wallets};
 
 use super::outputs::Outputs;
 use crate::error::CommandError;

@@ -11,12 +11,12 @@ use serde::Serialize;
 use serde_json::json;
 use synod_dht::content::CONTENT_BYTES_MAX;
 use synod_localnet::LocalnetError;
-use synod_localnet::content::{
+use synod_localnet::inspect::ids::{question_about, shared_item};
+use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::search::content::{
     SearchResult, fetch, peer_without, search, search_modes, share, unshare,
 };
-use synod_localnet::files;
-use synod_localnet::ids::{question_about, shared_item};
-use synod_localnet::reach::ReachablePeer;
+use synod_localnet::setup::files;
 use synod_node::api::types::{
     FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
 };

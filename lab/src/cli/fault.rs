@@ -6,10 +6,11 @@ use std::time::Duration;
 use clap::Subcommand;
 use futures::future::join_all;
 use serde_json::json;
-use synod_localnet::faults::{PeerFaults, selection};
-use synod_localnet::network::{Network, PeerState};
-use synod_localnet::settings::Gossip;
-use synod_localnet::{LocalnetError, behaviours};
+use synod_localnet::LocalnetError;
+use synod_localnet::control::faults::{PeerFaults, selection};
+use synod_localnet::nodes::network::{Network, PeerState};
+use synod_localnet::setup::behaviours;
+use synod_localnet::setup::settings::Gossip;
 use synod_node::api::types::{Faults, Shape};
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
@@ -234,7 +235,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         other => other.describe(&network),
     };
     let action = command.action(&network)?;
-    let mut indices = synod_localnet::faults::indices_in(&action);
+    let mut indices = synod_localnet::control::faults::indices_in(&action);
     match need {
         Need::Nothing => {}
         Need::Process => {

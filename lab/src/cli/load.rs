@@ -14,8 +14,8 @@ use synod_ledger::Amount;
 use synod_localnet::load::{
     self, CoreWatch, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Target,
 };
-use synod_localnet::network::Network;
-use synod_localnet::wallets::UnlockedWallet;
+use synod_localnet::nodes::network::Network;
+use synod_localnet::pay::wallets::UnlockedWallet;
 use synod_node::config::MineWhen;
 use synod_scenario::config::Action;
 use synod_scenario::measure::Stall;

@@ -8,7 +8,7 @@ use synod_experiment::escape;
 use synod_localnet::machines::{
     ClockOffset, Host, MachineStatus, Placement, Uncollected, set_aside, supervisor,
 };
-use synod_localnet::network::Network;
+use synod_localnet::nodes::network::Network;
 
 use super::context::{Context, program};
 use super::signals::wait_for_signal;

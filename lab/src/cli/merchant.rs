@@ -13,9 +13,9 @@ use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::shell::{Shell, short, write_remark};
 use crate::units::{self, counted};
-use synod_localnet::merchant::{Merchant, MerchantEvent, is_peer_away};
-use synod_localnet::reach::ReachablePeer;
-use synod_localnet::witness::CATCH_UP_TIME;
+use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::nodes::witness::CATCH_UP_TIME;
+use synod_localnet::pay::merchant::{Merchant, MerchantEvent, is_peer_away};
 
 /// `synod merchant`.
 #[derive(Debug, Args)]

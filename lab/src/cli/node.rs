@@ -8,10 +8,12 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use synod_experiment::{escape, protocols};
 use synod_localnet::LocalnetError;
-use synod_localnet::create::LOOPBACK;
-use synod_localnet::join::{CONTACT_TIME, JoinTarget, NewPeer, create_peer, wait_for_contact};
-use synod_localnet::process;
-use synod_localnet::settings::{Gossip, Transport};
+use synod_localnet::nodes::process;
+use synod_localnet::setup::create::LOOPBACK;
+use synod_localnet::setup::join::{
+    CONTACT_TIME, JoinTarget, NewPeer, create_peer, wait_for_contact,
+};
+use synod_localnet::setup::settings::{Gossip, Transport};
 use synod_node::StartError;
 use synod_node::api::client::Client;
 use synod_node::config::{
@@ -338,7 +340,7 @@ mod tests {
     #[test]
     fn the_help_lists_every_configuration_field_with_its_default() {
         let start = LONG_HELP.find("  name = ").expect("the help shows a configuration");
-        let address = synod_localnet::wallets::new_key()
+        let address = synod_localnet::pay::wallets::new_key()
             .expect("a key can be generated")
             .address()
             .to_string();

@@ -4,8 +4,8 @@ use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
 use synod_experiment::escape;
-use synod_localnet::reach::ReachablePeer;
-use synod_localnet::waiting;
+use synod_localnet::inspect::waiting;
+use synod_localnet::nodes::reach::ReachablePeer;
 
 use crate::shell::Shell;
 

@@ -9,8 +9,8 @@ use comfy_table::Cell;
 use futures::future::join_all;
 use serde_json::json;
 use synod_experiment::escape;
-use synod_localnet::network::Network;
-use synod_localnet::overlays::{OverlayEdge, TableEntry, edges, table_entries};
+use synod_localnet::nodes::network::Network;
+use synod_localnet::search::overlays::{OverlayEdge, TableEntry, edges, table_entries};
 use synod_node::api::types::{ConnectedPeer, FindMode, KademliaInfo, OverlaysInfo};
 
 use super::context::{Context, PeerArg};

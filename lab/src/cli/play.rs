@@ -7,9 +7,9 @@ use serde::Serialize;
 use serde_json::json;
 use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
-use synod_localnet::play::{self, Reorganised, Side};
-use synod_localnet::reach::UnreachablePeer;
-use synod_localnet::snapshots::{Returned, Snapshot, SnapshotList};
+use synod_localnet::control::play::{self, Reorganised, Side};
+use synod_localnet::nodes::reach::UnreachablePeer;
+use synod_localnet::setup::snapshots::{Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
 
 use super::context::Context;

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use synod_localnet::network::Network;
-use synod_localnet::{process, scenario};
+use synod_localnet::nodes::network::Network;
+use synod_localnet::nodes::process;
+use synod_localnet::scenario;
 
 use super::context::{Context, program};
 use crate::error::CommandError;

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
-use synod_localnet::stake::{
+use synod_localnet::pay::stake::{
     StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, stake_status,
 };
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use comfy_table::{Cell, Color};
-use synod_localnet::status::{JoinedNode, NetworkStatus, PeerStatus};
-use synod_localnet::waiting;
+use synod_localnet::inspect::status::{JoinedNode, NetworkStatus, PeerStatus};
+use synod_localnet::inspect::waiting;
 
 use super::context::Context;
 use super::layout::{self, Screen};
@@ -189,7 +189,7 @@ fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
 
 #[cfg(test)]
 mod tests {
-    use synod_localnet::settings::Consensus;
+    use synod_localnet::setup::settings::Consensus;
 
     use super::*;
 

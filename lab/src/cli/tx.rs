@@ -11,14 +11,14 @@ use serde_json::json;
 use synod_experiment::escape;
 use synod_ledger::{Address, Amount, Tx};
 use synod_localnet::LocalnetError;
-use synod_localnet::payments::{
+use synod_localnet::inspect::transactions::{ListedTransaction, Partial};
+use synod_localnet::inspect::utxos::UtxoName;
+use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::pay::payments::{
     self, ConfirmationWait, PaymentOrder, PaymentReceipt, SignedPayment,
 };
-use synod_localnet::reach::ReachablePeer;
-use synod_localnet::transaction_file::TransactionFile;
-use synod_localnet::transactions::{ListedTransaction, Partial};
-use synod_localnet::utxos::UtxoName;
-use synod_localnet::wallets::{Named, UnlockedWallet};
+use synod_localnet::pay::transaction_file::TransactionFile;
+use synod_localnet::pay::wallets::{Named, UnlockedWallet};
 
 use self::show::ShowArgs;
 use super::context::{Context, PeerArg};

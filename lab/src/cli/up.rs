@@ -15,15 +15,15 @@ use synod_dht::overlay::Quorum;
 use synod_experiment::{escape, protocols};
 use synod_ledger::{Amount, BlockId, EngineFields, Height, Lottery};
 use synod_localnet::LocalnetError;
-use synod_localnet::create::miner_wallet;
-use synod_localnet::lifecycle::{PreparedNetwork, StartProgress};
-use synod_localnet::lock::NetworkLock;
+use synod_localnet::inspect::status::{NetworkStatus, SafetyViolation};
+use synod_localnet::inspect::waiting;
 use synod_localnet::machines::{Deadline, Placement};
-use synod_localnet::network::Network;
+use synod_localnet::nodes::lifecycle::{PreparedNetwork, StartProgress};
+use synod_localnet::nodes::network::Network;
 use synod_localnet::scenario::{RealScenario, first_peers};
-use synod_localnet::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
-use synod_localnet::status::{NetworkStatus, SafetyViolation};
-use synod_localnet::waiting;
+use synod_localnet::setup::create::miner_wallet;
+use synod_localnet::setup::lock::NetworkLock;
+use synod_localnet::setup::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::{
     Defence, DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,

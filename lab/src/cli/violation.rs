@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use synod_experiment::escape;
-use synod_localnet::status::SafetyViolation;
+use synod_localnet::inspect::status::SafetyViolation;
 use synod_node::api::types::{CertifiedBlock, ViolationInfo};
 
 use crate::exit::Exit;

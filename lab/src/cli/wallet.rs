@@ -10,9 +10,9 @@ use serde_json::json;
 use synod_experiment::escape;
 use synod_ledger::{Address, OutputKind, SecretKey};
 use synod_localnet::LocalnetError;
-use synod_localnet::balances::{BalanceAnswer, balances};
-use synod_localnet::utxos::UtxoList;
-use synod_localnet::wallets::{Named, is_test, new_key, new_key_file, parse_key_file};
+use synod_localnet::inspect::balances::{BalanceAnswer, balances};
+use synod_localnet::inspect::utxos::UtxoList;
+use synod_localnet::pay::wallets::{Named, is_test, new_key, new_key_file, parse_key_file};
 use synod_machine::{Bytes, text};
 use synod_node::api::types::CoinInfo;
 use synod_scenario::input;
@@ -435,7 +435,7 @@ fn print_wallet(context: &Context, name: &str, address: Address, action: &str) {
 
 #[cfg(test)]
 mod tests {
-    use synod_localnet::reach::UnreachablePeer;
+    use synod_localnet::nodes::reach::UnreachablePeer;
 
     use super::*;
     use crate::shell::Shell;

@@ -16,10 +16,10 @@ use synod_scenario::attack::script::Target;
 
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
 use crate::error::LocalnetError;
-use crate::lock::NetworkLock;
-use crate::network::{Network, PeerState};
-use crate::settings::{Settings, peer_name};
-use crate::wallets::UnlockedWallet;
+use crate::nodes::network::{Network, PeerState};
+use crate::pay::wallets::UnlockedWallet;
+use crate::setup::lock::NetworkLock;
+use crate::setup::settings::{Settings, peer_name};
 
 /// The pause between two polls.
 pub(super) const POLL: Duration = Duration::from_millis(50);

@@ -6,13 +6,13 @@ use synod_node::api::client::Client;
 use synod_node::config::{MiningConfig, RunFile};
 
 use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
-use crate::create::DATA;
 use crate::error::LocalnetError;
 use crate::machines::local_folder;
-use crate::network::Network;
-use crate::process::ResourceUsage;
-use crate::settings::Transport;
-use crate::standalone::{self, NodeOptions, StandaloneNode};
+use crate::nodes::network::Network;
+use crate::nodes::process::ResourceUsage;
+use crate::nodes::standalone::{self, NodeOptions, StandaloneNode};
+use crate::setup::create::DATA;
+use crate::setup::settings::Transport;
 
 /// The node's name in messages.
 pub(super) const NAME: &str = "the attacker's node";

@@ -28,9 +28,9 @@ use self::placement::Member;
 pub use self::report::{CensorReport, CensoredOverlay};
 use super::{AttackedNetwork, Roles};
 use crate::error::LocalnetError;
-use crate::network::Network;
-use crate::reach::ReachablePeer;
-use crate::wallets::{UnlockedWallet, new_key, random};
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::pay::wallets::{UnlockedWallet, new_key, random};
 
 /// The maximum number of Sybils. Each is a process; the paper has 45.
 pub const SYBILS_MAX: u32 = 50;

@@ -16,7 +16,7 @@ use super::journal::Journal;
 use super::network_copy::NetworkCopy;
 use super::report::{DoubleSpendReport, DoubleSpendRun};
 use crate::error::LocalnetError;
-use crate::settings::Transport;
+use crate::setup::settings::Transport;
 
 /// How a double spend is run on real nodes.
 #[derive(Clone, Copy, Debug, PartialEq)]

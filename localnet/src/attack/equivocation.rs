@@ -16,7 +16,7 @@ use super::host::AttackProgress;
 use super::network_copy::NetworkCopy;
 use super::report::{PairStatus, Timeline, TimelineEntry};
 use crate::error::LocalnetError;
-use crate::network::Network;
+use crate::nodes::network::Network;
 
 /// The result of an equivocation attack.
 #[derive(Clone, Debug, PartialEq, Serialize)]

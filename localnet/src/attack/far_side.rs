@@ -10,12 +10,12 @@ use futures::future::{join_all, try_join_all};
 use synod_node::config::{Config, NetworkConfig, OverlaysConfig};
 
 use super::attacker_node::NodeFolder;
-use crate::create::{self, CONFIG, DATA, STORE};
 use crate::error::LocalnetError;
-use crate::manifest::PeerEntry;
-use crate::network::{Network, PeerState, STOP_GRACE};
-use crate::standalone::StandaloneNode;
-use crate::{files, ports};
+use crate::nodes::network::{Network, PeerState, STOP_GRACE};
+use crate::nodes::standalone::StandaloneNode;
+use crate::setup::create::{self, CONFIG, DATA, STORE};
+use crate::setup::manifest::PeerEntry;
+use crate::setup::{files, ports};
 
 /// The time limit for nodes to come back.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);

@@ -18,8 +18,8 @@ use super::attacker_node::AttackerNode;
 use super::header_requests::{HeaderRequester, RequestCounts};
 use crate::error::LocalnetError;
 use crate::load::{self, LoadPlan, LoadReport, Target};
-use crate::reservations::Reservations;
-use crate::wallets::UnlockedWallet;
+use crate::pay::reservations::Reservations;
+use crate::pay::wallets::UnlockedWallet;
 
 /// The kind of a flood.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -255,7 +255,7 @@ async fn spend(
 /// The address at which the flooded node listens for its peers.
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
     let peer = &target.network.peers()[target.merchant_peer];
-    if target.network.manifest().settings.transport == crate::settings::Transport::Quic {
+    if target.network.manifest().settings.transport == crate::setup::settings::Transport::Quic {
         let message =
             "a flood of connections needs TCP; create a network with `synod up --transport tcp`"
                 .to_owned();

@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use super::attacked_network::{AttackedNetwork, POLL};
 use super::attacker_node::NodeFolder;
 use crate::error::LocalnetError;
-use crate::network::Network;
+use crate::nodes::network::Network;
 
 /// The time limit for the copy's nodes to start, and again to connect.
 const START_TIMEOUT: Duration = Duration::from_secs(120);

@@ -11,8 +11,8 @@ use synod_node::config::DhtKind;
 
 use super::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
-use crate::overlays::wait_published;
-use crate::settings::Settings;
+use crate::search::overlays::wait_published;
+use crate::setup::settings::Settings;
 
 /// The number of nodes.
 const PEERS: usize = 20;

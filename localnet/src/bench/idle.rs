@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use super::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
-use crate::network::Network;
-use crate::process::ResourceUsage;
-use crate::settings::Settings;
+use crate::nodes::network::Network;
+use crate::nodes::process::ResourceUsage;
+use crate::setup::settings::Settings;
 
 /// The ceiling of the resident memory of a node, in megabytes.
 const MEGABYTES_MAX: f64 = 60.0;

@@ -12,9 +12,9 @@ use super::signature_limit::{NODES, SignatureLimit};
 use super::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
 use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Target};
-use crate::reservations::Reservations;
-use crate::settings::{Consensus, LedgerSettings, Settings};
-use crate::wallets::Wallets;
+use crate::pay::reservations::Reservations;
+use crate::pay::wallets::Wallets;
+use crate::setup::settings::{Consensus, LedgerSettings, Settings};
 
 /// The share of the capacity at which latency is measured.
 const LOAD: f64 = 0.70;

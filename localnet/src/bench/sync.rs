@@ -19,8 +19,8 @@ use tokio::task::yield_now;
 use super::BenchReport;
 use super::chain_builder::ChainBuilder;
 use crate::error::LocalnetError;
-use crate::files::ScratchDir;
-use crate::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
+use crate::nodes::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
+use crate::setup::files::ScratchDir;
 
 /// The length of the chain to synchronise.
 #[derive(Clone, Copy, Debug)]

@@ -21,11 +21,11 @@ use tokio::task::JoinHandle;
 
 use super::signature_limit::{NODES as VALIDATORS, SignatureLimit};
 use super::{BenchReport, Figure};
-use crate::episode::now_unix_ms;
+use crate::control::episode::now_unix_ms;
 use crate::error::LocalnetError;
-use crate::files::ScratchDir;
-use crate::settings::{Consensus, LedgerSettings, Settings};
-use crate::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
+use crate::nodes::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
+use crate::setup::files::ScratchDir;
+use crate::setup::settings::{Consensus, LedgerSettings, Settings};
 
 /// The number of the payer's coins. They are spent in turn, so that the change of a transaction is
 /// confirmed before it is spent.

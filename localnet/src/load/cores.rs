@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::network::Network;
+use crate::nodes::network::Network;
 
 /// Reads how long the nodes have waited for a core, at the start and the end of a load's schedule.
 #[derive(Debug)]

@@ -14,8 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::{LoadContext, LoadPlan};
-use crate::reach::ReachablePeer;
-use crate::witness::ChainRank;
+use crate::nodes::reach::ReachablePeer;
+use crate::nodes::witness::ChainRank;
 
 /// A change of the active chain by one block.
 #[derive(Clone, Debug, PartialEq, Eq)]

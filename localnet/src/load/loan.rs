@@ -12,11 +12,11 @@ use tokio::sync::watch;
 use super::prepare::{COINS_PER_CLIENT, await_block, stopped};
 use super::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin, Target, witness_of};
 use crate::error::LocalnetError;
-use crate::payments::{ConfirmationWait, wait_unless_interrupted};
-use crate::reach::ReachablePeer;
-use crate::reservations::Reservations;
-use crate::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
-use crate::wallets::{UnlockedWallet, new_key};
+use crate::nodes::reach::ReachablePeer;
+use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
+use crate::pay::reservations::Reservations;
+use crate::pay::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::pay::wallets::{UnlockedWallet, new_key};
 
 /// The temporary keys of a load. In [`OwnCoin::wallet`], they are numbered after the wallets.
 pub(super) struct Loan<'a> {

@@ -18,7 +18,7 @@ use super::report::{Counts, MachineLoad};
 use super::{LoadPlan, LoadProgress, TICK, Target, witness_of};
 use crate::error::LocalnetError;
 use crate::machines::{Channel, Machines, Request, Session, in_parallel};
-use crate::network::Network;
+use crate::nodes::network::Network;
 
 /// Where a target runs in a network that spans machines.
 #[derive(Clone, Debug)]

@@ -22,8 +22,8 @@ use super::{
     batches, client, follow, tally,
 };
 use crate::error::LocalnetError;
-use crate::reach::ReachablePeer;
-use crate::wallets::UnlockedWallet;
+use crate::nodes::reach::ReachablePeer;
+use crate::pay::wallets::UnlockedWallet;
 
 /// The UTXOs of some clients, and the secret keys of all wallets of the load.
 #[derive(Serialize, Deserialize)]

@@ -14,11 +14,11 @@ use tokio::sync::watch;
 use super::coins::{OwnCoin, group};
 use super::{LoadPlan, Target, is_usable};
 use crate::error::LocalnetError;
-use crate::payments::{ConfirmationWait, wait_unless_interrupted};
-use crate::reach::ReachablePeer;
-use crate::reservations::{LoadClaim, Reservations, Reserved};
-use crate::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
-use crate::wallets::UnlockedWallet;
+use crate::nodes::reach::ReachablePeer;
+use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
+use crate::pay::reservations::{LoadClaim, Reservations, Reserved};
+use crate::pay::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::pay::wallets::UnlockedWallet;
 
 /// Reserves the payers' UTXOs, in groups that each suffice for a transaction. If they are fewer
 /// than the plan wants, the payers first make more, and the load waits for the block that confirms

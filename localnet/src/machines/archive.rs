@@ -22,10 +22,10 @@ use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
 use super::Keep;
-use crate::create::{DATA, IDENTITY_FILE, LOG, STORE};
 use crate::error::LocalnetError;
-use crate::files;
-use crate::settings::{NODES_MAX, peer_name};
+use crate::setup::create::{DATA, IDENTITY_FILE, LOG, STORE};
+use crate::setup::files;
+use crate::setup::settings::{NODES_MAX, peer_name};
 
 /// Hands the files in a node's folder to a machine. They are on its disk when `upload` returns.
 pub(super) fn send(

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Request, Session};
 use crate::error::LocalnetError;
-use crate::network::Network;
+use crate::nodes::network::Network;
 
 /// The difference between a machine's clock and that of the machine which runs the command.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

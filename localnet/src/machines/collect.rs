@@ -12,8 +12,8 @@ use super::roster::{Machine, Roster};
 use super::ssh::Launcher;
 use super::{Deadline, Request, Session, archive, in_parallel, slurm};
 use crate::error::LocalnetError;
-use crate::lifecycle::StoppedPeers;
-use crate::network::Network;
+use crate::nodes::lifecycle::StoppedPeers;
+use crate::nodes::network::Network;
 
 /// The nodes whose stores and logs a machine has not returned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -155,7 +155,7 @@ impl Network {
     /// The machine that has a node's files now, unless they are in the network's directory.
     pub(crate) fn holder_of(&self, index: usize) -> Option<&str> {
         let folder = self.dir().join(&self.peers()[index].name);
-        self.machine_of(index).filter(|_| !folder.join(crate::create::DATA).exists())
+        self.machine_of(index).filter(|_| !folder.join(crate::setup::create::DATA).exists())
     }
 
     /// Unpacks a node's files, if its supervisor has returned them at the end of its job.

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::error::LocalnetError;
-use crate::network::POLL;
+use crate::nodes::network::POLL;
 
 /// How long a command waits for its machines.
 #[derive(Debug)]

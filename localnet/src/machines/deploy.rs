@@ -17,12 +17,12 @@ use super::{
     Deadline, Host, Keep, Placement, Request, Session, Uncollected, archive, in_parallel, lock,
     own_address_towards, placement, slurm,
 };
-use crate::create::{CONFIG, DATA, GENESIS};
 use crate::error::LocalnetError;
-use crate::files;
-use crate::manifest::{MANIFEST, Place};
-use crate::network::Network;
+use crate::nodes::network::Network;
 use crate::scenario::{INPUTS, SCENARIO};
+use crate::setup::create::{CONFIG, DATA, GENESIS};
+use crate::setup::files;
+use crate::setup::manifest::{MANIFEST, Place};
 
 /// A machine whose supervisor this process holds.
 struct Started {

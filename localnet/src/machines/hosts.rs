@@ -16,8 +16,8 @@ use synod_sim::model::Regions;
 
 pub(super) use self::destination::Destination;
 use crate::error::LocalnetError;
-use crate::files;
-use crate::settings::NODES_MAX;
+use crate::setup::files;
+use crate::setup::settings::NODES_MAX;
 
 /// A line of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

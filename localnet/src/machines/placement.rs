@@ -9,9 +9,9 @@ use synod_experiment::protocols::Fingerprint;
 use super::approval::{Approval, is_harmless};
 use super::{Host, Roster, roster};
 use crate::error::LocalnetError;
-use crate::files;
-use crate::manifest::Manifest;
-use crate::settings::{Settings, Transport};
+use crate::setup::files;
+use crate::setup::manifest::Manifest;
+use crate::setup::settings::{Settings, Transport};
 
 /// Where the nodes of a network run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -14,7 +14,7 @@ use super::approval::{Approval, is_harmless, is_harmless_host};
 use super::channel::Key;
 use super::{ClockOffset, Host, Placement};
 use crate::error::LocalnetError;
-use crate::files;
+use crate::setup::files;
 
 /// The machines of a network.
 #[derive(Serialize, Deserialize)]

@@ -17,11 +17,12 @@ use super::roster::Roster;
 use super::supervisor::Assignment;
 use super::{Channel, Keep, Request, archive, clock, hosts, lock, placement};
 use crate::error::LocalnetError;
-use crate::lifecycle::StoppedPeers;
-use crate::lock::NetworkLock;
-use crate::network::{Network, POLL, PeerState, STOP_GRACE};
-use crate::settings::{NODES_MAX, Transport, peer_name};
-use crate::{files, load, ports};
+use crate::load;
+use crate::nodes::lifecycle::StoppedPeers;
+use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::setup::lock::NetworkLock;
+use crate::setup::settings::{NODES_MAX, Transport, peer_name};
+use crate::setup::{files, ports};
 
 pub(super) struct Share {
     machine: String,
@@ -185,7 +186,8 @@ impl Share {
             Some(mut network) => network.stop_all().await?,
             None => StoppedPeers::default(),
         };
-        crate::lifecycle::stop_processes(crate::process::find_peers(&self.dir)).await?;
+        crate::nodes::lifecycle::stop_processes(crate::nodes::process::find_peers(&self.dir))
+            .await?;
         Ok(stopped)
     }
 

@@ -15,8 +15,9 @@ use super::roster::{self, Roster};
 use super::supervisor::{Assignment, Greeting};
 use super::{Session, archive, own_address_towards};
 use crate::error::LocalnetError;
-use crate::network::POLL;
-use crate::{files, logs};
+use crate::nodes::logs;
+use crate::nodes::network::POLL;
+use crate::setup::files;
 
 /// Submits a job, notes it in the roster, and waits for its supervisors. They end with the
 /// returned sessions.

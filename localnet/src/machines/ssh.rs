@@ -27,8 +27,8 @@ use super::roster::{self, Roster};
 use super::supervisor::{Assignment, Greeting, MARK};
 use super::{Host, Session, archive};
 use crate::error::LocalnetError;
-use crate::logs;
-use crate::network::POLL;
+use crate::nodes::logs;
+use crate::nodes::network::POLL;
 
 /// Starts the supervisors of one network.
 pub(super) struct Launcher<'a> {
@@ -235,7 +235,7 @@ fn command(host: &Host, login: &Login) -> Result<Command, String> {
         command.args(login.arguments()).args(Destination::parse(&host.destination)?.arguments());
         command.arg(format!("sh -c '{}'", script()));
     }
-    command.env_remove(crate::wallets::PASSPHRASE_VARIABLE);
+    command.env_remove(crate::pay::wallets::PASSPHRASE_VARIABLE);
     // Ctrl-C must reach only this process, which stops the machines in order.
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
     Ok(command)

@@ -19,7 +19,7 @@ use super::channel::{Channel, Key};
 use super::share::Share;
 use super::{Request, slurm};
 use crate::error::LocalnetError;
-use crate::network::POLL;
+use crate::nodes::network::POLL;
 
 /// What a supervisor is told when it starts.
 #[derive(Serialize, Deserialize)]
@@ -100,7 +100,7 @@ impl Supervisor {
         let listening = TcpListener::bind((ip, 0)).and_then(|it| Ok((it.local_addr()?, it)));
         let (address, listener) =
             listening.map_err(|error| failed(format!("it cannot listen at {ip}: {error}")))?;
-        crate::process::raise_open_files();
+        crate::nodes::process::raise_open_files();
         let supervisor = Arc::new(Self {
             share: Share::open(assignment, ip, program).await?,
             address,

@@ -16,7 +16,7 @@ use super::channel::{Channel, Key};
 use super::roster::{Machine, Roster};
 use super::{ClockOffset, Request, Session, archive, in_parallel, lock};
 use crate::error::LocalnetError;
-use crate::network::{Network, POLL, PeerState};
+use crate::nodes::network::{Network, POLL, PeerState};
 
 /// The state of a machine.
 #[derive(Clone, Debug, PartialEq, Serialize)]

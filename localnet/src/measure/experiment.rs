@@ -17,10 +17,10 @@ use synod_scenario::config::Bundle;
 
 use super::figures::Measured;
 use super::{MACHINES, Options, metrics, search, window};
-use crate::create::LOG;
 use crate::error::LocalnetError;
 use crate::machines::Placement;
 use crate::scenario::RealScenario;
+use crate::setup::create::LOG;
 
 /// Runs cells with real processes, one at a time.
 #[derive(Clone, Debug)]

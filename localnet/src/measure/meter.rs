@@ -7,7 +7,7 @@ use synod_machine::MessageCount;
 
 use super::costs::Counters;
 use super::metrics_page;
-use crate::network::{Network, PeerState};
+use crate::nodes::network::{Network, PeerState};
 
 /// The messages that count.
 #[derive(Clone, Copy, Debug)]

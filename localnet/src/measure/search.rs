@@ -22,12 +22,12 @@ use synod_scenario::overlay::compare::{
 use super::costs::Counters;
 use super::figures::{self, Measured};
 use super::{Meter, Options, START_LIMIT, metrics};
-use crate::create::overlays_config;
 use crate::error::LocalnetError;
-use crate::network::Network;
-use crate::overlays::{search_message_kinds, wait_published};
+use crate::nodes::network::Network;
 use crate::scenario::{Clock, Schedule, ScheduleRunner};
-use crate::settings::{NODES_MAX, Settings};
+use crate::search::overlays::{search_message_kinds, wait_published};
+use crate::setup::create::overlays_config;
+use crate::setup::settings::{NODES_MAX, Settings};
 
 /// Runs the queries of a cell. Its processes end when this function returns or the calling thread
 /// ends.

@@ -11,11 +11,11 @@ use synod_scenario::measure::Stall;
 use super::costs::{Extent, MeasuredSpan};
 use super::figures::Scope;
 use super::{Options, figures, on_network};
-use crate::conflicts;
 use crate::error::LocalnetError;
-use crate::lifecycle::StartProgress;
+use crate::inspect::conflicts;
+use crate::inspect::status::{NetworkStatus, SafetyViolation};
+use crate::nodes::lifecycle::StartProgress;
 use crate::scenario::{RealScenario, RunningScenario};
-use crate::status::{NetworkStatus, SafetyViolation};
 
 /// The interval at which a run looks whether it has ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);

@@ -9,9 +9,9 @@ use synod_node::net::{Route, Routes};
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
 use super::real_scenario::gossip_of;
-use crate::create::CONFIG;
 use crate::error::LocalnetError;
-use crate::manifest::Manifest;
+use crate::setup::create::CONFIG;
+use crate::setup::manifest::Manifest;
 
 /// The number of draws that stand for the distribution of the jitter.
 const JITTER_DRAWS: usize = 4_096;

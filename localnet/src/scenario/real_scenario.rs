@@ -9,10 +9,10 @@ use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan, real};
 
 use super::{INPUTS, Layout, SCENARIO};
-use crate::deployment::Deployment;
 use crate::error::LocalnetError;
-use crate::files;
-use crate::settings::{Gossip, Transport, WalletSettings};
+use crate::setup::deployment::Deployment;
+use crate::setup::files;
+use crate::setup::settings::{Gossip, Transport, WalletSettings};
 
 /// The mean hashes per second of a node. A hundred such nodes use a sixth of a core.
 const HASH_RATE: u64 = 20_000;
@@ -171,7 +171,7 @@ mod tests {
     use synod_node::config::{Config, load_genesis};
 
     use super::*;
-    use crate::network::Network;
+    use crate::nodes::network::Network;
     use crate::scenario::emulation;
 
     const SCENARIO: &str = "

@@ -15,12 +15,12 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::sightings::{self, Sightings, lock};
 use super::users::Users;
 use super::{Clock, SCENARIO, Schedule, ScheduleRunner};
-use crate::episode::now_unix_ms;
+use crate::control::episode::now_unix_ms;
 use crate::error::LocalnetError;
-use crate::files;
 use crate::measure::{Meter, Traffic};
-use crate::network::Network;
-use crate::process::{self, PeerProcess};
+use crate::nodes::network::Network;
+use crate::nodes::process::{self, PeerProcess};
+use crate::setup::files;
 
 /// The id of the process that plays a network's scenario, in the network's directory.
 const PLAYER_PID: &str = "scenario.pid";

@@ -12,10 +12,10 @@ use synod_scenario::real::{Roles, Standing};
 use tokio::time::Instant;
 
 use super::schedule::{Due, Schedule};
+use crate::control::faults::indices_in;
 use crate::error::LocalnetError;
-use crate::faults::indices_in;
 use crate::measure::Meter;
-use crate::network::Network;
+use crate::nodes::network::Network;
 
 /// A scenario's time, which passes as fast as the machine's.
 #[derive(Clone, Copy, Debug)]

@@ -19,8 +19,8 @@ use super::Clock;
 use super::real_scenario::wallet_name;
 use super::sightings::{Payment, Sightings, lock};
 use crate::error::LocalnetError;
-use crate::network::Network;
-use crate::wallets::Wallets;
+use crate::nodes::network::Network;
+use crate::pay::wallets::Wallets;
 
 /// The transactions that wait for an answer at most, each on a connection of its own. Further ones
 /// are late, which counts as their latency.

@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use synod_dht::search::Question;
 use synod_experiment::protocols;
-use synod_localnet::behaviours;
+use synod_localnet::setup::behaviours;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
 use synod_peer::observation::{ShortId, short_id};

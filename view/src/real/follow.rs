@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use synod_localnet::attack::{AttackStep, journal_path, running_attacker};
-use synod_localnet::network::PeerState;
-use synod_localnet::overlays::table_entries;
+use synod_localnet::nodes::network::PeerState;
+use synod_localnet::search::overlays::table_entries;
 use synod_node::api::client::Client;
 use synod_node::api::types::OverlaysInfo;
 use synod_peer::detail::Detailed;

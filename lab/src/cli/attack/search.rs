@@ -14,7 +14,7 @@ use synod_attack_search::{Findings, Goal, Progress, Search, SearchError};
 use synod_experiment::protocols::{self, ProtocolError};
 use synod_ledger::VALIDATORS_MAX;
 use synod_localnet::LocalnetError;
-use synod_localnet::settings::Consensus;
+use synod_localnet::setup::settings::Consensus;
 
 use self::saving::Destination;
 use crate::cli::signals::workers;

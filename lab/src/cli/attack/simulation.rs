@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_experiment::plot::Plot;
-use synod_localnet::files;
+use synod_localnet::setup::files;
 use synod_scenario::Watch;
 use synod_scenario::attack::script::Strategy;
 use synod_scenario::attack::{Axis, Grid, GridProgress, Model};

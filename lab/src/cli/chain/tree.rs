@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_ledger::BlockId;
-use synod_localnet::block_tree::{BlockTree, TreeBlock};
+use synod_localnet::inspect::block_tree::{BlockTree, TreeBlock};
 use synod_node::api::types::{NodeStatus, TreeNode};
 
 use crate::shell::short;

@@ -9,7 +9,7 @@ use synod_experiment::escape;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_localnet::machines::Placement;
 use synod_localnet::measure::{self, MeasuredSpan, Options};
-use synod_localnet::settings::Gossip;
+use synod_localnet::setup::settings::Gossip;
 use synod_scenario::metrics::ChainMetric;
 
 use super::file::ScenarioFile;

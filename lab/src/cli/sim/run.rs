@@ -31,7 +31,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, write_remark};
 use crate::units::{format_count, format_duration};
-use synod_localnet::settings::Gossip;
+use synod_localnet::setup::settings::Gossip;
 
 /// `synod sim run`.
 #[derive(Debug, Args)]

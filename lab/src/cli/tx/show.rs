@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
 use synod_ledger::Address;
-use synod_localnet::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
+use synod_localnet::inspect::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
 use synod_node::api::types::{AbandonedBlock, IdBeginning, TransactionInfo, TransactionStatus};
 
 use super::read_for;

@@ -8,8 +8,8 @@ use synod_node::api::types::AddressQuery;
 use super::{AttackedNetwork, POLL};
 use crate::error::LocalnetError;
 use crate::load::is_usable;
-use crate::reservations::{Reservations, Reserved};
-use crate::spending::{COINS_MAX, outpoint, take_until, to_coin};
+use crate::pay::reservations::{Reservations, Reserved};
+use crate::pay::spending::{COINS_MAX, outpoint, take_until, to_coin};
 
 /// The amount that the merchant is paid in an attack.
 pub(in crate::attack) const PRICE: Amount = Amount(Amount::COIN);

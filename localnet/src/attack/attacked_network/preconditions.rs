@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use synod_node::config::Config;
 
 use super::{AttackedNetwork, POLL};
-use crate::create::ip_of;
 use crate::error::LocalnetError;
+use crate::setup::create::ip_of;
 
 /// The time limit for peers to notice that a node has ended.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);

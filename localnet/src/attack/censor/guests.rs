@@ -12,15 +12,15 @@ use synod_node::net::Identity;
 
 use super::placement::Member;
 use crate::attack::attacker_node::NodeFolder;
-use crate::create::{
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::nodes::standalone::StandaloneNode;
+use crate::setup::create::{
     CONFIG, DATA, IDENTITY_FILE, LOOPBACK, listen_addresses, node_config, overlays_config,
     save_config,
 };
-use crate::error::LocalnetError;
-use crate::files;
-use crate::manifest::Manifest;
-use crate::network::Network;
-use crate::standalone::StandaloneNode;
+use crate::setup::files;
+use crate::setup::manifest::Manifest;
 
 /// A node's secret key, and the id that it has in the overlays.
 #[derive(Clone, Copy)]

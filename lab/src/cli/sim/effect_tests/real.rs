@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use synod_localnet::LocalnetError;
-use synod_localnet::network::Network;
+use synod_localnet::nodes::network::Network;
 use synod_localnet::scenario::{RealScenario, emulation, first_peers};
 use synod_scenario::config::Founders;
 use synod_scenario::{ArrivalSchedule, Scenario, real};

@@ -1,0 +1,364 @@
+//! The executor of actions on real nodes: partitions, slow or lossy links, paused and killed nodes.
+//!
+//! A node's faults are in a file of its data folder, so they reach nodes that are down, too. A
+//! running node also gets them through its API.
+
+mod effects;
+mod peer_list;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use futures::future::{join_all, try_join_all};
+use nix::sys::signal::Signal;
+use serde::Serialize;
+use synod_machine::PeerId;
+use synod_node::api::HISTORY_FILE;
+use synod_node::api::types::Faults;
+use synod_node::fault_files::{self, FAULTS_FILE, RESTORED_FILE};
+use synod_node::store::log_paths;
+use synod_scenario::config::{Action, PeerSelection};
+
+use crate::control::episode::now_unix_ms;
+use crate::error::LocalnetError;
+use crate::machines::Request;
+use crate::nodes::network::{Network, POLL, PeerState};
+use crate::setup::create::STORE;
+use crate::setup::manifest::PeerEntry;
+use crate::setup::settings::Transport;
+
+pub use self::peer_list::PeerListError;
+
+/// The faults that a node reports.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct PeerFaults {
+    /// The node's name.
+    pub peer: String,
+    /// The faults of the node and its links.
+    pub faults: Faults,
+    /// How far the node's time is still ahead, after its clock was healed or set back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_lead_ms: Option<u64>,
+}
+
+/// The nodes with these indices, as an action names them.
+pub fn selection(indices: &[usize]) -> PeerSelection {
+    PeerSelection::of(indices.iter().map(|index| PeerId(*index as u32)))
+}
+
+/// The indices of the nodes that an action lists.
+pub fn indices_in(action: &Action) -> Vec<usize> {
+    action.peers().iter().map(|peer| peer.0 as usize).collect()
+}
+
+impl Network {
+    /// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
+    /// for its nodes.
+    pub fn parse_peers(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
+        Ok(peer_list::parse_peers(&self.with_machines_replaced(text), &self.names())?)
+    }
+
+    /// The side of each node in a partition, such as `peer1,peer2|peer3|rest`. If the text is a
+    /// single list, all nodes that are not in the list form the second side.
+    pub fn parse_sides(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
+        Ok(peer_list::parse_sides(&self.with_machines_replaced(text), &self.names())?)
+    }
+
+    /// Writes the names of a machine's nodes in place of its own, in a list or a partition.
+    fn with_machines_replaced(&self, text: &str) -> String {
+        let names = self.names();
+        let machines = self.by_machine(&self.indices());
+        let replace = |word| match machines.get(str::trim(word)) {
+            Some(peers) => peers.iter().map(|index| names[*index]).collect(),
+            None => vec![word],
+        };
+        let lists = text.split('|').map(|list| Vec::from_iter(list.split(',').flat_map(replace)));
+        lists.map(|list| list.join(",")).collect::<Vec<_>>().join("|")
+    }
+
+    /// Executes an action now, whatever its time, and adds it to the episode. Its nodes must be
+    /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
+    /// down, or to start one that runs. A machine that has failed misses the action.
+    pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
+        let _lock = self.lock_faults().await?;
+        let time_unix_ms = now_unix_ms();
+        if self.spans_machines() {
+            let named = indices_in(action);
+            if self.within_reach(&named).is_empty() {
+                named.first().map_or(Ok(()), |index| self.check_machine(*index))?;
+            }
+            let request = |_| Request::Execute(action.clone());
+            self.ask_each::<()>(&self.within_reach(&self.indices()), request)?;
+        } else {
+            self.apply(action).await?;
+        }
+        self.note(time_unix_ms, action)
+    }
+
+    /// Checks that the links of these nodes can be delayed or limited now.
+    pub fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        // A node cannot delay or limit QUIC connections, so it closes them. In a network that uses
+        // only QUIC, this would cut all links.
+        if self.manifest().settings.transport == Transport::Quic {
+            return Err(LocalnetError::FaultsNeedTcp);
+        }
+        for &index in indices {
+            self.check_machine(index)?;
+            let peer = || self.peers()[index].name.clone();
+            match self.state(index) {
+                PeerState::Ready(_) => {}
+                PeerState::Paused { .. } => return Err(LocalnetError::Paused { peer: peer() }),
+                PeerState::Starting { .. } | PeerState::Stopped => {
+                    return Err(LocalnetError::NotRunning { peer: peer() });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The faults of all running nodes.
+    pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
+        let requests = self.ready(&self.indices()).into_iter().map(async |index| {
+            let peer = self.peers()[index].name.clone();
+            let client = self.client(index);
+            match futures::try_join!(client.faults(), client.status()) {
+                Ok((faults, status)) => {
+                    Ok(PeerFaults { peer, faults, clock_lead_ms: status.clock_lead_ms })
+                }
+                Err(error) => Err(LocalnetError::api(&peer, error)),
+            }
+        });
+        try_join_all(requests).await
+    }
+
+    /// The nodes in `indices` whose API is ready.
+    pub fn ready(&self, indices: &[usize]) -> Vec<usize> {
+        let is_ready = |index: &usize| matches!(self.state(*index), PeerState::Ready(_));
+        indices.iter().copied().filter(is_ready).collect()
+    }
+
+    /// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
+    /// have cut their links themselves, and should be connected by now.
+    pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let has_snapshots = self.manifest().settings.play.is_some();
+        self.send_faults(if has_snapshots { indices } else { &[] }).await
+    }
+
+    /// The file with the faults that a node has, or with which it will start.
+    pub(crate) fn faults_path(&self, index: usize) -> PathBuf {
+        let restored = self.data_path(index).join(RESTORED_FILE);
+        if restored.exists() { restored } else { self.data_path(index).join(FAULTS_FILE) }
+    }
+
+    /// Ends the faults of a network that does not run.
+    pub(crate) fn forget_faults(&self) {
+        for index in self.indices() {
+            // Most nodes have no such file, and a damaged folder is reported when the node starts.
+            let _ = fs::remove_file(self.data_path(index).join(FAULTS_FILE));
+        }
+    }
+
+    /// Suspends the processes of those of these nodes that run.
+    pub(crate) async fn pause(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        self.signal(indices, Signal::SIGSTOP)?;
+        self.wait_paused(indices).await
+    }
+
+    /// Waits until the system has suspended the processes that were sent SIGSTOP.
+    pub(crate) async fn wait_paused(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let deadline = Instant::now() + SUSPEND_TIME_MAX;
+        while indices.iter().any(|index| self.state(*index).is_active()) {
+            if Instant::now() > deadline {
+                let what = "suspending the nodes".to_owned();
+                let limit = SUSPEND_TIME_MAX;
+                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+            }
+            tokio::time::sleep(POLL / 10).await;
+        }
+        Ok(())
+    }
+
+    /// Lets paused nodes go on, with the faults that they have got meanwhile.
+    async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let mut paused = indices.to_vec();
+        paused.retain(|index| matches!(self.state(*index), PeerState::Paused { .. }));
+        self.signal(&paused, Signal::SIGCONT)?;
+        self.send_faults(&paused).await
+    }
+
+    async fn start_stopped(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let mut stopped = indices.to_vec();
+        stopped.retain(|index| self.state(*index) == PeerState::Stopped);
+        self.wait_for_ports(&stopped).await;
+        stopped.iter().try_for_each(|index| self.start(*index, self.is_attached))
+    }
+
+    /// The nodes keep their keys, by which they know that they have lost their stores.
+    async fn wipe(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+        self.kill_all(indices).await?;
+        let files_of = |index: &usize| {
+            let [store, history] = [STORE, HISTORY_FILE].map(|it| self.data_path(*index).join(it));
+            let logs = log_paths(&store);
+            [store, history].into_iter().chain(logs)
+        };
+        indices.iter().flat_map(files_of).try_for_each(|path| match fs::remove_file(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(LocalnetError::io(&path, error))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        })
+    }
+
+    /// Changes the faults of all nodes as an action says, even if one of them fails.
+    async fn change_faults(&self, action: &Action) -> Result<(), LocalnetError> {
+        let effect = effects::Effect::new(action, self.manifest());
+        let changes = self.own(&self.indices()).into_iter().map(async |index| {
+            if !effect.concerns(index) {
+                return Ok(());
+            }
+            self.wait_started(index).await;
+            let before = read(&self.faults_path(index)).unwrap_or_default();
+            let after = effect.on(index, before.clone());
+            // A node that was resumed by hand may not have what its file says.
+            if after == before && !effect.is_repair_of(index) {
+                return Ok(());
+            }
+            self.write_faults(index, &after)?;
+            let sent = self.send_faults(&[index]).await;
+            sent.or_else(|error| self.write_faults(index, &before).and(Err(error)))
+        });
+        join_all(changes).await.into_iter().collect()
+    }
+
+    fn write_faults(&self, index: usize, faults: &Faults) -> Result<(), LocalnetError> {
+        let path = self.faults_path(index);
+        fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    /// Gives those of these nodes that run the faults in their files.
+    async fn send_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let sends = indices.iter().map(async |&index| {
+            self.wait_started(index).await;
+            let path = self.faults_path(index);
+            if !path.exists() || !self.state(index).is_active() {
+                return Ok(());
+            }
+            let sent = self.client(index).set_faults(&read(&path)?).await;
+            sent.map(drop).map_err(|error| LocalnetError::api(&self.peers()[index].name, error))
+        });
+        join_all(sends).await.into_iter().collect()
+    }
+
+    /// A node that is starting reads its file at some unknown moment, and has no API yet.
+    async fn wait_started(&self, index: usize) {
+        let deadline = Instant::now() + START_TIME_MAX;
+        while matches!(self.state(index), PeerState::Starting { .. }) && Instant::now() < deadline {
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Keeps other commands from executing actions until the returned file is closed.
+    async fn lock_faults(&self) -> Result<File, LocalnetError> {
+        let path = self.dir().join(".faults.lock");
+        let failed = |error| LocalnetError::io(&path, error);
+        let file = File::create(&path).map_err(failed)?;
+        loop {
+            match file.try_lock() {
+                Ok(()) => return Ok(file),
+                Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
+                Err(TryLockError::Error(error)) => return Err(failed(error)),
+            }
+        }
+    }
+}
+
+/// How long the system may take to suspend a process.
+const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);
+/// How long a fault waits for a node that is starting.
+const START_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The faults in a file of a node's data folder. Without the file, there are none.
+pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
+    fault_files::read(path).map_err(|error| LocalnetError::io(path, error))
+}
+
+/// Those nodes in `faults` whose link to the node at `index` neither end has cut. `faults` has
+/// nodes by their indices in `peers`.
+pub(crate) fn linked<'a>(
+    peers: &'a [PeerEntry],
+    faults: &'a BTreeMap<usize, Faults>,
+    index: usize,
+) -> impl Iterator<Item = usize> + 'a {
+    let cuts = move |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
+    let others = faults.keys().copied();
+    others.filter(move |&other| other != index && !cuts(index, other) && !cuts(other, index))
+}
+
+/// Groups the nodes in `faults` by who can reach whom, directly or over others of them. The sides
+/// and their nodes are in the order of `peers`.
+pub(crate) fn sides(peers: &[PeerEntry], faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
+    let cuts = |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
+    groups(faults.keys().copied(), |one, other| !cuts(one, other) && !cuts(other, one))
+}
+
+/// The connected components of a graph, in ascending order.
+pub(crate) fn groups(
+    members: impl Iterator<Item = usize>,
+    are_linked: impl Fn(usize, usize) -> bool,
+) -> Vec<Vec<usize>> {
+    let mut rest: BTreeSet<usize> = members.collect();
+    let mut groups = Vec::new();
+    while let Some(first) = rest.pop_first() {
+        let mut group = vec![first];
+        let mut visited = 0;
+        while let Some(&index) = group.get(visited) {
+            let (linked, others): (BTreeSet<usize>, _) =
+                rest.into_iter().partition(|other| are_linked(index, *other));
+            group.extend(linked);
+            rest = others;
+            visited += 1;
+        }
+        group.sort_unstable();
+        groups.push(group);
+    }
+    groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::setup::settings::Settings;
+
+    #[test]
+    fn a_side_ends_where_either_end_has_cut_every_way() {
+        let base = tempfile::tempdir().expect("a directory");
+        let settings = Settings { nodes: 3, ..Settings::default() };
+        let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
+            .expect("the directory is new");
+        let peers = network.peers();
+        let sides_with = |cuts: &[(usize, &[usize])]| {
+            let faults = cuts.iter().map(|(index, cut)| {
+                let cut = cut.iter().map(|other| peers[*other].peer_id.clone()).collect();
+                (*index, Faults { cut, ..Faults::default() })
+            });
+            sides(peers, &faults.collect())
+        };
+        assert_eq!(sides_with(&[(0, &[1]), (1, &[0]), (2, &[])]), [[0, 1, 2]], "over the third");
+        assert_eq!(sides_with(&[(0, &[1]), (1, &[0])]), [[0], [1]], "the third does not run");
+        let one_sided = sides_with(&[(0, &[]), (1, &[0]), (2, &[0])]);
+        assert_eq!(one_sided, [vec![0], vec![1, 2]], "one end is enough");
+    }
+
+    #[test]
+    fn links_over_quic_cannot_be_shaped() {
+        let base = tempfile::tempdir().expect("a directory");
+        let settings = Settings { transport: Transport::Quic, ..Settings::default() };
+        let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
+            .expect("the directory is new");
+        let error = network.check_shapeable(&[0]).expect_err("the network uses only QUIC");
+        assert!(matches!(error, LocalnetError::FaultsNeedTcp), "{error}");
+    }
+}

@@ -1,0 +1,251 @@
+//! What each action does on real nodes: to their processes, and to the faults of each node.
+
+use std::collections::BTreeSet;
+
+use synod_node::api::types::{ClockError, Faults, Shape};
+use synod_scenario::config::{Action, Direction, PeerSelection};
+use synod_sim::model::{Rate, Span};
+
+use super::indices_in;
+use crate::control::episode::now_unix_ms;
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::setup::manifest::Manifest;
+use crate::setup::settings::Gossip;
+
+impl Network {
+    /// Executes an action on the nodes of this machine.
+    pub(crate) async fn apply(&mut self, action: &Action) -> Result<(), LocalnetError> {
+        let indices = self.own(&indices_in(action));
+        match action {
+            Action::Crash { .. } => self.kill_all(&indices).await?,
+            Action::Forge { .. } | Action::Reap { .. } => {
+                return Err(LocalnetError::unreal("actions", "it needs a simulated node's memory"));
+            }
+            Action::Heal { .. } => {
+                self.change_faults(action).await?;
+                let all = self.own(&self.indices());
+                self.resume(&all).await?;
+                self.start_stopped(&all).await?;
+            }
+            Action::Pause { .. } => self.pause(&indices).await?,
+            Action::Resume { .. } => self.resume(&indices).await?,
+            Action::Start { .. } => self.start_stopped(&indices).await?,
+            Action::Wipe { .. } => self.wipe(&indices).await?,
+            Action::Bandwidth { .. }
+            | Action::Clock { .. }
+            | Action::Cut { .. }
+            | Action::Delay { .. }
+            | Action::Link { .. }
+            | Action::Loss { .. }
+            | Action::Omit { .. }
+            | Action::Partition { .. }
+            | Action::Reconnect { .. }
+            | Action::Repair { .. }
+            | Action::Rest { .. }
+            | Action::Turn { .. } => self.change_faults(action).await?,
+        }
+        Ok(())
+    }
+}
+
+/// An action in a network.
+pub(super) struct Effect<'a> {
+    action: &'a Action,
+    ids: Vec<&'a str>,
+    /// The nodes that the action names.
+    named: BTreeSet<usize>,
+    /// Single messages of gossipsub cannot be lost, so its cuts stall the connections instead.
+    has_gossipsub: bool,
+    now_unix_ms: u64,
+}
+
+impl<'a> Effect<'a> {
+    pub(super) fn new(action: &'a Action, manifest: &'a Manifest) -> Self {
+        Self {
+            action,
+            ids: manifest.peers.iter().map(|entry| entry.peer_id.as_str()).collect(),
+            named: indices_in(action).into_iter().collect(),
+            has_gossipsub: manifest.settings.gossip == Gossip::Gossipsub,
+            now_unix_ms: now_unix_ms(),
+        }
+    }
+
+    /// The faults of the node at `index` after the action.
+    pub(super) fn on(&self, index: usize, mut faults: Faults) -> Faults {
+        let is_named = self.named.contains(&index);
+        match *self.action {
+            Action::Cut { direction, notice, .. } => {
+                let others = self.ids_where(|other| self.named.contains(&other) != is_named);
+                if notice.is_some() || self.has_gossipsub {
+                    faults.notice_ms = notice.map(millis);
+                    add(&mut faults.cut, &others);
+                    return faults;
+                }
+                let (outwards, inwards) = match is_named {
+                    true => (&mut faults.lost_to, &mut faults.lost_from),
+                    false => (&mut faults.lost_from, &mut faults.lost_to),
+                };
+                add(outwards, if direction == Direction::In { &[] } else { &others });
+                add(inwards, if direction == Direction::Out { &[] } else { &others });
+            }
+            Action::Heal { .. } => return Faults::default(),
+            Action::Partition { ref sides, .. } => {
+                let has =
+                    |side: &PeerSelection, peer| side.listed().any(|it| it.0 as usize == peer);
+                let side_of = |peer| sides.iter().position(|side| has(side, peer));
+                let own_side = side_of(index);
+                reconnect(&mut faults);
+                add(&mut faults.cut, &self.ids_where(|other| side_of(other) != own_side));
+            }
+            Action::Reconnect { .. } => reconnect(&mut faults),
+            _ if is_named => self.on_named(index, &mut faults),
+            _ => {}
+        }
+        faults
+    }
+
+    /// Whether the action can change the faults of a node.
+    pub(super) fn concerns(&self, index: usize) -> bool {
+        use Action::{Cut, Heal, Partition, Reconnect};
+        self.named.contains(&index)
+            || matches!(self.action, Cut { .. } | Heal { .. } | Partition { .. } | Reconnect { .. })
+    }
+
+    /// Whether the action ends all faults of a node.
+    pub(super) fn is_repair_of(&self, index: usize) -> bool {
+        matches!(self.action, Action::Heal { .. })
+            || matches!(self.action, Action::Repair { .. }) && self.named.contains(&index)
+    }
+
+    fn on_named(&self, index: usize, faults: &mut Faults) {
+        match *self.action {
+            Action::Bandwidth { rate, .. } => {
+                faults.default.bandwidth_bytes_per_s = rate.map_or(0, Rate::bytes_per_sec);
+            }
+            Action::Clock { ahead, behind, drift_ppm, .. } => {
+                let now = self.now_unix_ms;
+                let so_far = faults.clock.map_or(0.0, |clock| clock.ahead_ms_at(now as f64));
+                let ahead_ms = so_far as i64 + millis(ahead) as i64 - millis(behind) as i64;
+                faults.clock = Some(ClockError { ahead_ms, drift_ppm, since_unix_ms: now });
+            }
+            Action::Delay { delay, jitter, .. } => {
+                faults.default.delay_ms = millis(delay);
+                faults.default.jitter_ms = millis(jitter);
+            }
+            Action::Link { cut, delay, loss, .. } => {
+                let shape = Shape { delay_ms: millis(delay), loss, ..Shape::default() };
+                for other in self.ids_where(|other| other != index && self.named.contains(&other)) {
+                    for list in [&mut faults.cut, &mut faults.lost_to, &mut faults.lost_from] {
+                        list.retain(|peer| peer != other);
+                    }
+                    faults.notice_ms = None;
+                    faults.cut.extend(cut.then(|| other.to_owned()));
+                    faults.links.remove(other);
+                    faults
+                        .links
+                        .extend((shape != Shape::default()).then(|| (other.to_owned(), shape)));
+                }
+            }
+            Action::Loss { share, .. } => faults.default.loss = share,
+            Action::Omit { sent, received, .. } => {
+                faults.omit_sent = sent;
+                faults.omit_received = received;
+            }
+            Action::Repair { .. } => *faults = Faults::default(),
+            Action::Rest { .. } => faults.resting = true,
+            Action::Turn { behaviour, .. } => {
+                let name = serde_json::to_value(behaviour).unwrap_or_default();
+                faults.behaviour = name.as_str().map(str::to_owned);
+            }
+            _ => {}
+        }
+    }
+
+    fn ids_where(&self, is_meant: impl Fn(usize) -> bool) -> Vec<&'a str> {
+        (0..self.ids.len()).filter(|index| is_meant(*index)).map(|index| self.ids[index]).collect()
+    }
+}
+
+fn reconnect(faults: &mut Faults) {
+    faults.cut.clear();
+    faults.lost_to.clear();
+    faults.lost_from.clear();
+    faults.notice_ms = None;
+}
+
+/// Adds ids to a list, which stays sorted and has each once.
+fn add(list: &mut Vec<String>, ids: &[&str]) {
+    list.extend(ids.iter().map(|id| (*id).to_owned()));
+    list.sort_unstable();
+    list.dedup();
+}
+
+/// To the nearest millisecond.
+fn millis(span: Span) -> u64 {
+    span.nanos().saturating_add(500_000) / 1_000_000
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// The faults of the peers a, b and c after these actions, without the fields that are unset.
+    fn after(actions: &[Value]) -> Value {
+        let mut faults = vec![Faults::default(); 3];
+        for action in actions {
+            let mut action = action.clone();
+            action["at"] = "0 s".into();
+            let action: Action = serde_json::from_value(action).expect("a valid action");
+            let named = indices_in(&action).into_iter().collect();
+            let ids = vec!["a", "b", "c"];
+            let effect =
+                Effect { action: &action, ids, named, has_gossipsub: false, now_unix_ms: 7 };
+            faults =
+                faults.into_iter().enumerate().map(|(index, it)| effect.on(index, it)).collect();
+        }
+        let unset = json!(Faults::default());
+        let set_fields = |faults: Faults| {
+            let Value::Object(mut fields) = json!(faults) else { unreachable!() };
+            fields.retain(|name, value| unset[name] != *value);
+            Value::Object(fields)
+        };
+        faults.into_iter().map(set_fields).collect()
+    }
+
+    #[test]
+    fn each_action_changes_the_faults_of_both_ends() {
+        let cut = json!({ "do": "cut", "peers": [0], "direction": "out" });
+        let partition = json!({ "do": "partition", "sides": [[1]] });
+        let clock = json!({ "do": "clock", "peers": [2], "ahead": "2 s" });
+        let lost = json!({ "lost_from": ["a"] });
+        let parted = json!({ "cut": ["b"] });
+        let table = [
+            (vec![cut.clone()], json!([{ "lost_to": ["b", "c"] }, lost, lost])),
+            (vec![cut.clone(), partition.clone()], json!([parted, { "cut": ["a", "c"] }, parted])),
+            (
+                vec![cut.clone(), json!({ "do": "link", "peers": [0, 1] })],
+                json!([{ "lost_to": ["c"] }, {}, lost]),
+            ),
+            (vec![cut, json!({ "do": "reconnect" })], json!([{}, {}, {}])),
+            (
+                vec![partition.clone(), json!({ "do": "link", "peers": [0, 1] })],
+                json!([{}, { "cut": ["c"] }, parted]),
+            ),
+            (vec![partition, json!({ "do": "repair", "peers": [1, 2] })], json!([parted, {}, {}])),
+            (
+                vec![clock.clone(), clock],
+                json!([{}, {}, { "clock": { "ahead_ms": 4000, "drift_ppm": 0, "since_unix_ms": 7 } }]),
+            ),
+            (
+                vec![json!({ "do": "turn", "peers": [0], "behaviour": "multi-mint" })],
+                json!([{ "behaviour": "multi-mint" }, {}, {}]),
+            ),
+        ];
+        for (actions, expected) in table {
+            assert_eq!(after(&actions), expected, "{actions:?}");
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! The state of a whole network at one moment.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future::{join, join_all};
+use serde::Serialize;
+use synod_ledger::{BlockId, Height};
+use synod_node::api::types::{ConnectedPeer, Status, ViolationInfo};
+
+use crate::error::LocalnetError;
+use crate::inspect::conflicts;
+use crate::machines::MachineStatus;
+use crate::nodes::network::{Network, PeerState};
+use crate::setup::settings::Consensus;
+
+/// The state of a network.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct NetworkStatus {
+    /// The chain's id.
+    pub chain_id: String,
+    /// How the nodes agree on blocks.
+    pub consensus: Consensus,
+    /// Whether all nodes that answer have the same tip and no `conflict`; false if none answers.
+    pub agree: bool,
+    /// Conflicting commits of honest nodes, in a sentence that names them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conflict: Option<String>,
+    /// The common tip, if they have one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tip: Option<BlockId>,
+    /// The greatest height of any node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub height_max: Option<Height>,
+    /// Whether a fault cuts links, as a partition does.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub cut: bool,
+    /// All nodes, running or not.
+    pub peers: Vec<PeerStatus>,
+    /// The nodes that have joined on their own, such as those of `synod node`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub joined: Vec<JoinedNode>,
+    /// Its machines, if it spans any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub machines: Vec<MachineStatus>,
+}
+
+/// A node that is connected to the network without being one of its peers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct JoinedNode {
+    /// Its libp2p id.
+    pub peer_id: String,
+    /// The address at which a node sees it.
+    pub address: String,
+    /// What it calls its program.
+    pub agent: String,
+    /// The greatest height that it has told a node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub height: Option<Height>,
+    /// The number of the asked nodes that are connected to it.
+    pub peers: usize,
+}
+
+/// The number of peers that are asked for their connections and faults. Nodes join through the
+/// first ones, and a partition cuts links of every peer.
+const ASKED_MAX: usize = 32;
+
+/// The state of a node.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct PeerStatus {
+    /// The node's name.
+    pub name: String,
+    /// `ready`, `starting`, `paused`, `stopped`, or `unreachable` if its machine has failed.
+    pub state: &'static str,
+    /// Its machine, if the network spans machines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// The node's process.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pid: Option<u32>,
+    /// The node's libp2p id.
+    pub peer_id: String,
+    /// The address of the node's API.
+    pub api: String,
+    /// The status that the node reported, if it answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<Status>,
+    /// Why a running node did not answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// Proof that two blocks at the same height were decided. More validators are faulty than the
+/// protocol tolerates.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SafetyViolation {
+    /// The names of the nodes that saw both certificates and stopped.
+    pub peers: Vec<String>,
+    /// Both blocks with their certificates, as the first of these nodes reports them.
+    pub proof: ViolationInfo,
+}
+
+impl Network {
+    /// Requests the status of all nodes concurrently.
+    pub async fn status(&self) -> NetworkStatus {
+        let machines = self.machine_statuses();
+        let peers = self.indices().into_iter().map(|index| self.peer_status(index, &machines));
+        let peers = join_all(peers).await;
+        let answering = Vec::from_iter((0..peers.len()).filter(|it| peers[*it].status.is_some()));
+        let (cut, joined) = join(self.is_cut(&answering), self.joined(&answering)).await;
+        let tip = common_tip(&peers);
+        let conflict = conflicts::find(reported(&peers));
+        NetworkStatus {
+            chain_id: self.manifest().chain_id.clone(),
+            consensus: self.manifest().settings.consensus,
+            agree: tip.is_some() && conflict.is_none(),
+            conflict,
+            tip,
+            height_max: reported(&peers).map(|status| status.height).max(),
+            cut,
+            joined,
+            machines,
+            peers,
+        }
+    }
+
+    /// Whether a fault cuts a link of one of the first of these nodes.
+    async fn is_cut(&self, asked: &[usize]) -> bool {
+        let faults =
+            asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).faults().await);
+        join_all(faults).await.into_iter().flatten().any(|faults| {
+            [faults.cut, faults.lost_to, faults.lost_from].iter().any(|ids| !ids.is_empty())
+        })
+    }
+
+    /// The nodes that have joined on their own, as the first of these peers see them.
+    pub async fn joined(&self, asked: &[usize]) -> Vec<JoinedNode> {
+        let lists =
+            asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).peers().await);
+        let own: BTreeSet<&str> = self.peers().iter().map(|peer| peer.peer_id.as_str()).collect();
+        let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
+        for other in join_all(lists).await.into_iter().flatten().flatten() {
+            let ConnectedPeer { peer_id, address, agent, height, .. } = other;
+            if !own.contains(peer_id.as_str()) {
+                let new = JoinedNode { peer_id: peer_id.clone(), address, agent, height, peers: 0 };
+                let node = joined.entry(peer_id).or_insert(new);
+                node.height = node.height.max(height);
+                node.peers += 1;
+            }
+        }
+        joined.into_values().collect()
+    }
+
+    async fn peer_status(&self, index: usize, machines: &[MachineStatus]) -> PeerStatus {
+        let entry = &self.peers()[index];
+        let state = self.state(index);
+        let (status, error) = match &state {
+            PeerState::Ready(_) => match self.client(index).status().await {
+                Ok(status) => (Some(status), None),
+                Err(error) => (None, Some(error.to_string())),
+            },
+            PeerState::Paused { .. } | PeerState::Starting { .. } | PeerState::Stopped => {
+                (None, None)
+            }
+        };
+        let machine = machines.iter().find(|it| Some(&*it.name) == self.machine_of(index));
+        let has_failed = machine.is_some_and(|machine| machine.error.is_some());
+        PeerStatus {
+            name: entry.name.clone(),
+            state: if has_failed { "unreachable" } else { state.name() },
+            machine: machine.map(|machine| machine.name.clone()),
+            pid: state.pid(),
+            peer_id: entry.peer_id.clone(),
+            api: entry.api_address(),
+            status,
+            error,
+        }
+    }
+}
+
+impl NetworkStatus {
+    /// The number of nodes that answer.
+    pub fn ready_count(&self) -> usize {
+        reported(&self.peers).count()
+    }
+
+    /// The size of the largest mempool, in transactions.
+    pub fn mempool_max(&self) -> u64 {
+        reported(&self.peers).map(|status| status.mempool.payments).max().unwrap_or(0)
+    }
+
+    /// The safety violation that nodes report, if any does.
+    pub fn violation(&self) -> Option<SafetyViolation> {
+        SafetyViolation::find(reported(&self.peers))
+    }
+}
+
+impl SafetyViolation {
+    /// The violation that these statuses report, if any does.
+    pub fn find<'a>(statuses: impl Iterator<Item = &'a Status>) -> Option<Self> {
+        let reports: Vec<(&Status, &ViolationInfo)> =
+            statuses.filter_map(|status| Some((status, status.violation.as_ref()?))).collect();
+        let (_, proof) = *reports.first()?;
+        Some(Self {
+            peers: reports.iter().map(|(status, _)| status.name.clone()).collect(),
+            proof: proof.clone(),
+        })
+    }
+
+    /// The violation as an error.
+    pub fn error(&self) -> LocalnetError {
+        let peers = self.peers.join(", ");
+        let height = self.proof.height;
+        LocalnetError::Check {
+            what: format!(
+                "{peers} stopped: two blocks of height {height} were decided, so too many \
+                 validators are faulty"
+            ),
+        }
+    }
+}
+
+/// The common tip of all nodes that answer; `None` if their tips differ or no node answers.
+fn common_tip(peers: &[PeerStatus]) -> Option<BlockId> {
+    let mut tips = reported(peers).map(|status| status.tip);
+    let first = tips.next()?;
+    tips.all(|tip| tip == first).then_some(first)
+}
+
+/// The statuses of the nodes that answered.
+fn reported(peers: &[PeerStatus]) -> impl Iterator<Item = &Status> {
+    peers.iter().filter_map(|peer| peer.status.as_ref())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn peers_that_do_not_answer_have_no_common_tip() {
+        assert_eq!(common_tip(&[]), None);
+    }
+
+    #[test]
+    fn unknown_values_are_omitted_from_json() {
+        let peer = PeerStatus {
+            machine: None,
+            name: "peer1".to_owned(),
+            state: "stopped",
+            pid: None,
+            peer_id: "12D3".to_owned(),
+            api: "127.0.0.1:8001".to_owned(),
+            status: None,
+            error: None,
+        };
+        let value = serde_json::to_value(peer).expect("a status can be serialised");
+        let names: Vec<&String> =
+            value.as_object().expect("a struct becomes an object").keys().collect();
+        assert_eq!(names, ["api", "name", "peer_id", "state"]);
+    }
+}

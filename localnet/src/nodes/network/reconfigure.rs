@@ -1,0 +1,420 @@
+//! Changes the settings and the ports of an existing network.
+//!
+//! `net.toml` and the nodes' configurations cannot be replaced at once. The new manifest is
+//! therefore first written to [`PENDING`], which replaces `net.toml` at the end. The next command
+//! that starts nodes completes an interrupted change.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::time::{Duration, Instant};
+
+use synod_consensus::engine::params_of;
+use synod_node::config::{Config, load_genesis};
+use synod_node::net::Multiaddr;
+
+use super::{Network, POLL};
+use crate::error::LocalnetError;
+use crate::setup::create::{LOOPBACK, check_route, node_config, read_config, save_config};
+use crate::setup::manifest::{MANIFEST, Manifest};
+use crate::setup::ports;
+use crate::setup::settings::{Settings, Transport};
+
+/// The time for killed nodes to release their ports.
+const PORTS_GRACE: Duration = Duration::from_secs(3);
+
+/// The manifest of a change that is not complete yet.
+const PENDING: &str = "net.toml.new";
+
+impl Network {
+    /// Replaces the settings and updates the nodes' configurations. Running nodes use the new
+    /// settings after a restart. The settings that determine the chain must stay the same; see
+    /// [`Settings::check_change`].
+    pub fn reconfigure(&mut self, settings: Settings) -> Result<(), LocalnetError> {
+        if settings.payments != self.manifest.settings.payments {
+            check_route(&load_genesis(&self.genesis_path())?, settings.payments)?;
+        }
+        self.change(Manifest { settings, ..self.manifest.clone() })
+    }
+
+    /// The settings. In a network from a scenario, only the genesis has the parameters of a
+    /// built-in engine, so they are read from there.
+    pub(crate) fn settings_with_params(&self) -> Result<Settings, LocalnetError> {
+        let mut settings = self.manifest.settings.clone();
+        if self.manifest.layout.is_some() && settings.params.is_empty() {
+            settings.params = params_of(&load_genesis(&self.genesis_path())?);
+        }
+        Ok(settings)
+    }
+
+    /// Like [`reconfigure`](Self::reconfigure), but the next command that starts nodes restores the
+    /// present settings. This process must hold the lock, and may restart nodes meanwhile.
+    pub(crate) fn reconfigure_for_now(&mut self, settings: Settings) -> Result<(), LocalnetError> {
+        let present = self.manifest.clone();
+        self.reconfigure(settings)?;
+        present.save(&self.dir.join(PENDING))
+    }
+
+    /// Waits until the ports of these nodes are free, at most for a short time. A process that was
+    /// killed keeps its ports until the system has released its memory, and on a busy machine it is
+    /// gone from the list of processes long before.
+    pub(crate) async fn wait_for_ports(&self, indices: &[usize]) {
+        let transport = self.manifest.settings.transport;
+        let is_free = |&index: &usize| {
+            let entry = &self.peers()[index];
+            ports::check_free(entry.ip(), entry.port, transport)
+                .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
+                .is_ok()
+        };
+        let deadline = Instant::now() + PORTS_GRACE;
+        while !self.own(indices).iter().all(is_free) && Instant::now() < deadline {
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Replaces ports that other programs use, so that all nodes can start. Returns the names of
+    /// the nodes with new ports. No node may be running.
+    pub(crate) fn replace_used_ports(&mut self) -> Result<Vec<String>, LocalnetError> {
+        let mut manifest = self.manifest.clone();
+        let mut reserved: BTreeSet<u16> = manifest.ports().collect();
+        let transport = manifest.settings.transport;
+        let mut changed = Vec::new();
+        for entry in manifest.peers.iter_mut().filter(|entry| entry.place.is_none()) {
+            let before = (entry.port, entry.api_port);
+            for (port, transport) in
+                [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)]
+            {
+                if ports::check_free(LOOPBACK, *port, transport).is_err() {
+                    *port = ports::free(1, &reserved)?[0];
+                    reserved.insert(*port);
+                }
+            }
+            if before != (entry.port, entry.api_port) {
+                changed.push(entry.name.clone());
+            }
+        }
+        self.change(manifest)?;
+        Ok(changed)
+    }
+
+    /// The configurations of all nodes, which people may have edited.
+    pub fn configs(&self) -> Result<Vec<Config>, LocalnetError> {
+        self.indices().into_iter().map(|index| read_config(&self.config_path(index))).collect()
+    }
+
+    /// Takes the settings that can change from the nodes' configurations, and writes nothing. It
+    /// does nothing while a change is under way, or if a configuration cannot be read.
+    pub fn follow_nodes(&mut self) {
+        if !self.dir.join(PENDING).exists()
+            && let Ok(configs) = self.configs()
+        {
+            self.ignored_settings.extend(self.manifest.follow_nodes(&configs));
+        }
+    }
+
+    /// Writes the settings that the genesis and the nodes have to `net.toml`, if it has others.
+    pub(crate) fn correct_settings(&mut self) -> Result<(), LocalnetError> {
+        self.follow_nodes();
+        if self.ignored_settings.is_empty() {
+            return Ok(());
+        }
+        self.manifest.save(&self.dir.join(MANIFEST))
+    }
+
+    /// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
+    /// have added to `node.toml` stays, such as further addresses.
+    pub(crate) fn follow_ports(&self) -> Result<(), LocalnetError> {
+        let transport = self.manifest.settings.transport;
+        let addresses: BTreeMap<String, Vec<Multiaddr>> = self
+            .peers()
+            .iter()
+            .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
+            .collect();
+        for (index, entry) in self.peers().iter().enumerate() {
+            let path = self.config_path(index);
+            let mut config = read_config(&path)?;
+            let before = config.clone();
+            config.api.set_port(entry.api_port);
+            replace_port(&mut config.listen, entry.port);
+            replace_old(&mut config.bootstrap, &addresses);
+            replace_old(&mut config.overlays.index, &addresses);
+            // In networks of earlier releases, no node takes over the first one's blocks.
+            let usual = node_config(&self.manifest, index);
+            if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
+                config.mine = usual.mine;
+                config.mine_after = usual.mine_after;
+            }
+            if config != before {
+                save_config(&path, &config)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Completes a change that was interrupted.
+    pub(crate) fn complete_change(&mut self) -> Result<(), LocalnetError> {
+        match Manifest::load_file(&self.dir.join(PENDING))? {
+            Some(pending) => self.apply_change(pending),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn change(&mut self, new: Manifest) -> Result<(), LocalnetError> {
+        if new == self.manifest {
+            return Ok(());
+        }
+        new.save(&self.dir.join(PENDING))?;
+        self.apply_change(new)
+    }
+
+    /// Updates the configurations to `new`, which [`PENDING`] contains, and makes it the manifest.
+    /// Can be repeated.
+    fn apply_change(&mut self, new: Manifest) -> Result<(), LocalnetError> {
+        for index in 0..new.peers.len() {
+            let path = self.config_path(index);
+            let mut config = read_config(&path)?;
+            update(&mut config, &node_config(&self.manifest, index), node_config(&new, index));
+            save_config(&path, &config)?;
+        }
+        let pending = self.dir.join(PENDING);
+        let path = self.dir.join(MANIFEST);
+        fs::rename(&pending, &path).map_err(|error| LocalnetError::io(&path, error))?;
+        self.manifest = new;
+        Ok(())
+    }
+}
+
+/// Unless the node listens at `port`, replaces the port of its first address in all addresses.
+fn replace_port(listen: &mut [Multiaddr], port: u16) {
+    let port = port.to_string();
+    let Some(old) = listen
+        .first()
+        .and_then(port_of)
+        .filter(|_| !listen.iter().any(|at| port_of(at) == Some(port.clone())))
+    else {
+        return;
+    };
+    for address in listen.iter_mut().filter(|address| port_of(address).as_ref() == Some(&old)) {
+        let text = address.to_string().replacen(&format!("/{old}"), &format!("/{port}"), 1);
+        *address = text.parse().expect("another port keeps an address valid");
+    }
+}
+
+/// Replaces the addresses on this machine at which a node of the network no longer listens.
+/// `addresses` has the present ones by peer id.
+fn replace_old(list: &mut Vec<Multiaddr>, addresses: &BTreeMap<String, Vec<Multiaddr>>) {
+    let mut new: Vec<Multiaddr> = Vec::new();
+    for address in list.drain(..) {
+        let text = address.to_string();
+        let present = text.rsplit_once("/p2p/").and_then(|(_, id)| addresses.get(id));
+        match present
+            .filter(|present| text.starts_with("/ip4/127.0.0.1/") && !present.contains(&address))
+        {
+            Some(present) => new.extend(
+                present
+                    .iter()
+                    .filter(|address| !new.contains(address))
+                    .cloned()
+                    .collect::<Vec<_>>(),
+            ),
+            None => new.push(address),
+        }
+    }
+    *list = new;
+}
+
+/// The port in `/ip4/…/tcp/PORT` or `/ip4/…/udp/PORT/…`.
+fn port_of(address: &Multiaddr) -> Option<String> {
+    address.to_string().split('/').nth(4).map(str::to_owned)
+}
+
+/// Changes those fields of `config` that differ between `old` and `new`. The others may have been
+/// edited by hand.
+fn update(config: &mut Config, old: &Config, new: Config) {
+    fn set<T: PartialEq>(field: &mut T, old: &T, new: T) {
+        if *old != new {
+            *field = new;
+        }
+    }
+    set(&mut config.listen, &old.listen, new.listen);
+    set(&mut config.bootstrap, &old.bootstrap, new.bootstrap);
+    set(&mut config.api, &old.api, new.api);
+    set(&mut config.mining, &old.mining, new.mining);
+    set(&mut config.adversary, &old.adversary, new.adversary);
+    set(&mut config.mine, &old.mine, new.mine);
+    set(&mut config.mine_after, &old.mine_after, new.mine_after);
+    set(&mut config.light, &old.light, new.light);
+    set(&mut config.prune, &old.prune, new.prune);
+    set(
+        &mut config.network.connections_max,
+        &old.network.connections_max,
+        new.network.connections_max,
+    );
+    set(&mut config.network.gossip, &old.network.gossip, new.network.gossip);
+    set(&mut config.network.payments, &old.network.payments, new.network.payments);
+    set(&mut config.overlays.defences, &old.overlays.defences, new.overlays.defences);
+    set(&mut config.overlays.dht, &old.overlays.dht, new.overlays.dht);
+    set(&mut config.overlays.index, &old.overlays.index, new.overlays.index);
+    set(&mut config.overlays.replicas, &old.overlays.replicas, new.overlays.replicas);
+    set(&mut config.overlays.round_ms, &old.overlays.round_ms, new.overlays.round_ms);
+    set(&mut config.overlays.search, &old.overlays.search, new.overlays.search);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{Ipv4Addr, TcpListener};
+    use std::path::Path;
+
+    use synod_node::config::GossipKind;
+
+    use super::*;
+    use crate::setup::settings::Gossip;
+
+    fn network() -> (tempfile::TempDir, Network) {
+        let base = tempfile::tempdir().expect("the directory can be created");
+        let settings = Settings { nodes: 3, ..Settings::default() };
+        let network = Network::create(&base.path().join("net"), &settings, Path::new("unused"));
+        (base, network.expect("the settings are valid"))
+    }
+
+    fn config(network: &Network, index: usize) -> Config {
+        Config::load(&network.config_path(index)).expect("the configuration is valid")
+    }
+
+    #[test]
+    fn settings_for_now_are_replaced_by_the_next_start() {
+        let (_base, mut network) = network();
+        let usual = network.manifest.clone();
+        let settings = Settings { gossip: Gossip::Mesh, ..usual.settings.clone() };
+        network.reconfigure_for_now(settings.clone()).expect("a writable directory");
+        let mut reopened =
+            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+        assert_eq!(reopened.manifest.settings, settings);
+        reopened.complete_change().expect("the change can be completed");
+        assert_eq!(reopened.manifest, usual);
+        network.reconfigure(usual.settings.clone()).expect("a writable directory");
+        assert_eq!(network.manifest, usual);
+    }
+
+    #[test]
+    fn an_interrupted_change_of_settings_is_completed() {
+        let (_base, mut network) = network();
+        let settings = Settings { gossip: Gossip::Mesh, ..network.manifest.settings.clone() };
+        let new = Manifest { settings, ..network.manifest.clone() };
+        // The change is interrupted after the first of three nodes.
+        new.save(&network.dir.join(PENDING)).expect("a writable directory");
+        save_config(&network.config_path(0), &node_config(&new, 0)).expect("a writable directory");
+        let mut reopened =
+            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+        assert_eq!(reopened.manifest, network.manifest, "the change is not complete");
+        reopened.complete_change().expect("the change can be completed");
+        assert_eq!(reopened.manifest, new);
+        assert!((0..3).all(|index| config(&reopened, index).network.gossip == GossipKind::Mesh));
+        assert!(!network.dir.join(PENDING).exists());
+        network.complete_change().expect("nothing is left to do");
+    }
+
+    #[tokio::test]
+    async fn the_ports_of_a_peer_that_is_ending_are_not_replaced() {
+        let (_base, mut network) = network();
+        let ports: Vec<u16> = network.manifest.ports().collect();
+        let ending = TcpListener::bind((Ipv4Addr::LOCALHOST, ports[1])).expect("the port is free");
+        let release = async {
+            tokio::task::yield_now().await;
+            drop(ending);
+        };
+        tokio::join!(network.wait_for_ports(&[0, 1]), release);
+        assert_eq!(network.replace_used_ports().expect("all ports are free"), [""; 0]);
+    }
+
+    #[test]
+    fn ports_that_another_program_took_are_replaced() {
+        let (_base, mut network) = network();
+        let old = network.manifest.clone();
+        let taken = old.peers[1].port;
+        let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, taken)).expect("the port is free");
+        assert!(
+            network
+                .replace_used_ports()
+                .expect("other ports are free")
+                .contains(&"peer2".to_owned())
+        );
+        let new = network.manifest.peers[1].port;
+        assert!(old.ports().all(|port| port != new), "{new} belonged to a peer");
+        assert_eq!(
+            network.manifest.peers[1].api_port, old.peers[1].api_port,
+            "the API's port is free"
+        );
+        assert!(config(&network, 1).listen[0].to_string().ends_with(&format!("/{new}")));
+        let known = config(&network, 0)
+            .bootstrap
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" ");
+        assert!(
+            known.contains(&format!("/{new}/")) && !known.contains(&format!("/{taken}/")),
+            "{known}"
+        );
+    }
+
+    #[test]
+    fn peers_use_the_ports_that_were_changed_in_the_manifest() {
+        let (_base, network) = network();
+        let before = config(&network, 0);
+        network.follow_ports().expect("nothing has changed");
+        assert_eq!(config(&network, 0), before);
+        let mut manifest = network.manifest.clone();
+        manifest.peers[1].port = 1_111;
+        manifest.peers[1].api_port = 2_222;
+        manifest.save(&network.dir.join(MANIFEST)).expect("a writable directory");
+        let parse = |text: &str| text.parse::<Multiaddr>().expect("a valid address");
+        let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", manifest.peers[1].peer_id);
+        let mut edited = config(&network, 0);
+        edited.bootstrap.push(parse(&at_home));
+        edited.overlays.index = before.bootstrap.iter().take(1).cloned().collect();
+        save_config(&network.config_path(0), &edited).expect("a writable directory");
+        let mut edited = config(&network, 1);
+        edited.listen = vec![
+            parse(&edited.listen[0].to_string().replace("127.0.0.1", "0.0.0.0")),
+            parse("/ip4/127.0.0.1/tcp/7"),
+        ];
+        save_config(&network.config_path(1), &edited).expect("a writable directory");
+
+        let network = Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+        network.follow_ports().expect("a writable directory");
+        let first = config(&network, 0);
+        let second = config(&network, 1);
+        let listen: Vec<String> = second.listen.iter().map(ToString::to_string).collect();
+        assert_eq!((listen[0].as_str(), second.api.port()), ("/ip4/0.0.0.0/tcp/1111", 2_222));
+        assert_eq!(listen[1..], ["/ip4/127.0.0.1/tcp/7"]);
+        let of_second = |list: &[Multiaddr]| {
+            let texts = list.iter().map(ToString::to_string);
+            texts.filter(|text| text.ends_with(&manifest.peers[1].peer_id)).collect::<Vec<_>>()
+        };
+        let present: Vec<String> = manifest.peers[1]
+            .addresses(manifest.settings.transport)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        assert_eq!(of_second(&first.bootstrap), [present.clone(), vec![at_home]].concat());
+        let index = if of_second(&before.bootstrap[..1]).is_empty() { Vec::new() } else { present };
+        assert_eq!(of_second(&first.overlays.index), index);
+    }
+
+    #[test]
+    fn a_change_keeps_what_was_edited_by_hand() {
+        let (_base, mut network) = network();
+        let mut edited = config(&network, 1);
+        edited.mining.as_mut().expect("the peer mines").hash_rate = 9;
+        save_config(&network.config_path(1), &edited).expect("a writable directory");
+        let settings = Settings { gossip: Gossip::Mesh, ..network.manifest.settings.clone() };
+        network.reconfigure(settings).expect("the gossip protocol can change");
+        assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(9));
+        let settings = Settings { hash_rate: 7_000, ..network.manifest.settings.clone() };
+        network.reconfigure(settings).expect("the hash rate can change");
+        assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(7_000));
+        let reopened =
+            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+        assert_eq!(reopened.manifest, network.manifest);
+    }
+}

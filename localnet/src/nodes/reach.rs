@@ -1,0 +1,112 @@
+//! Nodes of a network whose HTTP API answers.
+
+use std::sync::Arc;
+
+use futures::future::join_all;
+use serde::Serialize;
+use synod_ledger::BlockId;
+use synod_node::api::client::{Client, ClientError};
+use synod_node::api::types::{BlockRef, Status};
+
+use crate::error::LocalnetError;
+use crate::nodes::network::{Network, PeerState};
+use crate::nodes::witness::Choice;
+
+/// A node whose API answered.
+#[derive(Clone, Debug)]
+pub struct ReachablePeer {
+    /// The node's name, or the API address by which it was reached.
+    pub name: String,
+    /// A client of the node's API.
+    pub client: Client,
+    /// The status that the node reported when it was reached.
+    pub status: Status,
+    /// Present if it is a [witness](crate::nodes::witness).
+    pub(crate) choice: Option<Arc<Choice>>,
+}
+
+/// A node whose API did not answer.
+#[derive(Clone, Debug, Serialize)]
+pub struct UnreachablePeer {
+    /// The node's name.
+    pub peer: String,
+    /// Why the node did not answer.
+    pub error: String,
+}
+
+impl ReachablePeer {
+    /// Reaches the node whose API listens at `address`, such as `127.0.0.1:8001`.
+    pub async fn at(address: &str) -> Result<Self, LocalnetError> {
+        Self::reach(address.to_owned(), Client::new(address)).await
+    }
+
+    /// Adds the node's name to an error of its API.
+    pub fn error(&self, source: ClientError) -> LocalnetError {
+        LocalnetError::api(&self.name, source)
+    }
+
+    /// The node's present status.
+    pub(crate) async fn status_now(&self) -> Result<Status, LocalnetError> {
+        self.client.status().await.map_err(|error| self.error(error))
+    }
+
+    /// Whether a block is on the node's main chain.
+    pub(crate) async fn has_followed(&self, id: BlockId) -> Result<bool, LocalnetError> {
+        match self.client.block(BlockRef::Id(id)).await {
+            Ok(block) => Ok(block.active),
+            Err(ClientError::Api(error)) if error.status == 404 => Ok(false),
+            Err(error) => Err(self.error(error)),
+        }
+    }
+
+    pub(crate) async fn reach(name: String, client: Client) -> Result<Self, LocalnetError> {
+        match client.status().await {
+            Ok(status) => Ok(Self { name, client, status, choice: None }),
+            Err(error) => Err(LocalnetError::api(&name, error)),
+        }
+    }
+}
+
+impl Network {
+    /// Reaches the node at `index`.
+    pub async fn reach(&self, index: usize) -> Result<ReachablePeer, LocalnetError> {
+        self.check_machine(index)?;
+        self.check_not_paused(index)?;
+        ReachablePeer::reach(self.peers()[index].name.clone(), self.client(index)).await
+    }
+
+    /// Reaches all nodes concurrently. It is an error if none of them answers.
+    pub async fn reach_all(
+        &self,
+    ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
+        let answers = self.peers().iter().enumerate().map(async |(index, entry)| {
+            let answer = self.reach(index).await;
+            answer.map_err(|error| UnreachablePeer {
+                peer: entry.name.clone(),
+                error: error.to_string(),
+            })
+        });
+        let answers = join_all(answers).await;
+        if answers.iter().any(Result::is_ok) {
+            return Ok(answers);
+        }
+        let last = answers.into_iter().filter_map(Result::err).next_back();
+        Err(LocalnetError::NoPeerAnswers {
+            last: last.map_or(NO_PEERS.to_owned(), |peer| peer.error),
+        })
+    }
+
+    /// Returns an error if the node is paused. The operating system still accepts connections for a
+    /// paused node, so a request would wait until it times out.
+    pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
+        match self.state(index) {
+            PeerState::Paused { .. } => {
+                Err(LocalnetError::Paused { peer: self.peers()[index].name.clone() })
+            }
+            PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => Ok(()),
+        }
+    }
+}
+
+/// The error if the network has no nodes.
+pub(crate) const NO_PEERS: &str = "the network has no nodes";

@@ -1,0 +1,327 @@
+//! Chooses the witness: the node that a command asks if the user names none.
+//!
+//! The witness has a chain at least as good as any other node had when it was chosen. Among such
+//! nodes, it is on the side of a partition with the most block producers. The order of the nodes
+//! only breaks ties, so that consecutive commands on a healthy network ask the same node.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use synod_ledger::Height;
+use synod_node::api::client::Client;
+use synod_node::api::types::Status;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::control::faults;
+use crate::error::LocalnetError;
+use crate::inspect::status::SafetyViolation;
+use crate::nodes::connectivity::POLL_PER_PEER;
+use crate::nodes::network::Network;
+use crate::nodes::reach::{NO_PEERS, ReachablePeer};
+
+/// A node that can be the witness.
+#[derive(Clone, Debug)]
+pub(crate) struct Candidate {
+    pub(crate) name: String,
+    pub(crate) client: Client,
+    /// A validator's stake, 1 for a full node of a chain without validators, and otherwise 0.
+    pub(crate) weight: u64,
+}
+
+/// What a witness knows of the nodes among which it was chosen.
+#[derive(Debug)]
+pub(crate) struct Choice {
+    candidates: Vec<Candidate>,
+    /// The names of those that no partition separated from the witness.
+    side: BTreeSet<String>,
+    violation: Option<SafetyViolation>,
+}
+
+impl Network {
+    /// Reaches the witness. It is an error if no node answers.
+    pub async fn witness(&self) -> Result<ReachablePeer, LocalnetError> {
+        let mut indices = self.indices();
+        let settings = &self.manifest().settings;
+        if settings.play.is_some() && settings.validator_count() == 0 {
+            // Here the user decides which side goes on, and `synod mine` extends this one.
+            let side = self.sides().await?.swap_remove(0);
+            indices.retain(|index| side.has(&self.peers()[*index].name));
+        }
+        let mut candidates = Vec::new();
+        let mut last = NO_PEERS.to_owned();
+        for index in indices {
+            match self.check_machine(index).and_then(|()| self.check_not_paused(index)) {
+                Ok(()) => candidates.push(self.candidate(index)),
+                Err(error) => last = error.to_string(),
+            }
+        }
+        if candidates.is_empty() {
+            return Err(LocalnetError::NoPeerAnswers { last });
+        }
+        choose(candidates).await
+    }
+
+    pub(crate) fn candidate(&self, index: usize) -> Candidate {
+        let settings = &self.manifest().settings;
+        let producers = match settings.validator_count() {
+            0 => settings.full_count(),
+            validators => validators,
+        };
+        let name = self.peers()[index].name.clone();
+        let stake = settings.params.get("stakes").and_then(|all| all.get(index)?.as_u64());
+        let weight = if index < producers { stake.unwrap_or(1) } else { 0 };
+        Candidate { name, client: self.client(index), weight }
+    }
+}
+
+/// Reaches the witness among these nodes. It is an error if none answers.
+pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, LocalnetError> {
+    let answers = ask_all(&candidates).await?;
+    let sides = sides(&answers);
+    let mut standings = Vec::new();
+    for side in &sides {
+        let producers = side.iter().map(|index| u128::from(answers[*index].weight)).sum();
+        standings.extend(side.iter().map(|&index| {
+            let status = &answers[index].peer.status;
+            let has_neighbours = status.peers > 0;
+            Standing { index, chain: ChainRank::of(status), producers, has_neighbours }
+        }));
+    }
+    let Shortlist { best, usual } = shortlist(&standings);
+    let bar = ChainRank::of(&answers[best].peer.status);
+    let mut peer = answers[usual].peer.clone();
+    let mut index = usual;
+    if !catches_up(&mut peer, &bar, CATCH_UP_TIME).await {
+        peer = answers[best].peer.clone();
+        index = best;
+    }
+    let side = sides.iter().filter(|side| side.contains(&index)).flatten();
+    let side = side.map(|index| answers[*index].peer.name.clone()).collect();
+    let violation = SafetyViolation::find(answers.iter().map(|answer| &answer.peer.status));
+    peer.choice = Some(Arc::new(Choice { candidates, side, violation }));
+    Ok(peer)
+}
+
+impl ReachablePeer {
+    /// Waits until another node has a better chain, which this one does not get within `grace`, and
+    /// returns that node. Waits for ever if this node is no witness, because the user has named it.
+    pub async fn successor(&self, grace: Duration) -> Self {
+        let others = self.choice.iter().flat_map(|choice| &choice.candidates);
+        let others: Vec<&Candidate> = others.filter(|other| other.name != self.name).collect();
+        let interval = REVIEW_INTERVAL.max(POLL_PER_PEER * others.len() as u32);
+        let mut asked = FuturesUnordered::new();
+        for other in others {
+            asked.push(status_after(interval, other));
+        }
+        let mut own = self.clone();
+        while let Some((other, status)) = asked.next().await {
+            asked.push(status_after(interval, other));
+            let Some(status) = status else { continue };
+            if !catches_up(&mut own, &ChainRank::of(&status), grace).await {
+                let Candidate { name, client, .. } = other.clone();
+                return Self { name, client, status, choice: own.choice };
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// Whether the node called `name` was out of this witness's reach when it was chosen.
+    pub fn is_apart_from(&self, name: &str) -> bool {
+        self.choice.as_ref().is_some_and(|choice| !choice.side.contains(name))
+    }
+
+    /// The safety violation that this node reports or, if it is a witness, that any node does.
+    pub fn violation(&self) -> Option<SafetyViolation> {
+        let of_all = self.choice.as_ref().and_then(|choice| choice.violation.clone());
+        of_all.or_else(|| SafetyViolation::find(std::iter::once(&self.status)))
+    }
+}
+
+/// How long a node may lag and stay the witness: several times what a block takes around the world.
+pub const CATCH_UP_TIME: Duration = Duration::from_millis(500);
+
+/// How good a node's chain is. The order of the fields is their precedence.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ChainRank {
+    is_full: bool,
+    /// A Byzantine node may have blocks that it shows to nobody.
+    is_honest: bool,
+    is_settled: bool,
+    final_height: Option<Height>,
+    /// The weight is a hexadecimal number without leading zeros, so its length comes first.
+    weight_digits: usize,
+    weight: String,
+}
+
+impl ChainRank {
+    pub(crate) fn of(status: &Status) -> Self {
+        Self {
+            is_full: !status.light,
+            is_honest: status.adversary.as_deref().is_none_or(|name| name == "honest"),
+            is_settled: status.settled,
+            final_height: status.last_final.map(|block| block.height),
+            weight_digits: status.work.len(),
+            weight: status.work.clone(),
+        }
+    }
+}
+
+/// Groups nodes by who can reach whom. Those that do not answer are left out.
+pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<ReachablePeer>> {
+    let answers = ask_all(candidates).await.unwrap_or_default();
+    let peers = |side: Vec<usize>| side.into_iter().map(|it| answers[it].peer.clone()).collect();
+    sides(&answers).into_iter().map(peers).collect()
+}
+
+/// A candidate that has answered.
+struct Answer {
+    peer: ReachablePeer,
+    weight: u64,
+    /// The ids of the nodes to or from which a fault stops all messages.
+    cut: BTreeSet<String>,
+}
+
+/// The answers in the order of the candidates, at least one. A node that hangs is left out.
+async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError> {
+    let mut asked = FuturesUnordered::new();
+    for (index, candidate) in candidates.iter().enumerate() {
+        asked.push(ask(index, candidate));
+    }
+    let mut answers = Vec::new();
+    let mut last = NO_PEERS.to_owned();
+    let mut deadline = None;
+    loop {
+        let next = match deadline {
+            Some(deadline) => timeout_at(deadline, asked.next()).await.ok().flatten(),
+            None => asked.next().await,
+        };
+        match next {
+            Some(Ok(answer)) => {
+                answers.push(answer);
+                deadline.get_or_insert_with(|| Instant::now() + ANSWER_SPREAD_MAX);
+            }
+            Some(Err(error)) => last = error.to_string(),
+            None if answers.is_empty() => return Err(LocalnetError::NoPeerAnswers { last }),
+            None => break,
+        }
+    }
+    answers.sort_by_key(|(index, _)| *index);
+    Ok(answers.into_iter().map(|(_, answer)| answer).collect())
+}
+
+/// How long after the first answer the others are awaited.
+const ANSWER_SPREAD_MAX: Duration = Duration::from_secs(2);
+
+async fn ask(index: usize, candidate: &Candidate) -> Result<(usize, Answer), LocalnetError> {
+    let Candidate { name, client, weight } = candidate.clone();
+    let peer = ReachablePeer::reach(name, client).await?;
+    // A node that takes no faults has none.
+    let faults = peer.client.faults().await.unwrap_or_default();
+    let cut = [faults.cut, faults.lost_to, faults.lost_from].into_iter().flatten().collect();
+    Ok((index, Answer { peer, weight, cut }))
+}
+
+fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
+    let cuts =
+        |one: usize, other: usize| answers[one].cut.contains(&answers[other].peer.status.peer_id);
+    faults::groups(0..answers.len(), |one, other| !cuts(one, other) && !cuts(other, one))
+}
+
+/// What speaks for a node as the witness.
+struct Standing {
+    index: usize,
+    chain: ChainRank,
+    /// The weight of the block producers on its side.
+    producers: u128,
+    has_neighbours: bool,
+}
+
+/// The indices of the two nodes that can become the witness. They are often the same.
+#[derive(Debug, PartialEq, Eq)]
+struct Shortlist {
+    /// The node with the best chain.
+    best: usize,
+    /// The node that would be the best if all had that chain.
+    usual: usize,
+}
+
+fn shortlist(standings: &[Standing]) -> Shortlist {
+    let place = |it: &Standing| (it.producers, it.has_neighbours, Reverse(it.index));
+    let best = standings.iter().max_by_key(|it| (&it.chain, place(it)));
+    let usual = standings.iter().max_by_key(|it| (it.chain.is_full, it.chain.is_honest, place(it)));
+    let [best, usual] = [best, usual].map(|it| it.expect("a node has answered").index);
+    Shortlist { best, usual }
+}
+
+/// Whether a node's chain is as good as `bar` within `grace`. Updates the node's status.
+async fn catches_up(peer: &mut ReachablePeer, bar: &ChainRank, grace: Duration) -> bool {
+    let catching_up = async {
+        while ChainRank::of(&peer.status) < *bar {
+            if let Ok(status) = peer.client.status().await {
+                peer.status = status;
+            }
+            if ChainRank::of(&peer.status) < *bar {
+                sleep(CATCH_UP_POLL).await;
+            }
+        }
+    };
+    timeout(grace, catching_up).await.is_ok()
+}
+
+/// The interval between requests to a node that is behind.
+const CATCH_UP_POLL: Duration = Duration::from_millis(20);
+/// The interval at which a witness is compared with each other node.
+const REVIEW_INTERVAL: Duration = Duration::from_millis(250);
+
+async fn status_after(wait: Duration, candidate: &Candidate) -> (&Candidate, Option<Status>) {
+    sleep(wait).await;
+    (candidate, candidate.client.status().await.ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn chain(weight: &str) -> ChainRank {
+        ChainRank {
+            is_full: true,
+            is_honest: true,
+            is_settled: true,
+            final_height: None,
+            weight_digits: weight.len(),
+            weight: weight.to_owned(),
+        }
+    }
+
+    #[test]
+    fn the_chain_decides_then_the_side_and_last_the_order() {
+        let light = ChainRank { is_full: false, ..chain("ff") };
+        let byzantine = ChainRank { is_honest: false, ..chain("ff") };
+        let loading = ChainRank { is_settled: false, ..chain("ff") };
+        let finalised = ChainRank { final_height: Some(Height(8)), ..chain("1") };
+        let table = [
+            ("equal", [(chain("f"), 2), (chain("f"), 2)], 0, 0),
+            ("behind", [(chain("f"), 2), (chain("10"), 2)], 1, 0),
+            ("just cut off", [(chain("f"), 1), (chain("f"), 3)], 1, 1),
+            ("cut off and ahead", [(chain("10"), 1), (chain("f"), 3)], 0, 1),
+            ("light", [(light, 2), (chain("f"), 2)], 1, 1),
+            ("Byzantine", [(byzantine, 2), (chain("f"), 2)], 1, 1),
+            ("loading", [(loading, 2), (chain("f"), 2)], 1, 0),
+            ("not final", [(chain("ff"), 2), (finalised, 2)], 1, 0),
+        ];
+        for (case, peers, best, usual) in table {
+            let standing = |(index, (chain, producers))| Standing {
+                index,
+                chain,
+                producers,
+                has_neighbours: true,
+            };
+            let standings: Vec<Standing> = peers.into_iter().enumerate().map(standing).collect();
+            assert_eq!(shortlist(&standings), Shortlist { best, usual }, "the first is {case}");
+        }
+    }
+}

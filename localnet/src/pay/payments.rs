@@ -1,0 +1,410 @@
+//! Signs a transaction, submits it to a node, and waits for its confirmations.
+//!
+//! [`sign`] and [`submit`] are the two halves of [`pay`], which also reserves the UTXOs in between.
+
+use std::pin::{Pin, pin};
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use synod_experiment::duration::format_duration;
+use synod_ledger::{
+    Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, Output, PaymentBuilder, Tx, TxId,
+};
+use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
+use synod_node::api::client::{ClientError, ErrorCode};
+use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
+
+use crate::error::LocalnetError;
+use crate::inspect::utxos::{UtxoName, find_named};
+use crate::inspect::waiting;
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::nodes::witness::CATCH_UP_TIME;
+use crate::pay::reservations::Reservations;
+use crate::pay::spending::{self, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::pay::wallets::UnlockedWallet;
+
+/// A requested transaction.
+#[derive(Clone, Copy, Debug)]
+pub struct PaymentOrder {
+    /// The recipient's address.
+    pub to: Address,
+    /// The amount.
+    pub amount: Amount,
+    /// The fee; `None` for the network's lowest.
+    pub fee: Option<Amount>,
+}
+
+/// What to wait for after a transaction was accepted.
+#[derive(Clone, Copy, Debug)]
+pub struct ConfirmationWait {
+    /// The number of confirmations. If the chain's validators vote on blocks, the wait ends as soon
+    /// as the transaction is final: after one confirmation, or after matching replies of f + 1
+    /// validators.
+    pub confirmations: u64,
+    /// How long to wait for the confirmations.
+    pub timeout: Duration,
+}
+
+/// The result of a transaction.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct PaymentReceipt {
+    /// The transaction's id.
+    pub id: TxId,
+    /// The wallet that paid, or its address if the wallet is not known.
+    pub from: String,
+    /// The recipient's address.
+    pub to: Address,
+    /// The amount.
+    pub amount: Amount,
+    /// The fee. A signed transaction does not contain it, and a node may not know it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fee: Option<Amount>,
+    /// The node that accepted the transaction.
+    pub peer: String,
+    /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the node does not
+    /// have the block yet, but f + 1 validators replied that it contains the transaction.
+    /// A transaction that was confirmed before it was submitted is `confirmed` at once.
+    pub status: &'static str,
+    /// Whether the node had the transaction already, so that nothing more is paid.
+    pub known: bool,
+    /// The number of confirmations. If the node has pruned the block, this is a lower bound, and
+    /// `block` and `height` are missing.
+    pub confirmations: u64,
+    /// The block that contains the transaction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub block: Option<BlockId>,
+    /// The height of that block.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub height: Option<Height>,
+    /// The validators that replied.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub validators: Vec<String>,
+}
+
+/// A transaction that is signed but not submitted.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SignedPayment {
+    /// The transaction. Its first output pays the recipient, and a second one is the change.
+    pub tx: Tx,
+    /// The fee.
+    pub fee: Amount,
+}
+
+/// Signs a transaction that spends all the UTXOs in `spend`. If there are none, it chooses UTXOs as
+/// [`pay`] does. It reserves nothing, so the next transaction may spend the same ones.
+pub async fn sign(
+    peer: &ReachablePeer,
+    wallet: &UnlockedWallet,
+    reservations: &Reservations,
+    order: PaymentOrder,
+    spend: &[UtxoName],
+) -> Result<SignedPayment, LocalnetError> {
+    let chain = peer.status.chain.id;
+    let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
+    let tx = if spend.is_empty() {
+        let spender = Spender { peer, wallet, reservations, fee };
+        spender.sign(|coins| build(chain, wallet, order, fee, coins)).await?
+    } else {
+        let list = peer.utxos(wallet.secret.address(), usize::MAX).await?;
+        let named = find_named(&wallet.name, &list.utxos, spend)?;
+        let needed = order.amount.checked_add(fee).unwrap_or(Amount::MAX);
+        take_until(named.iter().copied(), needed).map_err(|got| LocalnetError::Utxo {
+            wallet: wallet.name.clone(),
+            reason: format!("needs {needed} coins with the fee, but these UTXOs are worth {got}"),
+        })?;
+        build_from(chain, wallet, order, fee, &named)?
+    };
+    Ok(SignedPayment { tx, fee })
+}
+
+/// Submits a signed transaction to `peer`, whatever else spends its UTXOs. `wait`, `interrupt` and
+/// `on_confirmations` work as for [`pay`].
+pub async fn submit(
+    peer: &ReachablePeer,
+    tx: &Tx,
+    reservations: &Reservations,
+    wait: Option<ConfirmationWait>,
+    interrupt: impl Future<Output = ()>,
+    on_confirmations: impl FnMut(u64),
+) -> Result<PaymentReceipt, LocalnetError> {
+    let mut interrupt = pin!(interrupt);
+    let id = tx.id();
+    let Submitted { known, .. } = tokio::select! {
+        accepted = spending::submit(peer, reservations, tx) => accepted?,
+        () = &mut interrupt => return Err(spending::unanswered(id)),
+    };
+    let found = tokio::select! {
+        found = peer.client.transaction(id) => found,
+        () = &mut interrupt => return Err(LocalnetError::InterruptedAfterSend { id }),
+    };
+    if matches!(&found, Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned)) {
+        // No reorganisation reaches its block, and no wait would learn more about it.
+        let receipt = PaymentReceipt::new(peer, tx, None);
+        let confirmations = PRUNED_CONFIRMATIONS_MIN;
+        return Ok(PaymentReceipt { status: "confirmed", known, confirmations, ..receipt });
+    }
+    let found = found.ok();
+    let awaited = wait_unless_interrupted(peer, id, wait, interrupt, on_confirmations).await?;
+    let fee = found.iter().chain(&awaited).find_map(|info| info.fee);
+    // A new transaction is `accepted`, however fast its block comes. A light client cannot tell
+    // whether one is new.
+    let earlier = found.filter(|info| info.confirmations > 0 && (known || peer.status.light));
+    Ok(PaymentReceipt { fee, known, ..PaymentReceipt::new(peer, tx, awaited.or(earlier)) })
+}
+
+/// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
+/// `on_confirmations` is called repeatedly with their current number. Transactions that are made at
+/// once from one wallet spend different UTXOs, also if other processes make them.
+///
+/// If `interrupt` completes, the error tells the state of the transaction:
+/// [`LocalnetError::Interrupted`] before it was submitted, [`LocalnetError::UnknownResult`] before
+/// the node answered, and [`LocalnetError::InterruptedAfterSend`] once it was accepted.
+pub async fn pay(
+    peer: &ReachablePeer,
+    wallet: &UnlockedWallet,
+    reservations: &Reservations,
+    order: PaymentOrder,
+    wait: Option<ConfirmationWait>,
+    interrupt: impl Future<Output = ()>,
+    on_confirmations: impl FnMut(u64),
+) -> Result<PaymentReceipt, LocalnetError> {
+    let mut interrupt = pin!(interrupt);
+    let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
+    let spender = Spender { peer, wallet, reservations, fee };
+    let build = |coins: &[CoinInfo]| build(peer.status.chain.id, wallet, order, fee, coins);
+    let tx = spender.spend(build, interrupt.as_mut()).await?;
+    let info = wait_unless_interrupted(peer, tx.id(), wait, interrupt, on_confirmations).await?;
+    let receipt = PaymentReceipt::new(peer, &tx, info);
+    Ok(PaymentReceipt { from: wallet.name.clone(), fee: Some(fee), ..receipt })
+}
+
+impl PaymentReceipt {
+    /// The receipt for a transaction that `peer` has accepted. `info` is the result of the wait.
+    fn new(peer: &ReachablePeer, tx: &Tx, info: Option<TransactionInfo>) -> Self {
+        let from = tx.inputs.first().map(|input| input.key.address()).unwrap_or_default();
+        let Output { to, amount, .. } = tx.outputs.first().copied().unwrap_or_default();
+        let mut receipt = Self {
+            id: tx.id(),
+            from: from.to_string(),
+            to,
+            amount,
+            fee: None,
+            peer: peer.name.clone(),
+            status: "accepted",
+            known: false,
+            confirmations: 0,
+            block: None,
+            height: None,
+            validators: Vec::new(),
+        };
+        let Some(info) = info else { return receipt };
+        receipt.confirmations = info.confirmations;
+        receipt.block = info.block;
+        receipt.height = info.height;
+        receipt.status = "confirmed";
+        if let Some(replies) = info.replies.filter(|_| info.confirmations == 0) {
+            receipt.status = "replied";
+            receipt.block = Some(replies.block);
+            receipt.height = Some(replies.height);
+            receipt.validators = replies.validators;
+        }
+        receipt
+    }
+}
+
+impl Network {
+    /// Why the node called `name` can confirm nothing, if the engine makes blocks only with a
+    /// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
+    /// validators beyond a partition are merely silent.
+    pub async fn lack_of_quorum(&self, name: &str) -> Option<String> {
+        if !self.manifest().settings.consensus.about().is_final() {
+            return None;
+        }
+        let side = self.sides().await.ok()?.into_iter().find(|side| side.has(name))?;
+        side.check_quorum(self).err().map(|error| error.to_string())
+    }
+}
+
+/// Builds the transaction from some of the wallet's UTXOs, which are sorted, largest first.
+fn build(
+    chain: ChainId,
+    wallet: &UnlockedWallet,
+    order: PaymentOrder,
+    fee: Amount,
+    coins: &[CoinInfo],
+) -> Result<Tx, LocalnetError> {
+    let needed = order.amount.checked_add(fee).unwrap_or(Amount::MAX);
+    let chosen = choose(coins, needed).map_err(|got| LocalnetError::Funds {
+        wallet: wallet.name.clone(),
+        expected: needed,
+        got,
+    })?;
+    build_from(chain, wallet, order, fee, &chosen)
+}
+
+/// Builds and signs the transaction that spends exactly these UTXOs.
+fn build_from(
+    chain: ChainId,
+    wallet: &UnlockedWallet,
+    order: PaymentOrder,
+    fee: Amount,
+    chosen: &[&CoinInfo],
+) -> Result<Tx, LocalnetError> {
+    let from = wallet.secret.address();
+    let mut builder = PaymentBuilder::new(chain).pay(order.to, order.amount).fee(fee);
+    for coin in chosen {
+        builder = builder.spend(outpoint(coin), to_coin(coin, from), &wallet.secret);
+    }
+    Ok(builder.build(from)?)
+}
+
+/// Chooses UTXOs for a transaction. Returns their sum if it is less than `needed`.
+fn choose(coins: &[CoinInfo], needed: Amount) -> Result<Vec<&CoinInfo>, Amount> {
+    let spendable = || coins.iter().filter(|coin| is_spendable(coin));
+    // Every node knows confirmed UTXOs, so they come first.
+    let confirmed = spendable().filter(|coin| !coin.pending);
+    let chosen = take_until(confirmed.chain(spendable().filter(|coin| coin.pending)), needed)?;
+    // If these are too many, small UTXOs may have been combined: the result is large, and pending.
+    if chosen.len() > INPUTS_MAX { take_until(spendable(), needed) } else { Ok(chosen) }
+}
+
+/// With `wait`, waits for the confirmations of an accepted transaction. `interrupt` works as for
+/// [`pay`].
+pub(crate) async fn wait_unless_interrupted(
+    peer: &ReachablePeer,
+    id: TxId,
+    wait: Option<ConfirmationWait>,
+    interrupt: Pin<&mut impl Future<Output = ()>>,
+    on_confirmations: impl FnMut(u64),
+) -> Result<Option<TransactionInfo>, LocalnetError> {
+    let Some(wait) = wait.filter(|wait| wait.confirmations > 0) else { return Ok(None) };
+    tokio::select! {
+        info = wait_confirmed(peer, id, wait, on_confirmations) => info.map(Some),
+        () = interrupt => Err(LocalnetError::InterruptedAfterSend { id }),
+    }
+}
+
+/// Waits at `peer`, and at its successors if it is a witness that falls behind.
+async fn wait_confirmed(
+    peer: &ReachablePeer,
+    id: TxId,
+    wait: ConfirmationWait,
+    mut on_confirmations: impl FnMut(u64),
+) -> Result<TransactionInfo, LocalnetError> {
+    let deadline = Instant::now() + wait.timeout;
+    let mut peer = peer.clone();
+    loop {
+        peer = tokio::select! {
+            result = wait_at(&peer, id, wait, deadline, &mut on_confirmations) => return result,
+            successor = peer.successor(CATCH_UP_TIME) => successor,
+        };
+    }
+}
+
+async fn wait_at(
+    peer: &ReachablePeer,
+    id: TxId,
+    wait: ConfirmationWait,
+    deadline: Instant,
+    on_confirmations: &mut impl FnMut(u64),
+) -> Result<TransactionInfo, LocalnetError> {
+    loop {
+        let reason = match peer.client.transaction(id).await {
+            Ok(info) if info.status == TransactionStatus::Conflicted => {
+                return Err(LocalnetError::Conflicted { id });
+            }
+            Ok(info) if info.confirmations >= wait.confirmations || info.is_final => {
+                return Ok(info);
+            }
+            // f + 1 validators replied, so the transaction is final even if this node does not have
+            // its block yet.
+            Ok(info) if info.replies.is_some() => return Ok(info),
+            Ok(info) => {
+                on_confirmations(info.confirmations);
+                let timeout = format_duration(wait.timeout);
+                format!(
+                    "{} of {} confirmations after {timeout}",
+                    info.confirmations, wait.confirmations
+                )
+            }
+            Err(ClientError::Api(error)) if error.is(ErrorCode::NoOverlay) => {
+                let reason = format!(
+                    "{} has accepted it, but is a light client without a DHT, and cannot look it \
+                     up; wait at a full node, or start the network with `--dht kademlia`",
+                    peer.name
+                );
+                return Err(LocalnetError::UnknownResult { id, reason });
+            }
+            // The node may be restarting, or not have heard of the transaction yet.
+            Err(error) => peer.error(error).to_string(),
+        };
+        if Instant::now() >= deadline {
+            let waiting = peer.client.status().await.ok().and_then(|status| status.waiting);
+            let obstacle =
+                waiting.map_or_else(String::new, |info| format!("; {}", waiting::describe(&info)));
+            return Err(LocalnetError::UnknownResult { id, reason: reason + &obstacle });
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// The interval between requests for the confirmations.
+const POLL: Duration = Duration::from_millis(200);
+
+#[cfg(test)]
+mod tests {
+    use synod_ledger::OutputKind;
+    use synod_machine::Bytes;
+
+    use super::*;
+
+    #[test]
+    fn a_payment_spends_confirmed_coins_first_unless_they_are_too_many() {
+        let coin = |amount, pending: bool| CoinInfo {
+            tx: TxId::default(),
+            index: 0,
+            amount: Amount(amount),
+            height: None,
+            coinbase: false,
+            mature: !pending,
+            kind: OutputKind::Plain,
+            pending,
+            spent_by_pending: false,
+        };
+        let mut coins = vec![coin(500, true)];
+        coins.extend([coin(1, false); 700]);
+        let amounts = |needed| {
+            let chosen = choose(&coins, Amount(needed))?;
+            Ok((chosen.len(), chosen.iter().filter(|coin| coin.pending).count()))
+        };
+        assert_eq!(amounts(512), Ok((512, 0)));
+        assert_eq!(amounts(600), Ok((101, 1)));
+        assert_eq!(amounts(1_200), Ok((701, 1)), "these have to be combined first");
+        assert_eq!(amounts(1_201), Err(Amount(1_200)));
+    }
+
+    #[test]
+    fn a_receipt_has_stable_names_in_json() {
+        let receipt = PaymentReceipt {
+            id: TxId::default(),
+            from: "alice".into(),
+            to: Address(Bytes([1; 20])),
+            amount: Amount(1_250_000_000),
+            fee: Some(Amount(1_000)),
+            peer: "peer1".into(),
+            status: "confirmed",
+            known: false,
+            confirmations: 3,
+            block: Some(BlockId::default()),
+            height: Some(Height(7)),
+            validators: Vec::new(),
+        };
+        let value = serde_json::to_value(&receipt).expect("a receipt can be serialised");
+        assert_eq!(value["amount"], 1_250_000_000_u64);
+        assert_eq!(value["confirmations"], 3);
+        assert_eq!(value["height"], 7);
+        assert!(value["to"].as_str().is_some_and(|to| to.starts_with("syn1")));
+    }
+}

@@ -1,0 +1,146 @@
+//! The overlays of a running network: when they are ready, which of their messages belong to
+//! searches, and their graph.
+
+mod forming;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use serde::Serialize;
+use synod_node::api::client::Client;
+use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
+
+use crate::error::LocalnetError;
+use crate::nodes::connectivity::POLL_PER_PEER;
+
+/// The kinds of the messages that only searches send. Those of Chord also take steps, which their
+/// peers count as [`OverlaysInfo::chord_search_steps`].
+pub fn search_message_kinds(mode: FindMode) -> Vec<&'static str> {
+    let own: &[&str] = match mode {
+        FindMode::Chord => &["chord_fetch", "chord_fetched"],
+        FindMode::Flood => {
+            return vec!["flood_query", "flood_hit", "flood_walk", "flood_check", "flood_checked"];
+        }
+        FindMode::Index => &["index_ask", "index_answer"],
+        FindMode::Kademlia => &[],
+        FindMode::KademliaLab => &["kad_find_value", "kad_values"],
+        FindMode::Other(name) => {
+            synod_dht::added::find(name).map_or(&[], |overlay| overlay.about().search_messages)
+        }
+        FindMode::Superpeer => &["super_query", "super_hit"],
+    };
+    // All but a flood end by asking the holders.
+    [own, &["content_ask", "content_have"]].concat()
+}
+
+/// Waits until all nodes have joined their overlays and all records are published.
+pub async fn wait_published(clients: &[Client]) -> Result<(), LocalnetError> {
+    let successor_count = SUCCESSORS.min(clients.len().saturating_sub(1));
+    let is_ready = |overlays: &OverlaysInfo| {
+        let chord = overlays.chord.as_ref();
+        let is_on_the_ring = chord.is_none_or(|chord| {
+            chord.predecessor.is_some() && chord.successors.len() == successor_count
+        });
+        is_on_the_ring
+            && overlays.kademlia_lab.as_ref().is_none_or(|kademlia| kademlia.member)
+            && overlays.unpublished == 0
+    };
+    let started_at = Instant::now();
+    loop {
+        let answers = join_all(clients.iter().map(Client::overlays)).await;
+        if answers.iter().all(|answer| answer.as_ref().is_ok_and(is_ready)) {
+            return Ok(());
+        }
+        if started_at.elapsed() > READY_TIMEOUT {
+            return Err(LocalnetError::TimedOut {
+                what: "joining the overlays and publishing all records".to_owned(),
+                limit: READY_TIMEOUT,
+                log: Vec::new(),
+            });
+        }
+        tokio::time::sleep(POLL.max(POLL_PER_PEER * clients.len() as u32)).await;
+    }
+}
+
+/// The length of a node's successor list in Chord if there are enough nodes: `successors` in
+/// `synod_dht::chord::Params::new`.
+const SUCCESSORS: usize = 8;
+/// The time limit for the overlays to be ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The interval between requests to the nodes.
+const POLL: Duration = Duration::from_millis(100);
+
+/// An edge of an overlay's graph: an entry of a node's routing table.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct OverlayEdge {
+    /// The overlay.
+    pub overlay: FindMode,
+    /// What the entry is: `predecessor`, `successor`, `finger`, `bucket`, `neighbour`, `superpeer`
+    /// or `leaf`.
+    pub role: &'static str,
+    /// The name of the node whose table has the entry.
+    pub from: String,
+    /// The name of the node that the entry refers to.
+    pub to: String,
+}
+
+/// An entry of a node's routing table.
+#[derive(Clone, Copy, Debug)]
+pub struct TableEntry<'a> {
+    /// The overlay that has the table.
+    pub overlay: FindMode,
+    /// The entry's role, such as `finger` or `successor`.
+    pub role: &'static str,
+    /// The node that the entry refers to.
+    pub node: &'a NodeRef,
+}
+
+/// All entries of a node's routing tables.
+pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
+    let mut entries = Vec::new();
+    let mut add = |overlay, role, nodes: &'a [NodeRef]| {
+        entries.extend(nodes.iter().map(|node| TableEntry { overlay, role, node }));
+    };
+    if let Some(chord) = &overlays.chord {
+        add(FindMode::Chord, "predecessor", chord.predecessor.as_slice());
+        add(FindMode::Chord, "successor", &chord.successors);
+        add(FindMode::Chord, "finger", &chord.fingers);
+    }
+    for bucket in overlays.kademlia_lab.iter().flat_map(|kademlia| &kademlia.buckets) {
+        add(FindMode::KademliaLab, "bucket", &bucket.nodes);
+    }
+    if let Some(neighbours) = &overlays.flood {
+        add(FindMode::Flood, "neighbour", neighbours);
+    }
+    if let Some(superpeer) = &overlays.superpeer {
+        add(FindMode::Superpeer, "superpeer", &superpeer.superpeers);
+        add(FindMode::Superpeer, "leaf", &superpeer.leaves);
+    }
+    for mode in FindMode::all() {
+        let table = overlays.added_tables.get(mode.name());
+        table.into_iter().for_each(|nodes| add(mode, "neighbour", nodes));
+    }
+    entries
+}
+
+/// The edges of the graph that the nodes' routing tables form, sorted. With `mode`, only that
+/// overlay's edges are returned. `peers` has each node's overlays by its name; `names` has the
+/// nodes' names by peer id.
+pub fn edges(
+    peers: &BTreeMap<String, OverlaysInfo>,
+    names: &BTreeMap<String, String>,
+    mode: Option<FindMode>,
+) -> Vec<OverlayEdge> {
+    let mut edges = Vec::new();
+    for (from, overlays) in peers {
+        let entries = table_entries(overlays).into_iter();
+        let selected = entries.filter(|entry| mode.is_none_or(|mode| mode == entry.overlay));
+        edges.extend(selected.map(|TableEntry { overlay, role, node }| {
+            let to = names.get(&node.peer_id).unwrap_or(&node.peer_id).clone();
+            OverlayEdge { overlay, role, from: from.clone(), to }
+        }));
+    }
+    edges.sort();
+    edges
+}

@@ -1,0 +1,256 @@
+//! Waits until the overlays of peers that have just started have formed. Until then, a search can
+//! miss an item, and a record may go to a node at which nobody will look.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use synod_node::api::types::{FindMode, FindQuestion, FindRequest, ItemInfo, OverlaysInfo};
+
+use super::{POLL, table_entries};
+use crate::control::faults;
+use crate::nodes::connectivity::POLL_PER_PEER;
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::nodes::witness::connected_groups;
+use crate::search::content::search_modes;
+use crate::setup::create::overlays_config;
+
+impl Network {
+    /// Waits until the nodes that run have formed their overlays and published their records, on
+    /// each side of a partition. Gives up after `limit`, or when no node is new any more, because
+    /// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
+    pub async fn wait_formed(&self, limit: Duration) -> BTreeSet<&'static str> {
+        let config =
+            overlays_config(self.manifest()).with_table_of(self.manifest().settings.gossip);
+        if !config.is_on() {
+            return BTreeSet::new();
+        }
+        let ready = self.ready(&self.within_reach(&self.indices()));
+        let candidates = Vec::from_iter(ready.into_iter().map(|index| self.candidate(index)));
+        let sides = connected_groups(&candidates).await;
+        let forming_time = config.round() * FORMING_ROUNDS;
+        let waits = sides.iter().map(|side| {
+            let youngest_ms = side.iter().map(|peer| peer.status.uptime_ms).min();
+            let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
+            wait_side(side, age, forming_time.saturating_sub(age).min(limit))
+        });
+        join_all(waits).await.into_iter().flatten().map(FindMode::name).collect()
+    }
+}
+
+/// The rounds of maintenance in which the overlays of a local network form, on a busy machine.
+const FORMING_ROUNDS: u32 = 20;
+
+/// An added overlay that has shown no routing table after this time is taken to tell none. CAN's
+/// first nodes get their neighbours after five seconds.
+const FIRST_TABLE_TIME: Duration = Duration::from_secs(8);
+
+/// `age` is the uptime of the youngest node.
+async fn wait_side(peers: &[ReachablePeer], age: Duration, limit: Duration) -> Vec<FindMode> {
+    let deadline = Instant::now() + limit;
+    let tables_due = Instant::now() + FIRST_TABLE_TIME.saturating_sub(age);
+    let mut lacking = Vec::new();
+    // New blocks bring new records, so the nodes need not be done at the same moment.
+    let mut published = BTreeSet::new();
+    while Instant::now() < deadline {
+        let answers = join_all(peers.iter().map(|peer| peer.client.overlays())).await;
+        let members: Vec<OverlaysInfo> = answers.into_iter().flatten().collect();
+        lacking = unformed(&members, Instant::now() < tables_due);
+        if lacking.is_empty() {
+            lacking = without_records(peers, &members).await;
+        }
+        if lacking.is_empty() {
+            // A lone node has nobody to store its records.
+            let done = members.iter().filter(|it| it.unpublished == 0 || members.len() == 1);
+            published.extend(done.map(|member| member.own.id));
+            if members.iter().all(|member| published.contains(&member.own.id)) {
+                break;
+            }
+        }
+        tokio::time::sleep(POLL.max(POLL_PER_PEER * peers.len() as u32)).await;
+    }
+    lacking
+}
+
+/// The added DHTs in which a node does not find the first item of the next. They do not tell
+/// whether their records are in place.
+async fn without_records(peers: &[ReachablePeer], members: &[OverlaysInfo]) -> Vec<FindMode> {
+    let has_table =
+        |name: &str| members.iter().any(|member| member.added_tables.contains_key(name));
+    let mut lacking = Vec::new();
+    for mode in FindMode::all().into_iter().filter(|mode| has_table(mode.name())) {
+        let pairs = peers.iter().zip(peers.iter().cycle().skip(1));
+        let found = join_all(pairs.map(|(asker, holder)| finds_item(mode, asker, holder))).await;
+        if peers.len() > 1 && found.contains(&false) {
+            lacking.push(mode);
+        }
+    }
+    lacking
+}
+
+/// Whether `asker` finds the first item of `holder` by each kind of key, if there is an item.
+async fn finds_item(mode: FindMode, asker: &ReachablePeer, holder: &ReachablePeer) -> bool {
+    let items = holder.client.items().await.unwrap_or_default();
+    let Some(ItemInfo { hash, name, keywords, .. }) = items.into_iter().next() else { return true };
+    let questions =
+        [FindQuestion::Hash(hash), FindQuestion::Name(name), FindQuestion::Words(keywords)];
+    for question in questions {
+        let request =
+            FindRequest { mode, question, ttl: 1, wanted: Some(1), replicas: None, read: None };
+        // A question that is refused, such as one without words, tells nothing.
+        if asker.client.find(&request).await.is_ok_and(|answer| answer.hits.is_empty()) {
+            return false;
+        }
+    }
+    true
+}
+
+/// The overlays in which a search from one of these nodes could miss another.
+fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<FindMode> {
+    let mut modes = FindMode::all();
+    modes.retain(|mode| {
+        let in_mode = members.iter().filter(|member| search_modes(member).contains(mode));
+        !is_formed(*mode, in_mode.collect(), expects_tables)
+    });
+    modes
+}
+
+fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bool) -> bool {
+    match mode {
+        FindMode::Chord => {
+            members.sort_by_key(|member| member.own.id);
+            let mut pairs = members.iter().zip(members.iter().cycle().skip(1));
+            pairs.all(|(member, next)| {
+                member.chord.as_ref().is_some_and(|chord| {
+                    chord.member && (members.len() == 1 || chord.successors.contains(&next.own))
+                })
+            })
+        }
+        FindMode::Flood | FindMode::Other(_) if members.len() < 2 => true,
+        FindMode::Flood => is_connected(mode, &members),
+        FindMode::Index => {
+            let indices = || members.iter().filter_map(|member| member.index);
+            // Without its server, the index has nothing to wait for.
+            !indices().any(|index| index.server)
+                || indices().all(|index| index.server || index.registrations > 0)
+        }
+        // libp2p's routing table has the nodes that are connected.
+        FindMode::Kademlia => true,
+        FindMode::KademliaLab => {
+            members.iter().filter_map(|it| it.kademlia_lab.as_ref()).all(|it| it.member)
+                && is_connected(mode, &members)
+        }
+        FindMode::Other(name) => {
+            // An added overlay need not tell its routing table.
+            let told = members.iter().filter(|it| it.added_tables.contains_key(name)).count();
+            if told == 0 {
+                return !expects_tables;
+            }
+            told == members.len() && is_connected(mode, &members)
+        }
+        FindMode::Superpeer => {
+            members.iter().all(|member| has_superpeer(member, &members))
+                && is_connected(mode, &members)
+        }
+    }
+}
+
+/// Whether a node is a superpeer, or the leaf of one that knows so.
+fn has_superpeer(peer: &OverlaysInfo, members: &[&OverlaysInfo]) -> bool {
+    let Some(role) = &peer.superpeer else { return false };
+    role.superpeer
+        || role.superpeers.iter().any(|node| {
+            // It may be a node that has joined on its own.
+            let known = members.iter().find(|member| member.own == *node);
+            let role = known.and_then(|member| member.superpeer.as_ref());
+            role.is_none_or(|role| role.leaves.contains(&peer.own))
+        })
+}
+
+/// Whether the routing tables of an overlay connect all of these nodes that forward queries.
+fn is_connected(mode: FindMode, members: &[&OverlaysInfo]) -> bool {
+    let is_leaf = |member: &OverlaysInfo| {
+        mode == FindMode::Superpeer && member.superpeer.as_ref().is_some_and(|it| !it.superpeer)
+    };
+    let routers = Vec::from_iter(members.iter().filter(|member| !is_leaf(member)));
+    let indices: BTreeMap<_, usize> = routers.iter().map(|it| it.own.id).zip(0..).collect();
+    let mut links = BTreeSet::new();
+    for (index, router) in routers.iter().enumerate() {
+        let entries = table_entries(router).into_iter().filter(|entry| entry.overlay == mode);
+        for &other in entries.filter_map(|entry| indices.get(&entry.node.id)) {
+            links.extend([(index, other), (other, index)]);
+        }
+    }
+    faults::groups(0..routers.len(), |one, other| links.contains(&(one, other))).len() <= 1
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn node(number: u8) -> Value {
+        json!({ "id": format!("{number:02x}").repeat(32), "peer_id": number.to_string() })
+    }
+
+    fn nodes(numbers: &[u8]) -> Value {
+        numbers.iter().copied().map(node).collect()
+    }
+
+    /// What has not formed among the nodes 1, 2 and 3, with these states of an overlay.
+    fn lacking(field: &str, states: [Value; 3]) -> Vec<&'static str> {
+        let member = |(number, state): (u8, Value)| {
+            let mut member = json!({
+                "own": node(number), "items": 0, "unpublished": 0, "traffic": {}, "kademlia": false,
+            });
+            member[field] = state;
+            serde_json::from_value(member).expect("the answer of a peer")
+        };
+        let members: Vec<OverlaysInfo> = (1..).zip(states).map(member).collect();
+        unformed(&members, false).into_iter().map(FindMode::name).collect()
+    }
+
+    #[test]
+    fn superpeers_have_formed_when_they_are_linked_and_know_all_leaves() {
+        let role = |is, up, down| json!({ "superpeer": is, "superpeers": up, "leaves": down });
+        let leaf = |superpeers: &[u8]| role(false, nodes(superpeers), nodes(&[]));
+        let hub = |linked: &[u8], leaves: &[u8]| role(true, nodes(linked), nodes(leaves));
+        let table = [
+            ("no election yet", [leaf(&[]), leaf(&[]), leaf(&[])], false),
+            ("a leaf is left", [hub(&[], &[2]), leaf(&[1]), leaf(&[])], false),
+            ("a restarted superpeer", [hub(&[], &[2]), leaf(&[1]), leaf(&[2])], false),
+            ("only a leaf joins them", [hub(&[], &[3]), hub(&[], &[3]), leaf(&[1, 2])], false),
+            ("one superpeer", [hub(&[], &[2, 3]), leaf(&[1]), leaf(&[1])], true),
+            ("two superpeers", [hub(&[2], &[3]), hub(&[1], &[]), leaf(&[1])], true),
+        ];
+        for (case, states, is_formed) in table {
+            assert_eq!(lacking("superpeer", states).is_empty(), is_formed, "{case}");
+        }
+    }
+
+    #[test]
+    fn each_other_overlay_is_awaited_until_it_reaches_the_last_peer() {
+        let chord = |next: &[u8]| {
+            let successors = nodes(next);
+            json!({ "member": true, "successors": successors, "fingers": [], "keys": 0 })
+        };
+        let kademlia = |known: &[u8]| {
+            let buckets = [json!({ "prefix": 0, "nodes": nodes(known) })];
+            json!({ "member": true, "buckets": buckets, "keys": 0 })
+        };
+        let index = |server, count| json!({ "server": server, "registrations": count, "items": 0 });
+        let table = [
+            ("chord", [chord(&[2]), chord(&[3])], chord(&[2]), chord(&[1])),
+            ("flood", [nodes(&[2]), nodes(&[1])], nodes(&[]), nodes(&[1])),
+            ("index", [index(true, 0), index(false, 1)], index(false, 0), index(false, 1)),
+            ("kademlia_lab", [kademlia(&[2]), kademlia(&[1])], kademlia(&[]), kademlia(&[2])),
+        ];
+        for (field, [first, second], before, after) in table {
+            let name = field.replace('_', "-");
+            assert_eq!(lacking(field, [first.clone(), second.clone(), before]), [name]);
+            assert_eq!(lacking(field, [first, second, after]), [""; 0], "{field}");
+        }
+    }
+}

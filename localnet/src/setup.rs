@@ -1,0 +1,13 @@
+//! The directory of a network: its settings, its creation, its lock, and its snapshots.
+
+pub mod behaviours;
+pub mod create;
+pub(crate) mod deployment;
+pub mod files;
+pub mod invitation;
+pub mod join;
+pub mod lock;
+pub mod manifest;
+pub mod ports;
+pub mod settings;
+pub mod snapshots;

@@ -1,0 +1,271 @@
+//! The settings that a stored network really has.
+//!
+//! `net.toml` only records them, and people edit it. The nodes follow the genesis and their own
+//! configurations, so these count wherever the record differs.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use synod_consensus::engine::params_of;
+use synod_ledger::{
+    Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget, RulesVersion,
+    VersionedGenesis,
+};
+use synod_node::config::Config;
+
+use super::{
+    Consensus, LedgerSettings, Settings, Transport, WalletSettings, first_difference, peer_name,
+};
+use crate::setup::create::miner_wallet;
+use crate::setup::manifest::{MANIFEST, Manifest};
+
+impl Manifest {
+    /// Takes the settings that cannot change from the genesis. Returns a warning for each that
+    /// differed.
+    pub(crate) fn follow_genesis(&mut self, genesis: &VersionedGenesis) -> Vec<String> {
+        let mut actual = self.settings.clone();
+        actual.name.clone_from(&genesis.name);
+        actual.nodes = self.peers.len();
+        actual.play = genesis.is_play().then(|| self.settings.play.clone().unwrap_or_default());
+        let LedgerParams { subsidy, halving_interval, maturity, block_bytes_max, fee_min } =
+            genesis.ledger;
+        actual.ledger =
+            LedgerSettings { subsidy, halving_interval, maturity, block_bytes_max, fee_min };
+        actual.follow_engine(genesis);
+        let miners = BTreeSet::from_iter((0..actual.nodes).map(|it| miner_wallet(&peer_name(it))));
+        let (stakes, wallets): (Vec<&Balance>, Vec<&Balance>) =
+            genesis.balances.iter().partition(|balance| miners.contains(&balance.name));
+        actual.wallets = wallets.into_iter().map(|it| self.settings.wallet_of(it)).collect();
+        // The settings of a scenario's network say nothing of its stakes.
+        if let Some(rules) = genesis.engine.stake_rules()
+            && self.layout.is_none()
+        {
+            actual.slasher = rules.slasher;
+            actual.stake = stakes.first().map_or(actual.stake, |balance| balance.stake);
+        }
+        self.correct(actual, "the network was created with", "create a network in another --dir")
+    }
+
+    /// Takes the settings that can change from the configurations of all nodes, as far as settings
+    /// can express them. Returns a warning for each that differed.
+    pub(crate) fn follow_nodes(&mut self, configs: &[Config]) -> Vec<String> {
+        let mut actual = self.settings.clone();
+        let all = || configs.iter();
+        let full = || all().filter(|config| !config.light);
+        // A scenario gives each node a hash rate of its own.
+        if self.layout.is_none() {
+            let rates = full().map(|it| it.mining.as_ref().map_or(0, |mining| mining.hash_rate));
+            set_if_same(&mut actual.hash_rate, rates);
+        }
+        set_if_same(&mut actual.prune, full().map(|it| it.prune));
+        set_if_same(&mut actual.transport, all().filter_map(transport_of));
+        set_if_same(&mut actual.gossip, all().map(|it| it.network.gossip));
+        set_if_same(&mut actual.payments, all().map(|it| it.network.payments));
+        set_if_same(&mut actual.dht, all().map(|it| it.overlays.dht.clone()));
+        set_if_same(&mut actual.replicas, all().map(|it| it.overlays.replicas));
+        set_if_same(&mut actual.defences, all().map(|it| it.overlays.defences.clone()));
+        set_if_same(&mut actual.search, all().map(|it| it.overlays.search.clone()));
+        if let Some(play) = &mut actual.play {
+            set_if_same(&mut play.mine, all().map(|it| it.mine));
+        }
+        actual.light = all().rev().take_while(|config| config.light).count();
+        actual.adversaries = (self.peers.iter().zip(configs))
+            .filter_map(|(entry, config)| Some((entry.name.clone(), config.adversary.clone()?)))
+            .collect();
+        // People may configure nodes in ways that no option of `up` allows.
+        if self.settings.check_change(&actual).is_err() {
+            return Vec::new();
+        }
+        self.correct(actual, "the nodes have", "use an option of `synod up`, or its --config")
+    }
+
+    fn correct(&mut self, actual: Settings, source: &str, remedy: &str) -> Vec<String> {
+        let recorded = std::mem::replace(&mut self.settings, actual);
+        if recorded == self.settings {
+            return Vec::new();
+        }
+        let [recorded, actual] = [&recorded, &self.settings]
+            .map(|settings| toml::Table::try_from(settings).unwrap_or_default());
+        let none = toml::Value::from("none");
+        let warning = |name: &String| {
+            let [left, right] = [&recorded, &actual].map(|table| table.get(name).unwrap_or(&none));
+            let (path, [left, right]) = first_difference(name, left, right)?;
+            Some(format!(
+                "{path} = {left} in {MANIFEST} is ignored, because {source} {right}; to change \
+                 it, {remedy}"
+            ))
+        };
+        let names = BTreeSet::from_iter(recorded.keys().chain(actual.keys()));
+        names.into_iter().filter_map(warning).collect()
+    }
+}
+
+impl Settings {
+    /// Takes over the engine and what it uses. Settings that it has no use for stay.
+    fn follow_engine(&mut self, genesis: &VersionedGenesis) {
+        let engine = &genesis.engine;
+        self.consensus = Consensus::named(engine.as_str()).unwrap_or(self.consensus);
+        if self.validator_count() != engine.validators().len() {
+            self.validators = engine.validators().len();
+        }
+        self.block_time = engine.block_time_ms().map_or(self.block_time, Duration::from_millis);
+        if let Engine::Pos(PosParams { retarget, .. }) | Engine::Pow(PowParams { retarget, .. }) =
+            engine
+            && !genesis.is_play()
+        {
+            self.retarget_window = match retarget {
+                Retarget::Lwma { window } => *window,
+                Retarget::Off => 0,
+            };
+        }
+        // The first rules have no choice of lotteries, so their networks record none.
+        if engine.stake_rules().is_some() && genesis.version() != RulesVersion::FIRST {
+            self.lottery = genesis.lottery();
+        }
+        self.params = self.params_in(genesis);
+    }
+
+    /// The parameters that are set, with the values of the genesis. The others are left out,
+    /// because the release that made the genesis may have had other defaults.
+    fn params_in(&self, genesis: &VersionedGenesis) -> EngineFields {
+        if self.params.is_empty() {
+            return EngineFields::new();
+        }
+        let given = params_of(genesis);
+        // Completing gives a value one spelling, and adds the defaults that a genesis leaves out.
+        let actual = self.consensus.about().complete_params(&given).unwrap_or(given);
+        let recorded = self.all_params().ok();
+        let params = self.params.iter().filter_map(|(name, value)| {
+            let key = name.replace('-', "_");
+            let is_same = recorded.as_ref().is_some_and(|it| it.get(&key) == actual.get(&key));
+            let value =
+                if is_same { value } else { actual.get(&key).filter(|it| !it.is_null())? };
+            Some((name.clone(), value.clone()))
+        });
+        params.collect()
+    }
+
+    fn wallet_of(&self, balance: &Balance) -> WalletSettings {
+        let recorded = self.wallets.iter().find(|wallet| wallet.name == balance.name);
+        WalletSettings {
+            name: balance.name.clone(),
+            amount: balance.amount,
+            coins: balance.coins,
+            key: recorded.and_then(|wallet| wallet.key),
+        }
+    }
+}
+
+/// Sets `setting` to the value that all nodes have, if there is one.
+fn set_if_same<T: PartialEq>(setting: &mut T, mut values: impl Iterator<Item = T>) {
+    if let Some(first) = values.next()
+        && values.all(|value| value == first)
+    {
+        *setting = first;
+    }
+}
+
+fn transport_of(config: &Config) -> Option<Transport> {
+    let has = |tag: &str| config.listen.iter().flatten().any(|protocol| protocol.tag() == tag);
+    match (has("tcp"), has("udp")) {
+        (true, true) => Some(Transport::Both),
+        (true, false) => Some(Transport::Tcp),
+        (false, true) => Some(Transport::Quic),
+        (false, false) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use synod_consensus::{PaymentRoute, engine};
+    use synod_ledger::{Amount, Lottery};
+    use synod_node::config::{DhtKind, SearchKind};
+
+    use super::*;
+    use crate::machines::Placement;
+    use crate::nodes::network::Network;
+    use crate::setup::settings::{Gossip, PlaySettings};
+
+    type Edit = fn(&mut Settings);
+
+    fn create(base: &Path, settings: &Settings) -> Network {
+        Network::create(&base.join("net"), settings, "-".as_ref()).expect("valid settings")
+    }
+
+    fn save_edited(network: &Network, edit: Edit) {
+        let mut manifest = network.manifest().clone();
+        edit(&mut manifest.settings);
+        manifest.save(&network.dir().join(MANIFEST)).expect("a writable directory");
+    }
+
+    fn assert_ignored(network: &Network, name: &str, settings: &Settings) {
+        assert_eq!(&network.manifest().settings, settings, "{name}");
+        let warnings = network.ignored_settings();
+        assert!(matches!(warnings, [only] if only.starts_with(name)), "{name}: {warnings:?}");
+    }
+
+    #[test]
+    fn an_unedited_network_of_any_engine_keeps_its_settings() {
+        for about in engine::all() {
+            let base = tempfile::tempdir().expect("a directory");
+            let consensus = Consensus::named(about.name).expect("the engine exists");
+            let mut settings = Settings { consensus, nodes: 4, ..Settings::default() };
+            settings.params = settings.all_params().expect("the defaults are valid");
+            settings.params.retain(|_, value| !value.is_null());
+            assert_eq!(create(base.path(), &settings).manifest().settings, settings);
+        }
+    }
+
+    #[test]
+    fn the_genesis_counts_where_a_fixed_setting_was_edited() {
+        let base = tempfile::tempdir().expect("a directory");
+        let params = [("finder_share".to_owned(), 7.into())].into();
+        let settings = Settings { consensus: Consensus::Pos, params, ..Settings::default() };
+        let network = create(base.path(), &settings);
+        let edits: [(&str, Edit); 12] = [
+            ("block_time", |it| it.block_time *= 2),
+            ("consensus = pbft", |it| it.consensus = Consensus::Pbft),
+            ("ledger.maturity", |it| it.ledger.maturity = 1),
+            ("lottery", |it| it.lottery = Lottery::Parent),
+            ("name", |it| it.name.push('x')),
+            ("nodes", |it| it.nodes = 9),
+            ("params.finder_share", |it| it.params.extend([("finder_share".into(), 8.into())])),
+            ("play", |it| it.play = Some(PlaySettings::default())),
+            ("retarget_window", |it| it.retarget_window = 0),
+            ("slasher", |it| it.slasher = false),
+            ("stake", |it| it.stake = Amount(1)),
+            ("wallets.bob.amount", |it| it.wallets[1].amount = Amount(1)),
+        ];
+        for (name, edit) in edits {
+            save_edited(&network, edit);
+            let opened = Network::open(network.dir(), "-".as_ref()).expect("a network");
+            assert_ignored(&opened, name, &settings);
+        }
+    }
+
+    #[tokio::test]
+    async fn the_nodes_count_where_another_setting_was_edited() {
+        let base = tempfile::tempdir().expect("a directory");
+        let settings = Settings { nodes: 2, ..Settings::default() };
+        let network = create(base.path(), &settings);
+        let edits: [(&str, Edit); 9] = [
+            ("adversaries", |it| it.adversaries.extend([("peer1".into(), "selfish-miner".into())])),
+            ("dht", |it| it.dht.push(DhtKind::Chord)),
+            ("gossip", |it| it.gossip = Gossip::Mesh),
+            ("hash_rate", |it| it.hash_rate = 7),
+            ("light", |it| it.light = 1),
+            ("payments", |it| it.payments = Some(PaymentRoute::Batches)),
+            ("prune", |it| it.prune = true),
+            ("search", |it| it.search.push(SearchKind::Flood)),
+            ("transport", |it| it.transport = Transport::Quic),
+        ];
+        for (name, edit) in edits {
+            save_edited(&network, edit);
+            let keep = |current: Option<&Settings>| current.expect("a network").clone();
+            let prepared = Network::prepare(network.dir(), "-".as_ref(), &Placement::Here, keep);
+            assert_ignored(&prepared.await.expect(name).network, name, &settings);
+        }
+    }
+}

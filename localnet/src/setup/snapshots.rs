@@ -1,0 +1,272 @@
+//! Snapshots of a devnet: the state and the faults of all nodes, to which the network
+//! can go back while it runs, or from which another network begins.
+//!
+//! To save it, all nodes are suspended while their stores are copied. What a suspended process has
+//! written is what a crash would leave, and a store opens after any crash.
+
+mod copy;
+mod folder;
+mod revert;
+mod stores;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use nix::sys::signal::Signal;
+use serde::{Deserialize, Serialize};
+use synod_ledger::{BlockId, Height};
+use synod_node::api::types::BlockRef;
+use synod_node::store::log_paths;
+
+use self::folder::{About, Contents, Draft, copy_file, digest_of, faults_name, remove, store_name};
+pub use self::revert::Returned;
+use crate::error::LocalnetError;
+use crate::nodes::network::{Network, POLL, PeerState};
+use crate::nodes::reach::ReachablePeer;
+use crate::pay::wallets;
+use crate::setup::create::STORE;
+use crate::setup::files;
+
+/// The folder of the snapshots in a network's directory.
+const FOLDER: &str = "snapshots";
+
+/// A saved state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Snapshot {
+    /// Its name.
+    pub name: String,
+    /// The height of the main chain. In a partition, it is that of the side on which commands act.
+    pub height: Height,
+    /// The last block.
+    pub tip: BlockId,
+}
+
+/// The result of [`Network::snapshots`], by name.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct SnapshotList {
+    /// The snapshots that have all their files. The files' content is checked when it is used.
+    pub snapshots: Vec<Snapshot>,
+    /// The others.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<DamagedSnapshot>,
+}
+
+/// A snapshot that cannot be used.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct DamagedSnapshot {
+    /// Its name.
+    pub name: String,
+    /// What is wrong with it.
+    pub error: String,
+}
+
+impl Network {
+    /// The saved states.
+    pub fn snapshots(&self) -> Result<SnapshotList, LocalnetError> {
+        let mut list = SnapshotList::default();
+        for name in self.snapshot_names()? {
+            let folder = self.dir().join(FOLDER).join(&name);
+            let has_stores = self.peers().iter().try_for_each(|entry| {
+                let path = folder.join(store_name(entry));
+                fs::metadata(&path).map(drop).map_err(|error| LocalnetError::io(&path, error))
+            });
+            match has_stores.and(About::read(&folder)) {
+                Ok(about) => list.snapshots.push(about.snapshot),
+                Err(error) => list.damaged.push(DamagedSnapshot { name, error: error.to_string() }),
+            }
+        }
+        Ok(list)
+    }
+
+    /// Saves the state of all nodes, once those that can reach each other are in step.
+    pub async fn save_snapshot(&self, name: &str) -> Result<Snapshot, LocalnetError> {
+        let _lock = self.lock_play().await?;
+        // Like a wallet's name, it becomes that of a file.
+        wallets::check_name(name)
+            .map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
+        let path = self.dir().join(FOLDER).join(name);
+        if path.exists() {
+            return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
+        }
+        for side in self.sides().await? {
+            side.wait_in_step().await?;
+            if self.manifest().settings.validator_count() == 0 {
+                side.store_pending().await?;
+            }
+        }
+        let peer = self.side().await?.first().clone();
+        let height_min = peer.status_now().await?.height;
+        for _ in 0..ATTEMPTS_MAX {
+            let draft = Draft::create(path.with_file_name(".draft"))?;
+            let contents = self.copy_state(draft.path()).await?;
+            let (tip, height) = last_among(&peer, &self.verify_stores(draft.path())?).await?;
+            if height >= height_min {
+                let snapshot = Snapshot { name: name.to_owned(), height, tip };
+                About::write(draft.path(), snapshot.clone(), contents)?;
+                draft.rename(&path)?;
+                return Ok(snapshot);
+            }
+            tokio::time::sleep(POLL).await; // The last block is on its way to the disk.
+        }
+        let what = format!("no node has written block {height_min} to its disk yet; try again");
+        Err(LocalnetError::Check { what })
+    }
+
+    /// Removes a saved state. Returns it, unless its description is damaged.
+    pub async fn remove_snapshot(&self, name: &str) -> Result<Option<Snapshot>, LocalnetError> {
+        let _lock = self.lock_play().await?;
+        self.complete_return()?; // It may need this snapshot.
+        let folder = self.find_snapshot(name)?;
+        let snapshot = About::read(&folder).ok().map(|about| about.snapshot);
+        remove(&folder)?;
+        Ok(snapshot)
+    }
+
+    /// Checks that this is a devnet.
+    pub fn check_play(&self) -> Result<(), LocalnetError> {
+        if self.manifest().settings.play.is_some() { Ok(()) } else { Err(LocalnetError::NoPlay) }
+    }
+
+    /// The folder of the snapshot with this name.
+    fn find_snapshot(&self, name: &str) -> Result<PathBuf, LocalnetError> {
+        let names = self.snapshot_names()?;
+        let path = self.dir().join(FOLDER).join(name);
+        // A file with a snapshot's name is in the way of `save`, so `remove` must find it.
+        if names.iter().any(|known| known == name)
+            || wallets::check_name(name).is_ok() && path.symlink_metadata().is_ok()
+        {
+            return Ok(path);
+        }
+        let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        Err(LocalnetError::UnknownSnapshot { name: name.to_owned(), known })
+    }
+
+    fn snapshot_names(&self) -> Result<Vec<String>, LocalnetError> {
+        let folder = self.dir().join(FOLDER);
+        let entries = match fs::read_dir(&folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries.map_err(|error| LocalnetError::io(&folder, error))?,
+        };
+        let mut names = Vec::new();
+        for entry in entries {
+            let entry = entry.map_err(|error| LocalnetError::io(&folder, error))?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            if entry.path().is_dir() && !name.starts_with('.') {
+                names.push(name);
+            }
+        }
+        names.sort_unstable();
+        Ok(names)
+    }
+
+    /// An empty folder on the file system of the nodes' stores.
+    fn draft(&self) -> Result<Draft, LocalnetError> {
+        Draft::create(self.dir().join(".draft"))
+    }
+
+    /// Copies the stores and the faults of all nodes into a folder.
+    async fn copy_state(&self, folder: &Path) -> Result<Contents, LocalnetError> {
+        let mut contents = Contents::default();
+        let mut sources = Vec::new();
+        let mut logs = Vec::new();
+        for (index, entry) in self.peers().iter().enumerate() {
+            let data = self.data_path(index);
+            let faults = self.faults_path(index);
+            match self.state(index) {
+                PeerState::Paused { .. } => contents.paused.push(entry.name.clone()),
+                PeerState::Ready(_) | PeerState::Starting { .. } => {}
+                PeerState::Stopped => contents.stopped.push(entry.name.clone()),
+            }
+            sources.push((data.join(STORE), store_name(entry)));
+            let copies = log_paths(&folder.join(store_name(entry)));
+            logs.extend(log_paths(&data.join(STORE)).into_iter().zip(copies));
+            sources.extend(faults.exists().then(|| (faults, faults_name(entry))));
+        }
+        self.while_suspended(&self.indices(), || {
+            for (source, name) in &sources {
+                copy_file(source, &folder.join(name))?;
+            }
+            logs.retain(|(log, _)| log.exists());
+            logs.iter().try_for_each(|(log, copy)| copy_file(log, copy).map(drop))
+        })
+        .await?;
+        self.close_stores(folder)?;
+        for (_, name) in sources {
+            let digest = digest_of(&folder.join(&name))?;
+            contents.files.insert(name, digest);
+        }
+        Ok(contents)
+    }
+
+    /// Waits until no other command makes blocks, moves the time or works on snapshots, and keeps
+    /// them from it until the file is dropped. Fails unless this is a devnet.
+    pub async fn lock_play(&self) -> Result<File, LocalnetError> {
+        self.check_play()?;
+        let folder = self.dir().join(FOLDER);
+        files::create_dir(&folder)?;
+        let failed = |error| LocalnetError::io(&folder, error);
+        let file = File::options()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(folder.join(".lock"))
+            .map_err(failed)?;
+        loop {
+            match file.try_lock() {
+                Ok(()) => return Ok(file),
+                Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
+                Err(TryLockError::Error(error)) => return Err(failed(error)),
+            }
+        }
+    }
+
+    /// Runs `work` while none of these nodes writes to its disk.
+    async fn while_suspended(
+        &self,
+        indices: &[usize],
+        work: impl FnOnce() -> Result<(), LocalnetError>,
+    ) -> Result<(), LocalnetError> {
+        let mut indices = indices.to_vec();
+        indices.retain(|index| self.state(*index).is_active());
+        let suspended = Suspended { network: self, indices };
+        self.signal(&suspended.indices, Signal::SIGSTOP)?;
+        self.wait_paused(&suspended.indices).await?;
+        work()
+    }
+}
+
+/// Suspended nodes, which go on when this is dropped, whatever happens.
+struct Suspended<'a> {
+    network: &'a Network,
+    indices: Vec<usize>,
+}
+
+impl Drop for Suspended<'_> {
+    fn drop(&mut self) {
+        // Nodes may have ended.
+        let _ = self.network.signal(&self.indices, Signal::SIGCONT);
+    }
+}
+
+/// How often the stores are copied until they have the last block.
+const ATTEMPTS_MAX: usize = 20;
+
+/// The last block of a node's main chain that is among `blocks`, or the genesis.
+async fn last_among(
+    peer: &ReachablePeer,
+    blocks: &BTreeSet<(BlockId, Height)>,
+) -> Result<(BlockId, Height), LocalnetError> {
+    let status = peer.status_now().await?;
+    let mut id = status.tip;
+    let mut height = status.height;
+    while height > Height::GENESIS && !blocks.contains(&(id, height)) {
+        let block = peer.client.block(BlockRef::Id(id)).await.map_err(|error| peer.error(error))?;
+        id = block.summary.parent;
+        height = Height(height.0 - 1);
+    }
+    Ok((id, height))
+}

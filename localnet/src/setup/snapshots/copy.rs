@@ -1,0 +1,169 @@
+//! Creates a network from the state of another one, or from one of its snapshots.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use synod_node::fault_files::RESTORED_FILE;
+use synod_node::store::log_paths;
+
+use super::folder::{ABOUT, Draft, remove, sync};
+use super::revert::install;
+use super::{FOLDER, STORE};
+use crate::control::faults;
+use crate::error::LocalnetError;
+use crate::machines::Placement;
+use crate::nodes::connectivity::CONNECTIONS_MIN;
+use crate::nodes::network::Network;
+use crate::pay::reservations::Reservations;
+use crate::pay::wallets;
+use crate::scenario::{INPUTS, SCENARIO};
+use crate::setup::create::{self, GENESIS, IDENTITY_FILE, node_config, save_config};
+use crate::setup::lock::NetworkLock;
+use crate::setup::manifest::{MANIFEST, Manifest};
+use crate::setup::{files, ports};
+
+impl Network {
+    /// Creates a network in `dir` from the state of another one, with the same keys and link faults
+    /// and other ports. `from` is the directory of a network, or that of one of its snapshots.
+    pub async fn copy(
+        from: &Path,
+        dir: &Path,
+        program: &Path,
+    ) -> Result<NetworkLock, LocalnetError> {
+        let from = &from.canonicalize().map_err(|error| LocalnetError::io(from, error))?;
+        let is_among_snapshots = from.parent().is_some_and(|parent| parent.ends_with(FOLDER));
+        let is_snapshot =
+            !from.join(MANIFEST).exists() && (is_among_snapshots || from.join(ABOUT).exists());
+        let origin = from.ancestors().nth(if is_snapshot { 2 } else { 0 }).unwrap_or(from);
+        let origin = match Self::open(origin, program) {
+            Err(LocalnetError::NoNetwork { .. }) if is_snapshot => {
+                let what = format!(
+                    "a snapshot needs the keys of its network; move {} back into that network's \
+                     folder `{FOLDER}`",
+                    from.display()
+                );
+                return Err(LocalnetError::Check { what });
+            }
+            opened => opened?,
+        };
+        let _lock = origin.lock_play().await?;
+        origin.check_files(&[])?;
+        origin.complete_return()?;
+        let state = origin.draft()?;
+        if is_snapshot {
+            origin.copy_checked(from, state.path())?;
+        } else {
+            origin.copy_state(state.path()).await?;
+            origin.verify_stores(state.path())?;
+        }
+        let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
+        absolute.parent().map_or(Ok(()), files::create_dir)?;
+        create::create_with(&absolute, |draft| origin.fill_copy(state.path(), draft))
+    }
+
+    /// Creates a network in `dir` from the present state of this one, which need not be a devnet.
+    /// `scratch` is a folder that may be overwritten.
+    pub(crate) async fn copy_running(
+        &self,
+        scratch: &Path,
+        dir: &Path,
+    ) -> Result<(), LocalnetError> {
+        let state = Draft::create(scratch.to_owned())?;
+        let gathered = Draft::create(scratch.with_extension("gathered"))?;
+        let origin =
+            if self.spans_machines() { &self.gather(gathered.path()).await? } else { self };
+        origin.copy_state(state.path()).await?;
+        create::create_with(dir, |draft| origin.fill_copy(state.path(), draft)).map(drop)
+    }
+
+    /// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
+    async fn gather(&self, dir: &Path) -> Result<Self, LocalnetError> {
+        Placement::Here.check(&self.manifest().settings)?;
+        self.while_suspended(&self.indices(), || self.download_peers(dir)).await?;
+        self.copy_common_files(dir)?;
+        let mut manifest = self.manifest().clone();
+        manifest.peers.iter_mut().for_each(|entry| entry.place = None);
+        manifest.save(&dir.join(MANIFEST))?;
+        Self::open(dir, self.program())
+    }
+
+    /// Copies a node's key and store into a new data folder.
+    pub(crate) async fn copy_peer(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
+        files::create_dir(data)?;
+        let [from, to] = [&self.data_path(index), data].map(|data| {
+            let store = data.join(STORE);
+            log_paths(&store).into_iter().chain([store, data.join(IDENTITY_FILE)])
+        });
+        let mut files = from.zip(to).filter(|(from, _)| from.exists());
+        self.while_suspended(&[index], || files.try_for_each(|(from, to)| copy(&from, &to))).await
+    }
+
+    /// Copies the files that belong to no single node, but for the manifest.
+    fn copy_common_files(&self, draft: &Path) -> Result<(), LocalnetError> {
+        copy(&self.genesis_path(), &draft.join(GENESIS))?;
+        copy(&self.dir().join(wallets::FOLDER), &draft.join(wallets::FOLDER))?;
+        remove(Reservations::of(draft).path())?;
+        for name in [SCENARIO, INPUTS].into_iter().filter(|name| self.dir().join(name).exists()) {
+            copy(&self.dir().join(name), &draft.join(name))?;
+        }
+        Ok(())
+    }
+
+    /// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
+    fn fill_copy(&self, state: &Path, draft: &Path) -> Result<(), LocalnetError> {
+        self.copy_common_files(draft)?;
+        // The copy may be on another file system.
+        let own_state = draft.join(FOLDER);
+        copy(state, &own_state)?;
+        let mut manifest: Manifest = self.manifest().clone();
+        let ports = ports::free(2 * manifest.peers.len(), &manifest.ports().collect())?;
+        for (entry, pair) in manifest.peers.iter_mut().zip(ports.chunks_exact(2)) {
+            entry.port = pair[0];
+            entry.api_port = pair[1];
+        }
+        let mut cuts = BTreeMap::new();
+        for (index, entry) in manifest.peers.iter().enumerate() {
+            let data = draft.join(&entry.name).join(create::DATA);
+            files::create_dir(&data)?;
+            let key = self.data_path(index).join(IDENTITY_FILE);
+            copy(&key, &data.join(IDENTITY_FILE))?;
+            if create::load_identity(&data)?.peer().to_string() != entry.peer_id {
+                let reason = format!("not the key of {}", entry.name);
+                return Err(LocalnetError::KeyFormat { path: key, reason });
+            }
+            install(&own_state, entry, &data)?;
+            self.forget_contacts(index, data.join(STORE))?;
+            cuts.insert(index, faults::read(&data.join(RESTORED_FILE))?);
+        }
+        let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
+        for (index, entry) in manifest.peers.iter().enumerate() {
+            let mut config = node_config(&manifest, index);
+            // The usual first nodes may all be on other sides of a partition.
+            let linked = faults::linked(&manifest.peers, &cuts, index).filter(|_| has_cuts);
+            for other in linked.take(CONNECTIONS_MIN) {
+                let mut addresses = manifest.peers[other].addresses(manifest.settings.transport);
+                addresses.retain(|address| !config.bootstrap.contains(address));
+                config.bootstrap.extend(addresses);
+            }
+            save_config(&draft.join(&entry.name).join(create::CONFIG), &config)?;
+        }
+        remove(&own_state)?;
+        manifest.save(&draft.join(MANIFEST))
+    }
+}
+
+/// Copies and syncs a file, or a folder of files, with their permissions.
+fn copy(from: &Path, to: &Path) -> Result<(), LocalnetError> {
+    let failed = |error| LocalnetError::io(from, error);
+    if from.is_dir() {
+        files::create_dir(to)?;
+        for entry in fs::read_dir(from).map_err(failed)? {
+            let name = entry.map_err(failed)?.file_name();
+            copy(&from.join(&name), &to.join(&name))?;
+        }
+    } else {
+        fs::copy(from, to).map_err(failed)?;
+    }
+    sync(to)
+}

@@ -1,0 +1,227 @@
+//! The folder of a snapshot, and the check that it is whole.
+//!
+//! ```text
+//! snapshot.json        the tip, the peers that did not run, and the digest of each other file
+//! peer1.redb           a peer's store
+//! peer1.faults.json    its injected faults, if it has had any
+//! ```
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use synod_machine::Bytes;
+
+use super::Snapshot;
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::setup::files;
+use crate::setup::manifest::PeerEntry;
+
+/// The file of a snapshot that describes it.
+pub(super) const ABOUT: &str = "snapshot.json";
+
+/// The content of [`ABOUT`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct About {
+    #[serde(flatten)]
+    pub(super) snapshot: Snapshot,
+    /// Snapshots of earlier releases have none.
+    pub(super) contents: Option<Contents>,
+    /// The digest of the other fields but the name, which is that of the folder.
+    digest: Option<Bytes<32>>,
+}
+
+/// What a snapshot has besides its tip.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Contents {
+    /// The SHA-256 of each file, by its name.
+    pub(super) files: BTreeMap<String, Bytes<32>>,
+    /// The names of the nodes that were paused.
+    pub(super) paused: Vec<String>,
+    /// The names of the nodes that were not running.
+    pub(super) stopped: Vec<String>,
+}
+
+impl About {
+    /// Reads the description in a snapshot's folder.
+    pub(super) fn read(folder: &Path) -> Result<Self, LocalnetError> {
+        let path = folder.join(ABOUT);
+        let failed = |error| LocalnetError::io(&path, error);
+        open_regular(&path).map_err(failed)?;
+        let mut about: Self =
+            serde_json::from_str(&files::read(&path)?).map_err(|error| failed(error.into()))?;
+        if about.digest != about.expected_digest() {
+            return Err(changed(&path));
+        }
+        about.snapshot.name = folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        Ok(about)
+    }
+
+    /// Writes a description into a snapshot's folder.
+    pub(super) fn write(
+        folder: &Path,
+        snapshot: Snapshot,
+        contents: Contents,
+    ) -> Result<(), LocalnetError> {
+        let mut about = Self { snapshot, contents: Some(contents), digest: None };
+        about.digest = about.expected_digest();
+        let text = serde_json::to_string_pretty(&about).expect("a snapshot can be written as JSON");
+        files::write(&folder.join(ABOUT), text.as_bytes())
+    }
+
+    fn expected_digest(&self) -> Option<Bytes<32>> {
+        let fields = (self.snapshot.height, self.snapshot.tip, self.contents.as_ref()?);
+        Some(synod_ledger::digest("snapshot", &fields))
+    }
+}
+
+impl Network {
+    /// Copies the snapshot in `folder` to the empty folder `to`, and checks that the copy is whole
+    /// and belongs to this network.
+    pub(super) fn copy_checked(&self, folder: &Path, to: &Path) -> Result<About, LocalnetError> {
+        self.copy_and_check(folder, to).map_err(|error| {
+            let name = folder.file_name().unwrap_or_default().to_string_lossy();
+            // People know the files by their names in the snapshot.
+            let reason = error.to_string().replace(&format!("{}/", to.display()), "");
+            let what =
+                format!("the snapshot {name} cannot be used, so nothing was changed: {reason}");
+            LocalnetError::Check { what }
+        })
+    }
+
+    fn copy_and_check(&self, folder: &Path, to: &Path) -> Result<About, LocalnetError> {
+        let about = About::read(folder)?;
+        let stores: Vec<String> = self.peers().iter().map(store_name).collect();
+        if let Some(Contents { files, .. }) = &about.contents {
+            let faults: Vec<String> = self.peers().iter().map(faults_name).collect();
+            if !stores.iter().all(|name| files.contains_key(name))
+                || !files.keys().all(|name| stores.contains(name) || faults.contains(name))
+            {
+                let what = "it belongs to a network with other nodes".to_owned();
+                return Err(LocalnetError::Check { what });
+            }
+            for (name, digest) in files {
+                if copy_file(&folder.join(name), &to.join(name))? != *digest {
+                    return Err(changed(&folder.join(name)));
+                }
+            }
+        } else {
+            for name in &stores {
+                copy_file(&folder.join(name), &to.join(name))?;
+            }
+        }
+        if !self.verify_stores(to)?.contains(&(about.snapshot.tip, about.snapshot.height)) {
+            let what = format!("none of its stores has the block that {ABOUT} names");
+            return Err(LocalnetError::Check { what });
+        }
+        Ok(about)
+    }
+}
+
+/// The name of a node's store in the folder of a snapshot.
+pub(super) fn store_name(peer: &PeerEntry) -> String {
+    format!("{}.redb", peer.name)
+}
+
+/// The name of a node's faults in the folder of a snapshot.
+pub(super) fn faults_name(peer: &PeerEntry) -> String {
+    format!("{}.faults.json", peer.name)
+}
+
+/// The SHA-256 of a file.
+pub(super) fn digest_of(path: &Path) -> Result<Bytes<32>, LocalnetError> {
+    copy_to(path, &mut io::sink(), path)
+}
+
+/// Copies a file, syncs the copy, and returns its SHA-256.
+pub(super) fn copy_file(from: &Path, to: &Path) -> Result<Bytes<32>, LocalnetError> {
+    let unwritten = |error| LocalnetError::io(to, error);
+    let mut copy = File::create(to).map_err(unwritten)?;
+    let digest = copy_to(from, &mut copy, to)?;
+    copy.sync_all().map_err(unwritten)?;
+    Ok(digest)
+}
+
+/// Writes a file to `copy`, whose name is `to`, and returns its SHA-256.
+fn copy_to(from: &Path, copy: &mut impl io::Write, to: &Path) -> Result<Bytes<32>, LocalnetError> {
+    let unread = |error| LocalnetError::io(from, error);
+    let unwritten = |error| LocalnetError::io(to, error);
+    let mut source = open_regular(from).map_err(unread)?;
+    let mut hasher = Sha256::new();
+    let mut buffer = vec![0; BUFFER_BYTES];
+    loop {
+        let count = source.read(&mut buffer).map_err(unread)?;
+        if count == 0 {
+            return Ok(Bytes(hasher.finalize().into()));
+        }
+        hasher.update(&buffer[..count]);
+        copy.write_all(&buffer[..count]).map_err(unwritten)?;
+    }
+}
+
+const BUFFER_BYTES: usize = 1 << 18;
+
+/// A hidden folder that is removed when this value is dropped, unless it has got its final name.
+pub(super) struct Draft(PathBuf);
+
+impl Draft {
+    /// Creates the folder. What an interrupted command left there is removed.
+    pub(super) fn create(path: PathBuf) -> Result<Self, LocalnetError> {
+        remove(&path)?;
+        files::create_dir(&path)?;
+        Ok(Self(path))
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.0
+    }
+
+    /// Gives the folder its final name, durably.
+    pub(super) fn rename(self, to: &Path) -> Result<(), LocalnetError> {
+        sync(&self.0)?;
+        fs::rename(&self.0, to).map_err(|error| LocalnetError::io(to, error))?;
+        to.parent().map_or(Ok(()), sync)
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        // The next draft removes what is left.
+        let _ = remove(&self.0);
+    }
+}
+
+/// Removes a file, or a folder with its content, if it exists.
+pub(super) fn remove(path: &Path) -> Result<(), LocalnetError> {
+    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(LocalnetError::io(path, error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Makes the content of a file durable, or the names in a folder.
+pub(super) fn sync(path: &Path) -> Result<(), LocalnetError> {
+    File::open(path)
+        .and_then(|file| file.sync_all())
+        .map_err(|error| LocalnetError::io(path, error))
+}
+
+/// Opens a file, unless it is a folder, or a pipe or device, which could be read for ever.
+fn open_regular(path: &Path) -> io::Result<File> {
+    if fs::metadata(path)?.is_file() {
+        File::open(path)
+    } else {
+        Err(io::Error::other("not a file"))
+    }
+}
+
+fn changed(path: &Path) -> LocalnetError {
+    LocalnetError::Check { what: format!("{} has changed since it was saved", path.display()) }
+}
