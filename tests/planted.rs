@@ -9,7 +9,7 @@
 //! attacks must also find a fork of that engine, without any hint.
 //!
 //! The test copies the crates that the simulator needs, applies one patch to the copy and runs the
-//! swarm there until a seed fails. `scripts/planted` runs it, and selects patches by
+//! swarm there until a seed fails. `scripts/stress/planted` runs it, and selects patches by
 //! `SYNOD_PLANTED`.
 
 use std::collections::BTreeMap;
@@ -91,7 +91,7 @@ fn every_planted_bug_is_found_and_replayed() {
     assert!(missed.is_empty(), "{}", missed.join("\n"));
 }
 
-/// Whether the arguments of `scripts/planted` select the patch with this name.
+/// Whether the arguments of `scripts/stress/planted` select the patch with this name.
 fn is_selected(name: &str, arguments: &str) -> bool {
     let has_one_of =
         |prefixes: &str| prefixes.split_whitespace().any(|prefix| name.starts_with(prefix));

@@ -1,4 +1,4 @@
-//! Writes a report with made-up data, for `scripts/page-test` and for manual checks. Usage:
+//! Writes a report with made-up data, for `scripts/suites/reports` and for manual checks. Usage:
 //! `cargo run -p synod-experiment --example report OUT.html
 //! [SUFFIX]`. SUFFIX is appended to every name, to test special characters.
 

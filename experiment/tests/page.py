@@ -1,4 +1,4 @@
-"""Tests reports in headless Chromium; `scripts/page-test` runs it. It uses the DevTools protocol over two pipes, so that it sees every
+"""Tests reports in headless Chromium; `scripts/suites/reports` runs it. It uses the DevTools protocol over two pipes, so that it sees every
 exception, console error and request, can click like a user, and needs only Python's standard library. It also breaks a report in several
 ways, and fails if it does not find a fault then.
 

@@ -1,5 +1,5 @@
 //! Measures the success and the cost of searches in every mode on real nodes, over time: under a
-//! load of transactions, and with silent or hostile nodes. `scripts/searches` runs it.
+//! load of transactions, and with silent or hostile nodes. `scripts/measure/searches` runs it.
 //!
 //! In each round an honest node shares a new file, and other honest nodes search for random files
 //! of all rounds so far.
@@ -24,11 +24,11 @@ use synod_sim::model::Span;
 
 /// Measure the success and the cost of searches in every mode on real nodes.
 #[derive(Debug, Parser)]
-#[command(name = "scripts/searches")]
+#[command(name = "scripts/measure/searches")]
 #[command(after_help = "\
 Example:
-  scripts/searches --nodes 20 --rate 50 --rounds 6 --round 10m     # an hour under load
-  scripts/searches --nodes 100 --hostile 10")]
+  scripts/measure/searches --nodes 20 --rate 50 --rounds 6 --round 10m     # an hour under load
+  scripts/measure/searches --nodes 100 --hostile 10")]
 struct Options {
     /// The number of nodes
     #[arg(long, value_name = "N", default_value_t = 20)]

@@ -288,7 +288,7 @@ fn the_manual_has_the_claim_and_a_picture_of_each() {
             .join(format!("../docs/classics/{}.svg", classic.name));
         assert!(
             manual.contains(classic.claim) && picture.is_file(),
-            "run scripts/classics-doc for {}",
+            "run scripts/support/classics-doc for {}",
             classic.name
         );
     }

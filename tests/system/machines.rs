@@ -1,5 +1,5 @@
 //! Networks that span machines. Here a machine is a folder and an address of loopback, which a
-//! stand-in for `ssh` gives it. `scripts/machines-test` has real SSH and Slurm.
+//! stand-in for `ssh` gives it. `scripts/suites/machines` has real SSH and Slurm.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,6 +1,6 @@
 //! Drives a real network through what a month brings: restarts, kills, power cuts, wrong clocks,
 //! full disks, other settings, partitions and delays, one after the other and under a steady load.
-//! `scripts/month` runs it.
+//! `scripts/stress/month` runs it.
 //!
 //! After each event the peers must agree on a chain that has every acknowledged payment exactly
 //! once, and the coins must add up. No peer may use more memory or disk space than its limits
@@ -44,12 +44,12 @@ use tools::{FakeTime, SmallDisk};
 ///
 /// A run can be interrupted at any time: the same command goes on with it.
 #[derive(Debug, Parser)]
-#[command(name = "scripts/month")]
+#[command(name = "scripts/stress/month")]
 #[command(after_help = "\
 Example:
-  scripts/month --short                      # ten minutes
-  scripts/month --part 30m                   # half an hour of two; the same command goes on
-  scripts/month --seed 7 --consensus pbft --out /tmp/votes
+  scripts/stress/month --short                      # ten minutes
+  scripts/stress/month --part 30m                   # half an hour of two; the same command goes on
+  scripts/stress/month --seed 7 --consensus pbft --out /tmp/votes
 
 Exit codes: 0 all checks have passed, 5 a check has failed, 8 not done yet")]
 struct Options {

@@ -1,4 +1,4 @@
-/** A program that `scripts/clients-test` compiles against the installed package. */
+/** A program that `scripts/suites/clients` compiles against the installed package. */
 import { Network, Node, coins } from "synod-client";
 
 export async function pay(network: Network): Promise<string> {

@@ -1,5 +1,5 @@
 //! Protocols in child processes, in simulated networks. These tests need `python3` and `node`, so
-//! `scripts/clients-test` runs them, and `scripts/test` does not.
+//! `scripts/suites/clients` runs them, and `scripts/test` does not.
 
 mod child_examples;
 mod child_mistakes;

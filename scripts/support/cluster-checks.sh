@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# What the tests on scripts/cluster share. A script that sources this file is run again in a new
+# What the tests on scripts/support/cluster share. A script that sources this file is run again in a new
 # cluster, unless it is in one.
-[[ -n ${SYNOD_CLUSTER:-} ]] || exec "$(dirname "$0")/cluster" "$(realpath "$0")" "$@"
+[[ -n ${SYNOD_CLUSTER:-} ]] || exec "$(dirname "$0")/../support/cluster" "$(realpath "$0")" "$@"
 
 fail() {
     echo "${0##*/}: $*" >&2
