@@ -22,14 +22,15 @@ use std::collections::BTreeSet;
 use plotters::drawing::IntoDrawingArea;
 use plotters::style::BLACK;
 use plotters_svg::SVGBackend;
+use synod_text::escape;
 
 use self::drawing::{Align, BORDER, Drawing, GAP, WIDTH};
 use self::pdf::PdfBackend;
 use self::scale::Scale;
 use self::style::{Marker, Style, VERTICAL};
 use self::text::LINE;
+use crate::Summary;
 use crate::summary_plots::{self, styles};
-use crate::{Summary, escape};
 
 /// The width of a plot on paper: a column of the ACM's or the IEEE's format.
 const WIDTH_MM: f64 = 85.0;

@@ -5,10 +5,11 @@ mod published;
 pub(crate) mod styles;
 
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
+use synod_text::capitalised;
 
 use crate::plot::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
-use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
+use crate::words::{self, PAYMENTS_PER_SECOND, title};
 
 /// The plots that carry the result. Each has a line for each rival, and holds the other axes at the
 /// reference. Only latency by load is also plotted for their other values, at the end, and so are

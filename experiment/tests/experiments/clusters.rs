@@ -102,7 +102,7 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
     let call = format!(
         "exec '/opt/it'\\''s synod' run --resume {} --part \"$SLURM_ARRAY_TASK_ID/8\" \
          --jobs 1\n",
-        crate::escape::shell(&path)
+        synod_text::escape::shell(&path)
     );
     assert!(script.ends_with(&call), "{script}");
 

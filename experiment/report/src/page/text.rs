@@ -2,8 +2,8 @@
 //! interval supports.
 
 use maud::{Markup, PreEscaped};
+use synod_text::escape::script;
 
-use crate::escape::script;
 use crate::summary::Estimate;
 
 /// Smaller numbers, except 0, are written with an exponent.

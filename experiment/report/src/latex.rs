@@ -1,9 +1,10 @@
 //! A table of a report in LaTeX. It needs the package `booktabs`.
 
+use synod_text::capitalised;
+use synod_text::escape::{self, latex_letters};
+
 use crate::Summary;
 use crate::answer::{ColumnKind, Entry, Row, Table};
-use crate::escape::{self, latex_letters};
-use crate::words::capitalised;
 
 /// The table as floats over all columns of a page: one, unless it is longer than a page.
 pub(crate) fn table(table: &Table) -> String {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use plotters::style::BLACK;
+use synod_text::number;
 
 use super::axes::{self, AXIS_HEIGHT};
 use super::drawing::{Align, Area, BORDER, Drawing, GAP, WIDTH};
@@ -12,7 +13,6 @@ use super::style::{GRID, Style};
 use super::text::{self, LINE};
 use super::{Plot, Point};
 use crate::summary_plots::styles::{engine_index, group_of};
-use crate::words::number;
 
 /// Longer names of rows are broken into lines.
 const NAME_WIDTH_MAX: i32 = 330;

@@ -15,8 +15,8 @@ mod text;
 pub(crate) mod tests;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use synod_text::escape;
 
-use crate::escape;
 use crate::summary::{Platform, Summary};
 use crate::uplot::{LICENCE as PLOT_LICENCE, SCRIPT as PLOT_SCRIPT, STYLE as PLOT_STYLE};
 use crate::words::title;

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
+use synod_text::{decimals_for_three_digits, escape, list};
 
 use crate::answer::{ColumnKind, Table, published_tables};
 use crate::config::AxisConfig;
 use crate::folder::Results;
 use crate::outputs::figure_file;
 use crate::summary::{Estimate, Metric, Platform, Summary};
-use crate::{escape, summary_plots, words};
+use crate::summary_plots;
 
 /// The metrics of all runs as CSV, one line per run: its labels on the axes, its seed, and its
 /// metrics. A metric that the run does not have is empty.
@@ -287,7 +288,7 @@ fn definition(summary: &Summary, metric: &Metric) -> String {
     let reasons = summary.cells.iter().filter_map(|cell| cell.unmeasured.get(&metric.name));
     let reasons = Vec::from_iter(BTreeSet::from_iter(reasons));
     if !reasons.is_empty() {
-        text += &format!(" Not measured where {}.", escape::markdown(&words::list(&reasons, "or")));
+        text += &format!(" Not measured where {}.", escape::markdown(&list(&reasons, "or")));
     }
     text
 }
@@ -324,11 +325,7 @@ pub fn format_number(number: f64) -> String {
     if magnitude != 0.0 && !(1e-3..1e7).contains(&magnitude) {
         return format!("{number:.2e}");
     }
-    let decimals = if magnitude >= 100.0 || magnitude == 0.0 {
-        0
-    } else {
-        (2 - magnitude.log10().floor() as i32).max(0) as usize
-    };
+    let decimals = decimals_for_three_digits(number);
     format!("{number:.decimals$}")
 }
 

@@ -2,6 +2,7 @@
 //! the headline figures.
 
 use maud::{Markup, PreEscaped, html};
+use synod_text::capitalised;
 
 use super::opening::opening;
 use super::published::published;
@@ -11,7 +12,7 @@ use crate::outputs::figure_file;
 use crate::plot::Plot;
 use crate::summary::{Metric, Summary};
 use crate::summary_plots;
-use crate::words::{capitalised, title};
+use crate::words::title;
 
 /// The answer of an execution, under its label if it has one. `has_files` says whether the plots'
 /// files lie beside the page.

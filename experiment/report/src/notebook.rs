@@ -3,8 +3,8 @@
 //! matplotlib.
 
 use serde_json::{Value, json};
+use synod_text::escape::markdown;
 
-use crate::escape::markdown;
 use crate::summary::Summary;
 
 /// Renders the notebook as JSON in nbformat 4.5. Texts from the summary cannot add markup or code:

@@ -1,6 +1,7 @@
 //! The table of means: a row for each cell, and a column for each metric and execution.
 
 use maud::{Markup, html};
+use synod_text::counted;
 
 use super::table::{cell_row, sortable, with_interval};
 use super::text::format_estimate;
@@ -105,8 +106,7 @@ fn mean(
             td class="none" data-metric=(metric_index) data-run=(execution) title=[hint] { "–" }
         };
     };
-    let noun = if estimate.runs == 1 { "run" } else { "runs" };
-    let hint = format!("{}, {} {noun}", estimate.mean, estimate.runs);
+    let hint = format!("{}, {}", estimate.mean, counted(estimate.runs, "run"));
     html! {
         td data-metric=(metric_index) data-run=(execution) data-value=(estimate.mean) title=(hint) {
             (with_interval(format_estimate(estimate)))
