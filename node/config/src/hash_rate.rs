@@ -1,6 +1,7 @@
 //! Parses and formats hash rates such as `50k` and `1.5M`.
 
 use synod_machine::Decimal;
+use synod_text::without_trailing_zeros;
 
 /// The unit letters and their factors, smallest first.
 const UNITS: [(char, u64); 4] =
@@ -34,7 +35,7 @@ pub fn format_hash_rate(rate: u64) -> String {
     let whole = thousandths(unit) / 1000;
     let fraction = thousandths(unit) % 1000;
     let text = format!("{whole}.{fraction:03}");
-    format!("{}{letter}", text.trim_end_matches('0').trim_end_matches('.'))
+    format!("{}{letter}", without_trailing_zeros(&text))
 }
 
 fn parse(text: &str) -> Option<u64> {

@@ -1,11 +1,12 @@
 //! The files in a node's data folder that keep its injected faults through restarts.
 
+use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::time::SystemTime;
-use std::{fs, process};
 
 use serde::{Deserialize, Serialize};
+use synod_files::{DEFAULT_MODE, Durability};
 
 use crate::api::types::Faults;
 
@@ -44,9 +45,7 @@ pub fn read(path: &Path) -> io::Result<Faults> {
 
 /// Replaces a file with faults atomically.
 pub fn write(path: &Path, faults: &Faults) -> io::Result<()> {
-    let draft = path.with_extension(format!("{}.draft", process::id()));
-    fs::write(&draft, serde_json::to_vec(faults)?)?;
-    fs::rename(draft, path)
+    synod_files::write(path, &serde_json::to_vec(faults)?, DEFAULT_MODE, Durability::Unsynced)
 }
 
 /// Keeps the faults that a client has set, and lists the change.

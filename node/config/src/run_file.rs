@@ -1,11 +1,12 @@
 //! `run.json`: tells other programs on the machine how to reach a running node.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use synod_files::{DEFAULT_MODE, Durability};
 
 /// The file's content. A node writes the file to its data folder when it is ready and removes it
 /// when it stops. After a crash the file remains and names a process that no longer exists.
@@ -38,19 +39,9 @@ impl RunFile {
 
     /// Writes the file atomically to the folder `data`.
     pub fn write(&self, data: &Path) -> io::Result<()> {
-        let temporary_path = data.join(format!(".{}.{}", Self::NAME, self.pid));
         let mut text = serde_json::to_string_pretty(self)?;
         text.push('\n');
-        let written = File::create(&temporary_path).and_then(|mut file| {
-            file.write_all(text.as_bytes())?;
-            file.sync_data()
-        });
-        let renamed = written.and_then(|()| fs::rename(&temporary_path, Self::path(data)));
-        if renamed.is_err() {
-            // Return the first error, not an error of the removal.
-            let _ = fs::remove_file(&temporary_path);
-        }
-        renamed
+        synod_files::write(&Self::path(data), text.as_bytes(), DEFAULT_MODE, Durability::File)
     }
 
     /// Reads the file from the folder `data`, or returns `None` if it does not exist.
@@ -64,9 +55,6 @@ impl RunFile {
 
     /// Removes the file from the folder `data`, if it exists.
     pub fn remove(data: &Path) -> io::Result<()> {
-        match fs::remove_file(Self::path(data)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Ok(()) | Err(_) => Ok(()),
-        }
+        synod_files::remove_file(&Self::path(data))
     }
 }
