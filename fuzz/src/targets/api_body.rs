@@ -8,10 +8,7 @@ use libfuzzer_sys::fuzz_target;
 use synod_fuzz::{check_text, samples};
 use synod_ledger::Tx;
 use synod_machine::wire;
-use synod_node::api::types::SubmitRequest;
-
-#[path = "../../node/src/api/hex.rs"]
-mod hex;
+use synod_node::api::types::{SubmitRequest, hex};
 
 static SAMPLE: LazyLock<String> = LazyLock::new(|| write(&samples::tx()));
 
