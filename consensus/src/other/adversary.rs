@@ -1,7 +1,7 @@
 //! Validators of plugin engines that misbehave, and those that need no knowledge of the engine.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::time::Duration;
@@ -55,8 +55,12 @@ pub(super) fn of<E: Addable>(
     behaviour: Behaviour,
     names: &[&str],
 ) -> Option<Box<dyn Adversary<E>>> {
-    let stock: [Box<dyn Adversary<E>>; 4] =
-        [Box::new(Replayer(BTreeMap::new())), Box::new(Silent), Box::new(Slow), Box::new(Harmless)];
+    let stock: [Box<dyn Adversary<E>>; 4] = [
+        Box::new(Replayer { sent: Vec::new() }),
+        Box::new(Silent),
+        Box::new(Slow),
+        Box::new(Harmless),
+    ];
     let all = stock.into_iter().chain(E::adversaries().into_iter().map(|(_, it)| it));
     match names.iter().zip(all).find(|(name, _)| **name == behaviour.name()) {
         Some((_, adversary)) => Some(adversary),
@@ -68,7 +72,10 @@ pub(super) fn of<E: Addable>(
 /// Follows each message with an old one to the same receiver. To send it to another would be a
 /// Byzantine fault.
 #[derive(Debug)]
-struct Replayer<M>(BTreeMap<ValidatorId, VecDeque<M>>);
+struct Replayer<M> {
+    /// The last messages to each validator, by its index.
+    sent: Vec<VecDeque<M>>,
+}
 
 /// How many messages ago the old one was sent: some rounds.
 const REPLAY_DISTANCE: usize = 11;
@@ -80,11 +87,15 @@ impl<E: Addable> Adversary<E> for Replayer<E::Message> {
         message: E::Message,
         _: &mut Context<'_>,
     ) -> Vec<E::Message> {
-        let sent = self.0.entry(to).or_default();
+        let index = usize::from(to.0);
+        while self.sent.len() <= index {
+            self.sent.push(VecDeque::new());
+        }
+        let sent = &mut self.sent[index];
         sent.push_back(message.clone());
         let old =
             if sent.len() > REPLAY_DISTANCE { sent.pop_front() } else { sent.front().cloned() };
-        [message].into_iter().chain(old).collect()
+        Vec::from([message, old.expect("a message has just been added")])
     }
 }
 

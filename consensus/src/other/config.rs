@@ -9,11 +9,12 @@ use core::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use synod_collections::Collect;
 use synod_ledger::{EngineFields, FieldValue, OtherParams, PublicKey, SharedHeader};
 use synod_machine::Rng;
 
+use super::Stakes;
 use super::given::Given;
-use super::{Addable, Stakes};
 use crate::pbft::ValidatorId;
 
 /// The parameters of an engine: a struct whose fields a genesis, a scenario or
@@ -73,14 +74,10 @@ pub struct Config<P> {
 }
 
 impl<P: Parameters> Config<P> {
-    pub(super) fn new<E: Addable<Params = P>>(
-        given: Given<E>,
-        stakes: Stakes,
-        genesis: &OtherParams,
-    ) -> Self {
+    pub(super) fn new(params: P, given: Given, stakes: Stakes, genesis: &OtherParams) -> Self {
         Self {
             stakes,
-            params: given.own,
+            params,
             validators: genesis.validators.iter().map(|validator| validator.key).collect(),
             block_time: Duration::from_millis(genesis.block_time_ms),
             shared: Arc::new(given.shared),
@@ -88,9 +85,9 @@ impl<P: Parameters> Config<P> {
     }
 
     /// The parameters alone, for a chain whose validators are not known yet.
-    pub(super) fn without_validators<E: Addable<Params = P>>(given: Given<E>) -> Self {
+    pub(super) fn without_validators(params: P, given: Given) -> Self {
         Self {
-            params: given.own,
+            params,
             validators: Arc::default(),
             block_time: Duration::ZERO,
             stakes: Stakes::equal(0),
@@ -142,14 +139,21 @@ pub(super) fn is_same_name(one: &str, other: &str) -> bool {
 
 /// The fields of parameters. TOML has no null, so those without a value are left out.
 pub(crate) fn fields_of<P: Parameters>(params: &P) -> EngineFields {
-    let mut fields = all_fields_of(params);
+    without_nulls(all_fields_of(params))
+}
+
+fn without_nulls(mut fields: EngineFields) -> EngineFields {
     fields.retain(|_, value| !value.is_null());
     fields
 }
 
 fn all_fields_of<P: Parameters>(params: &P) -> EngineFields {
-    match serde_json::to_value(params) {
-        Ok(FieldValue::Object(fields)) => fields.into_iter().collect(),
+    fields_in(serde_json::to_value(params))
+}
+
+fn fields_in(params: serde_json::Result<FieldValue>) -> EngineFields {
+    match params {
+        Ok(FieldValue::Object(fields)) => fields.collect_map(),
         Ok(FieldValue::Null) => EngineFields::new(),
         _ => panic!("the parameters of an engine must be a struct with named fields, or `()`"),
     }
@@ -170,15 +174,28 @@ pub(super) fn unknown(name: &str, known: &[String]) -> String {
 /// genesis the other.
 pub(crate) fn parse_own<P: Parameters>(given: &EngineFields) -> Result<P, String> {
     let mut params = P::default();
-    let mut fields = all_fields_of(&P::default());
+    set_each(all_fields_of(&params), given, &mut |table| {
+        params = serde_json::from_value(table)?;
+        Ok(())
+    })?;
+    Ok(params)
+}
+
+/// Puts each of the `given` values into the `fields`, and has these parsed after each.
+fn set_each(
+    mut fields: EngineFields,
+    given: &EngineFields,
+    parse: &mut dyn FnMut(FieldValue) -> serde_json::Result<()>,
+) -> Result<(), String> {
     for (name, value) in given {
         let Some(known) = fields.keys().find(|known| is_same_name(known, name)).cloned() else {
-            return Err(unknown(name, &names_of::<P>()));
+            return Err(unknown(name, &Vec::from_iter(fields.into_keys())));
         };
         fields.insert(known, value.clone());
         // One at a time, because serde's errors do not name the field.
-        let table = FieldValue::Object(fields.clone().into_iter().collect());
-        params = serde_json::from_value(table).map_err(|error| format!("`{name}`: {error}"))?;
+        let mut table = serde_json::Map::new();
+        table.extend(fields.clone());
+        parse(FieldValue::Object(table)).map_err(|error| format!("`{name}`: {error}"))?;
     }
-    Ok(params)
+    Ok(())
 }

@@ -42,6 +42,12 @@ impl SharedParams {
             for_swarm: |setting, rng| fields_of(&S::for_swarm(setting, rng)),
         }
     }
+
+    fn names_if(&self, is_kept: &dyn Fn(&str) -> bool) -> Vec<String> {
+        let mut names = (self.names)();
+        names.retain(|name| is_kept(name));
+        names
+    }
 }
 
 /// The name of the list of the validators' stakes.
@@ -51,56 +57,68 @@ pub(crate) const STAKES: &str = "stakes";
 /// a DAG keeps there.
 const SEAL_VOTES_MAX: usize = 95;
 
-/// The parameters of the engine `E`, by whose they are.
-pub(super) struct Given<E: Addable> {
-    pub(super) own: E::Params,
+/// Which parameters an engine has. It does not know their types, and so is compiled once.
+pub(super) struct Schema {
+    own_names: Vec<String>,
+    shared_names: Vec<String>,
+    shared: SharedParams,
+    weighs_stakes: bool,
+    is_final: bool,
+}
+
+/// The parameters besides an engine's own.
+pub(super) struct Given {
     pub(super) shared: EngineFields,
     early_max_ms: Option<u64>,
     stakes: Option<Vec<u64>>,
 }
 
-impl<E: Addable> Given<E> {
+impl Schema {
+    pub(super) fn of<E: Addable>(variant: &dyn Variant<E::Params>) -> Self {
+        Self {
+            own_names: variant.param_names(),
+            shared_names: E::SHARED_PARAMS.names_if(&|name| variant.has_shared_param(name)),
+            shared: E::SHARED_PARAMS,
+            weighs_stakes: variant.weighs_stakes(),
+            is_final: E::ABOUT.is_final(),
+        }
+    }
+
+    /// Hands the engine's own parameters to `parse_own`, and returns the others.
     pub(super) fn parse(
-        variant: &dyn Variant<E::Params>,
+        &self,
         given: &EngineFields,
-    ) -> Result<Self, String> {
-        let own_names = variant.param_names();
-        let shared_names = Self::shared_names(variant);
+        parse_own: &mut dyn FnMut(&EngineFields) -> Result<(), String>,
+    ) -> Result<Given, String> {
         let mut own = EngineFields::new();
         let mut shared = EngineFields::new();
         for (name, value) in given {
-            if has(&own_names, name) {
+            if has(&self.own_names, name) {
                 own.insert(name.clone(), value.clone());
-            } else if has(&shared_names, name) {
+            } else if has(&self.shared_names, name) {
                 shared.insert(name.clone(), value.clone());
             } else if !is_same_name(name, EARLY_MAX) && name != STAKES {
-                return Err(unknown(name, &Self::names(variant)));
+                return Err(unknown(name, &self.names()));
             }
         }
         // An engine that does not weigh stakes may mean something else by a field of that name.
-        let is_list_ours = variant.weighs_stakes() || !has(&own_names, STAKES);
-        let is_unset = |value: &FieldValue| variant.weighs_stakes() && value.is_null();
+        let is_list_ours = self.weighs_stakes || !has(&self.own_names, STAKES);
+        let is_unset = |value: &FieldValue| self.weighs_stakes && value.is_null();
         let list = given.get(STAKES).filter(|value| is_list_ours && !is_unset(value));
-        let stakes = list.map(|list| Self::list(variant, list)).transpose()?;
-        Ok(Self {
-            own: variant.parse_params(&own)?,
-            shared: (E::SHARED_PARAMS.complete)(&shared)?,
+        let stakes = list.map(|list| self.list(list)).transpose()?;
+        parse_own(&own)?;
+        Ok(Given {
+            shared: (self.shared.complete)(&shared)?,
             early_max_ms: early_max_ms(given)?,
             stakes: stakes.filter(|list| !list.is_empty()),
         })
     }
 
-    fn shared_names(variant: &dyn Variant<E::Params>) -> Vec<String> {
-        let mut names = (E::SHARED_PARAMS.names)();
-        names.retain(|name| variant.has_shared_param(name));
-        names
-    }
-
     /// The names that a user is told of.
-    fn names(variant: &dyn Variant<E::Params>) -> Vec<String> {
-        let mut names = variant.param_names();
-        let stakes = variant.weighs_stakes().then(|| STAKES.to_string());
-        for name in Self::shared_names(variant).into_iter().chain(stakes) {
+    fn names(&self) -> Vec<String> {
+        let mut names = self.own_names.clone();
+        let stakes = self.weighs_stakes.then(|| STAKES.to_string());
+        for name in self.shared_names.iter().cloned().chain(stakes) {
             if !has(&names, &name) {
                 names.push(name);
             }
@@ -108,12 +126,12 @@ impl<E: Addable> Given<E> {
         names
     }
 
-    fn list(variant: &dyn Variant<E::Params>, value: &FieldValue) -> Result<Vec<u64>, String> {
+    fn list(&self, value: &FieldValue) -> Result<Vec<u64>, String> {
         let list = Vec::<u64>::deserialize(value).map_err(|_| {
             format!("`stakes` is {value}, but must be a list of whole numbers, such as [4, 1, 1]")
         });
         let stakes = list.clone().and_then(|list| Stakes::new(&list));
-        if !variant.weighs_stakes() && !stakes.as_ref().is_ok_and(Stakes::are_equal) {
+        if !self.weighs_stakes && !stakes.as_ref().is_ok_and(Stakes::are_equal) {
             return Err(UNWEIGHED.into());
         }
         stakes.and(list)
@@ -122,12 +140,12 @@ impl<E: Addable> Given<E> {
     /// Checks the parameters for a chain with this many validators, and returns their stakes.
     pub(super) fn check(
         &self,
-        variant: &dyn Variant<E::Params>,
+        given: &Given,
         validators: usize,
+        stated_quorum: &dyn Fn(usize) -> Option<usize>,
     ) -> Result<Stakes, String> {
-        self.own.check(validators)?;
-        (E::SHARED_PARAMS.check)(&self.shared, validators)?;
-        let mut stakes = match &self.stakes {
+        (self.shared.check)(&given.shared, validators)?;
+        let mut stakes = match &given.stakes {
             None => Stakes::equal(validators),
             Some(list) if list.len() == validators => Stakes::new(list)?,
             Some(list) => {
@@ -138,7 +156,7 @@ impl<E: Addable> Given<E> {
             }
         };
         let total = stakes.total() as usize;
-        let stated = if total == 0 { None } else { variant.quorum(total) };
+        let stated = if total == 0 { None } else { stated_quorum(total) };
         if let Some(quorum) = stated {
             if !(1..=total).contains(&quorum) {
                 return Err(format!("its `quorum({total})` is {quorum}, but must be 1 to {total}"));
@@ -146,7 +164,7 @@ impl<E: Addable> Given<E> {
             stakes.set_quorum(quorum as u64);
         }
         let votes = stakes.quorum_votes_max();
-        if !E::ABOUT.is_final() || votes <= SEAL_VOTES_MAX {
+        if !self.is_final || votes <= SEAL_VOTES_MAX {
             Ok(stakes)
         } else if !stakes.are_equal() {
             Err(format!(
@@ -167,15 +185,18 @@ impl<E: Addable> Given<E> {
     /// All own parameters, and those others that are set. The stakes may still be the path of a
     /// file, which a scenario replaces by its list.
     pub(super) fn complete(
-        variant: &dyn Variant<E::Params>,
+        &self,
         given: &EngineFields,
+        complete_own: &dyn Fn(&EngineFields) -> Result<EngineFields, String>,
     ) -> Result<EngineFields, String> {
         let mut given = given.clone();
-        let is_path =
-            variant.weighs_stakes() && given.get(STAKES).is_some_and(FieldValue::is_string);
+        let is_path = self.weighs_stakes && given.get(STAKES).is_some_and(FieldValue::is_string);
         let path = if is_path { given.remove_entry(STAKES) } else { None };
-        let Self { own, shared, early_max_ms, stakes } = Self::parse(variant, &given)?;
-        let mut fields = variant.fields_of(&own);
+        let mut fields = EngineFields::new();
+        let Given { shared, early_max_ms, stakes } = self.parse(&given, &mut |own| {
+            fields = complete_own(own)?;
+            Ok(())
+        })?;
         fields.extend(shared);
         fields.extend(early_max_ms.map(|millis| (EARLY_MAX.into(), millis.into())));
         fields.extend(stakes.map(|list| (STAKES.into(), list.into())));
@@ -183,18 +204,17 @@ impl<E: Addable> Given<E> {
         Ok(fields)
     }
 
-    /// See [`Parameters::for_swarm`].
+    /// Draws the shared parameters for a run of the swarm, and adds them to the engine's `own`.
     pub(super) fn for_swarm(
-        variant: &dyn Variant<E::Params>,
+        &self,
+        mut own: EngineFields,
         setting: &SwarmSetting,
         rng: &mut Rng,
     ) -> EngineFields {
-        let mut fields = variant.fields_of(&variant.params_for_swarm(setting, &mut rng.clone()));
-        let own_names = variant.param_names();
-        let shared = (E::SHARED_PARAMS.for_swarm)(setting, rng);
-        let is_shared = |name: &str| variant.has_shared_param(name) && !has(&own_names, name);
-        fields.extend(shared.into_iter().filter(|(name, _)| is_shared(name)));
-        fields
+        let shared = (self.shared.for_swarm)(setting, rng);
+        let is_shared = |name: &str| has(&self.shared_names, name) && !has(&self.own_names, name);
+        own.extend(shared.into_iter().filter(|(name, _)| is_shared(name)));
+        own
     }
 }
 

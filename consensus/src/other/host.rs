@@ -4,8 +4,10 @@
 //! engine's timers, saves before it sends, gossips the engine's blocks, and lets an [`Adversary`]
 //! interfere.
 
+mod mailbox;
+mod timers;
+
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::any::{Any, type_name};
@@ -13,18 +15,18 @@ use core::time::Duration;
 
 use synod_ledger::{Block, BlockId, BlockNode, BlockTree, Header, SharedHeader};
 use synod_machine::registry::{Tag, tag_of};
-use synod_machine::{Key, PeerId, Reject, Time, wire};
+use synod_machine::{Key, Reject, Time, wire};
 
+use self::mailbox::{Mailbox, twin_bit};
+use self::timers::Timers;
 use super::validator::Output;
-use super::{
-    Addable, Adversary, Config, EngineEvent, ErasedEngine, OtherMessage, Validator, adversary,
-};
+use super::{Addable, Adversary, Config, ErasedEngine, OtherMessage, Validator, adversary};
 use crate::adversary::Behaviour;
 use crate::engine::{
     ChainEvent, Context, Description, EngineState, EventOf, HeaderProof, Request, Role,
 };
 use crate::pbft::{ValidatorId, ValidatorIdentity};
-use crate::{Event, GossipItem, Message, Params, Record, Timer};
+use crate::{Params, Record};
 
 #[derive(Debug)]
 pub(super) struct Host<E: Addable> {
@@ -35,19 +37,10 @@ pub(super) struct Host<E: Addable> {
     adversary: Option<Box<dyn Adversary<E>>>,
     /// `None` while the context has it.
     validator: Option<Box<Validator>>,
-    is_retired: bool,
     /// The tip that the engine knows. `None` until it has started.
     tip: Option<BlockId>,
-    /// Messages that wait for the engine.
-    inbox: VecDeque<(PeerId, OtherMessage)>,
-    /// Their total length.
-    inbox_bytes: usize,
-    /// The deadlines of each twin.
-    timers: BTreeMap<(u8, E::Timer), Time>,
-    /// What an adversary holds back, and until when.
-    late: VecDeque<(Time, Late)>,
-    /// The deadline of the replica's timer, which stands for all of these.
-    deadline: Option<Time>,
+    mailbox: Mailbox,
+    timers: Timers<E::Timer>,
     /// The time and the size of the mempool when the engine last asked for something at the end of
     /// a step. The replica then repeats that event, and an engine whose block is refused would add
     /// it again without end.
@@ -67,18 +60,6 @@ impl Moment {
     }
 }
 
-#[derive(Debug)]
-enum Late {
-    Block(Block),
-    Message(PeerId, OtherMessage),
-}
-
-/// Further messages displace the oldest ones. Some rounds of 128 validators fit, with a few full
-/// blocks.
-const INBOX_BYTES_MAX: usize = 32 << 20;
-/// What a waiting message takes besides its encoding.
-const MESSAGE_OVERHEAD_BYTES: usize = 128;
-
 impl<E: Addable> Host<E> {
     pub(super) fn restore(
         config: &Config<E::Params>,
@@ -86,42 +67,48 @@ impl<E: Addable> Host<E> {
         tree: &BlockTree,
         disk: &[(Key, Record)],
     ) -> Self {
-        let name = params.behaviour.name();
-        let mut is_retired = disk.iter().any(|(key, _)| *key == Record::disk_loss_marker().0);
-        let mut restore = |twin: u8| {
-            let own =
-                disk.iter().filter(|(key, _)| key.name.0[0] == twin).filter_map(|(key, record)| {
-                    let Record::Other(bytes) = record else { return None };
-                    Some(wire::decode_value(bytes).map(|record| (*key, record)))
-                });
-            let records: Result<Vec<_>, _> = own.collect();
-            is_retired |= records.is_err();
-            let params = Params { extra: params.extra ^ twin_bit(twin), ..params.clone() };
-            E::restore(config, &params, tree, records.unwrap_or_default())
-        };
-        let engines = (0..=u8::from(name == adversary::TWINS)).map(&mut restore).collect();
-        let identity = params.signer.as_ref().and_then(|secret| {
-            let id = params.chain.validator(&secret.public())?;
-            Some(ValidatorIdentity { id, secret: secret.clone() })
-        });
+        let has_twins = params.behaviour.name() == adversary::TWINS;
+        let mut has_lost_records = disk.iter().any(|(key, _)| *key == Record::disk_loss_marker().0);
+        let mut engines = Vec::with_capacity(1 + usize::from(has_twins));
+        for twin in 0..=u8::from(has_twins) {
+            let records = Self::records_of(twin, disk);
+            has_lost_records |= records.is_none();
+            engines.push(E::restore(
+                config,
+                &params_of(twin, params),
+                tree,
+                records.unwrap_or_default(),
+            ));
+        }
+        let mut validator = validator_of(params);
+        let is_retired = has_lost_records && validator.identity.is_some();
+        if is_retired {
+            validator.identity = None;
+        }
         Self {
             tag: tag_of(params.chain.about().name),
             config: config.clone(),
             engines,
             adversary: adversary::of::<E>(params.behaviour, params.chain.about().adversaries()),
-            is_retired: is_retired && identity.is_some(),
-            validator: Some(Box::new(Validator {
-                identity: identity.filter(|_| !is_retired),
-                ..Validator::default()
-            })),
+            validator: Some(validator),
             tip: None,
-            inbox: VecDeque::new(),
-            inbox_bytes: 0,
-            timers: BTreeMap::new(),
-            late: VecDeque::new(),
-            deadline: None,
+            mailbox: Mailbox::new(has_twins, is_retired),
+            timers: Timers::new(),
             asked_at: None,
         }
+    }
+
+    /// The records of a twin. `None` if one of them cannot be decoded.
+    fn records_of(twin: u8, disk: &[(Key, Record)]) -> Option<Vec<(Key, E::Record)>> {
+        let mut records = Vec::new();
+        for (key, record) in disk {
+            if key.name.0[0] == twin
+                && let Record::Other(bytes) = record
+            {
+                records.push((*key, wire::decode_value(bytes).ok()?));
+            }
+        }
+        Some(records)
     }
 
     /// Runs `act` with a context for a plugin engine.
@@ -134,49 +121,6 @@ impl<E: Addable> Host<E> {
         let result = act(self, cx);
         self.validator = cx.validator.take();
         result
-    }
-
-    fn handle(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
-        match event {
-            ChainEvent::Added(block, Ok(true))
-                if !cx.chain().rule().voters_decide()
-                    && block.coinbase().extra | twin_bit(1) == cx.extra | twin_bit(1) =>
-            {
-                cx.out.emit(Event::Publish(GossipItem::Block(block)));
-            }
-            // The clock was set back behind the chain's time.
-            ChainEvent::Added(_, Err(Reject::BlockTimeFuture)) => {}
-            ChainEvent::Added(block, Err(reason)) => {
-                cx.out.emit(Event::Stuck { height: block.height(), reason })
-            }
-            ChainEvent::Message(from, Message::Other(message)) => self.keep(from, message, cx),
-            ChainEvent::Message(from, Message::Request(tx)) => cx.add_payment(from, tx),
-            ChainEvent::Message(from, message) => cx.refuse(from, &message),
-            ChainEvent::Start if self.is_retired => cx.out.emit(Event::Other(EngineEvent::Retired)),
-            ChainEvent::StepDone if cx.is_settled() && !cx.is_halted() => {
-                self.finish_step(cx);
-                self.set_deadline(cx);
-            }
-            ChainEvent::Timer(Timer::Other) => self.deadline = None,
-            _ => {}
-        }
-    }
-
-    /// Keeps a message for the engine. Only validators talk to it.
-    fn keep(&mut self, from: PeerId, message: OtherMessage, cx: &Context<'_>) {
-        if cx.validator_at(from).is_some() && !cx.is_halted() {
-            self.inbox_bytes += message.len() + MESSAGE_OVERHEAD_BYTES;
-            self.inbox.push_back((from, message));
-        }
-        while self.inbox_bytes > INBOX_BYTES_MAX {
-            self.next_message();
-        }
-    }
-
-    fn next_message(&mut self) -> Option<(PeerId, OtherMessage)> {
-        let (from, message) = self.inbox.pop_front()?;
-        self.inbox_bytes -= message.len() + MESSAGE_OVERHEAD_BYTES;
-        Some((from, message))
     }
 
     /// Gives the engine what has waited for it, until it asks the replica for something.
@@ -203,34 +147,24 @@ impl<E: Addable> Host<E> {
             self.tell_all(cx, || {
                 if known_tip.is_none() { ChainEvent::Start } else { ChainEvent::Tip }
             });
-        } else if let Some((from, message)) = self.next_message() {
+        } else if let Some((from, message)) = self.mailbox.next_message() {
             match (message.decode(self.tag), cx.validator_at(from)) {
                 (Ok(message), Some(sender)) => {
-                    self.tell(self.twin_for(sender, cx), ChainEvent::Message(from, message), cx)
+                    let twin = self.mailbox.twin_for(sender, cx);
+                    self.tell(twin, ChainEvent::Message(from, message), cx);
                 }
                 (Ok(_), None) => {}
                 (Err(reason), _) => cx.out.reject(from, reason),
             }
-        } else if let Some(due) = self.timers.values().copied().min().filter(|at| *at <= now) {
+        } else if let Some(due) = self.timers.earliest().filter(|at| *at <= now) {
             // Twins whose timers are due together act on the same tip.
             for twin in 0..self.engines.len() as u8 {
-                let found = self
-                    .timers
-                    .iter()
-                    .find(|((of, _), at)| *of == twin && **at == due)
-                    .map(|(key, _)| *key);
-                if let Some(key) = found {
-                    self.timers.remove(&key);
-                    self.tell(twin, ChainEvent::Timer(key.1), cx);
+                if let Some(timer) = self.timers.take(twin, due) {
+                    self.tell(twin, ChainEvent::Timer(timer), cx);
                 }
             }
-        } else if self.late.front().is_some_and(|(at, _)| *at <= now) {
-            match self.late.pop_front().expect("it is the first").1 {
-                Late::Block(block) => cx.add_block(block),
-                Late::Message(to, message) => cx.out.send(to, Message::Other(message)),
-            }
         } else {
-            return false;
+            return self.mailbox.release_next(cx);
         }
         true
     }
@@ -250,43 +184,28 @@ impl<E: Addable> Host<E> {
         cx.extra ^= twin_bit(twin);
         let delay = self.adversary.as_mut().map_or(Duration::ZERO, |adversary| adversary.delay(cx));
         if !delay.is_zero() && !E::ABOUT.is_final() {
-            for request in cx.requests.split_off(earlier_requests) {
-                match request {
-                    Request::AddBlock(block) => {
-                        self.late.push_back((cx.now + delay, Late::Block(block)))
-                    }
-                    other => cx.requests.push(other),
-                }
-            }
+            self.mailbox.hold_blocks(earlier_requests, delay, cx);
         }
         self.carry_out(twin, delay, cx);
     }
 
     /// Turns the engine's outputs into effects, the records first.
     fn carry_out(&mut self, twin: u8, delay: Duration, cx: &mut Context<'_>) {
-        let mut records = core::mem::take(&mut cx.validator_mut().records);
-        for (number, bytes) in records.drain(..) {
-            let key = Record::other_key(twin, number);
-            match bytes {
-                Some(bytes) => cx.out.persist(key, Record::Other(bytes)),
-                None => cx.out.forget(key),
-            }
+        if !cx.validator_mut().records.is_empty() {
+            mailbox::persist_records(twin, cx);
         }
         let mut outputs = core::mem::take(&mut cx.validator_mut().outputs);
         for output in outputs.drain(..) {
             match output {
-                Output::Emit(event) => cx.out.emit(Event::Other(event)),
+                Output::Emit(event) => mailbox::emit(event, cx),
                 Output::Send(to, message) => self.send(twin, to, unbox(message), delay, cx),
-                Output::Timer(timer, Some(at)) => {
-                    self.timers.insert((twin, unbox(timer)), at);
-                }
-                Output::Timer(timer, None) => drop(self.timers.remove(&(twin, unbox(timer)))),
+                Output::Timer(timer, deadline) => self.timers.set(twin, unbox(timer), deadline),
             }
         }
-        // The lists keep their memory, unless an adversary has filled new ones meanwhile.
+        // The list keeps its memory, unless an adversary has filled a new one meanwhile.
         let validator = cx.validator_mut();
-        if validator.records.is_empty() && validator.outputs.is_empty() {
-            (validator.records, validator.outputs) = (records, outputs);
+        if validator.outputs.is_empty() {
+            validator.outputs = outputs;
         }
     }
 
@@ -298,36 +217,14 @@ impl<E: Addable> Host<E> {
         delay: Duration,
         cx: &mut Context<'_>,
     ) {
-        let is_receiver = |id| to.is_none_or(|to| to == id) && self.twin_for(id, cx) == twin;
-        let all = cx.validators.iter().map(|(peer, id)| (*peer, *id));
-        let receivers: Vec<_> = all.filter(|(_, id)| is_receiver(*id)).collect();
         let Some(adversary) = &mut self.adversary else {
-            let peers = receivers.into_iter().map(|(peer, _)| peer).collect();
-            return cx.out.broadcast(peers, Message::Other(OtherMessage::new(self.tag, message)));
+            return self.mailbox.send(twin, to, OtherMessage::new(self.tag, message), cx);
         };
-        for (peer, id) in receivers {
+        for (peer, id) in self.mailbox.receivers(twin, to, cx) {
             for message in adversary.rewrite(id, message.clone(), cx) {
-                self.late.push_back((
-                    cx.now + delay,
-                    Late::Message(peer, OtherMessage::new(self.tag, message)),
-                ));
+                let message = OtherMessage::new(self.tag, message);
+                self.mailbox.hold_message(cx.now + delay, peer, message);
             }
-        }
-    }
-
-    /// The twin that hears and reaches a validator. The halves swap with each height.
-    fn twin_for(&self, validator: ValidatorId, cx: &Context<'_>) -> u8 {
-        let has_twins = self.engines.len() > 1;
-        u8::from(has_twins && (u64::from(validator.0) + cx.tip().height().0) % 2 == 1)
-    }
-
-    fn set_deadline(&mut self, cx: &mut Context<'_>) {
-        let late = self.late.front().map(|(at, _)| *at);
-        let earliest = self.timers.values().copied().chain(late).min();
-        // A timer that fires too early costs less than one that is moved in every step.
-        if let Some(at) = earliest.filter(|at| self.deadline.is_none_or(|set| *at < set)) {
-            self.deadline = Some(at);
-            cx.out.set(Timer::Other, at);
         }
     }
 }
@@ -370,7 +267,13 @@ impl<E: Addable> ErasedEngine for Host<E> {
     }
 
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
-        self.lend(cx, |host, cx| host.handle(event, cx));
+        self.lend(cx, |host, cx| match event {
+            ChainEvent::StepDone if cx.is_settled() && !cx.is_halted() => {
+                host.finish_step(cx);
+                host.mailbox.set_deadline(host.timers.earliest(), cx);
+            }
+            other => host.mailbox.handle(other, cx),
+        });
     }
 
     fn payee(&self) -> Option<ValidatorId> {
@@ -387,7 +290,7 @@ impl<E: Addable> ErasedEngine for Host<E> {
         if state.round.is_none() {
             state.leader = self.payee();
         }
-        if self.is_retired { state.with_role(Role::Retired) } else { state }
+        if self.mailbox.is_retired { state.with_role(Role::Retired) } else { state }
     }
 
     fn status(&self) -> Option<String> {
@@ -398,9 +301,16 @@ impl<E: Addable> ErasedEngine for Host<E> {
     }
 }
 
-/// The bit by which the second twin's [`Context::extra`] differs, and with it each of its blocks.
-const fn twin_bit(twin: u8) -> u64 {
-    (twin as u64) << 63
+fn params_of(twin: u8, params: &Params) -> Params {
+    Params { extra: params.extra ^ twin_bit(twin), ..params.clone() }
+}
+
+fn validator_of(params: &Params) -> Box<Validator> {
+    let identity = params.signer.as_ref().and_then(|secret| {
+        let id = params.chain.validator(&secret.public())?;
+        Some(ValidatorIdentity { id, secret: secret.clone() })
+    });
+    Box::new(Validator { identity, ..Validator::default() })
 }
 
 fn unbox<T: Any>(value: Box<dyn Any + Send + Sync>) -> T {

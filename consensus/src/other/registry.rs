@@ -13,12 +13,12 @@ use synod_machine::registry::{Registry, tag_of};
 use synod_machine::{Rng, wire};
 
 use super::config::EARLY_MAX;
-use super::given::Given;
+use super::given::{Given, Schema};
 use super::message::SIGNAL_TAG;
 use super::variant::Only;
 use super::{
-    Addable, Config, ErasedRule, Oracle, OtherMessage, RuleOf, Stakes, SwarmSetting, Variant,
-    adversary,
+    Addable, Config, ErasedRule, Oracle, OtherMessage, Parameters, RuleOf, Stakes, SwarmSetting,
+    Variant, adversary,
 };
 use crate::engine::{About, BlockRoute, Faults, Profile, all};
 
@@ -194,7 +194,7 @@ impl EngineType {
         self.messages_version
     }
 
-    /// See [`Parameters::for_swarm`](super::Parameters::for_swarm).
+    /// See [`Parameters::for_swarm`].
     pub fn params_for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
         self.definition.for_swarm(setting, rng)
     }
@@ -261,13 +261,40 @@ pub(super) trait Definition: Send + Sync + UnwindSafe + RefUnwindSafe {
 
 struct Defined<E: Addable>(&'static dyn Variant<E::Params>);
 
+impl<E: Addable> Defined<E> {
+    fn schema(&self) -> Schema {
+        Schema::of::<E>(self.0)
+    }
+
+    fn parse(&self, schema: &Schema, given: &EngineFields) -> Result<(E::Params, Given), String> {
+        let mut params = None;
+        let others = schema.parse(given, &mut |own| {
+            params = Some(self.0.parse_params(own)?);
+            Ok(())
+        })?;
+        Ok((params.expect("the schema has handed them over"), others))
+    }
+
+    fn parse_and_check(
+        &self,
+        given: &EngineFields,
+        validators: usize,
+    ) -> Result<(E::Params, Given, Stakes), String> {
+        let schema = self.schema();
+        let (params, others) = self.parse(&schema, given)?;
+        params.check(validators)?;
+        let stakes = schema.check(&others, validators, &|total| self.0.quorum(total))?;
+        Ok((params, others, stakes))
+    }
+}
+
 impl<E: Addable> Definition for Defined<E> {
     fn check(&self, given: &EngineFields, validators: usize) -> Result<Stakes, String> {
-        Given::<E>::parse(self.0, given)?.check(self.0, validators)
+        self.parse_and_check(given, validators).map(|(_, _, stakes)| stakes)
     }
 
     fn complete(&self, given: &EngineFields) -> Result<EngineFields, String> {
-        Given::<E>::complete(self.0, given)
+        self.schema().complete(given, &|own| Ok(self.0.fields_of(&self.0.parse_params(own)?)))
     }
 
     fn faulty_max(&self, validators: usize) -> usize {
@@ -275,7 +302,8 @@ impl<E: Addable> Definition for Defined<E> {
     }
 
     fn for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
-        Given::<E>::for_swarm(self.0, setting, rng)
+        let own = self.0.fields_of(&self.0.params_for_swarm(setting, &mut rng.clone()));
+        self.schema().for_swarm(own, setting, rng)
     }
 
     fn message_kind(&self, encoding: &[u8]) -> Option<&'static str> {
@@ -287,13 +315,13 @@ impl<E: Addable> Definition for Defined<E> {
     }
 
     fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, String> {
-        let given = Given::<E>::parse(self.0, &genesis.params)?;
-        let stakes = given.check(self.0, genesis.validators.len())?;
-        Ok(Arc::new(RuleOf::<E>(Config::new::<E>(given, stakes, genesis))))
+        let (params, others, stakes) =
+            self.parse_and_check(&genesis.params, genesis.validators.len())?;
+        Ok(Arc::new(RuleOf::<E>(Config::new(params, others, stakes, genesis))))
     }
 
     fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, String> {
-        let given = Given::<E>::parse(self.0, given)?;
-        Ok(E::shared_in_effect(&Config::without_validators::<E>(given)))
+        let (params, others) = self.parse(&self.schema(), given)?;
+        Ok(E::shared_in_effect(&Config::without_validators(params, others)))
     }
 }

@@ -7,6 +7,8 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::iter;
 
+use synod_collections::SharedSort;
+
 use crate::pbft::ValidatorId;
 
 /// The stakes of a chain's validators, which say whether some of them are a quorum.
@@ -124,7 +126,7 @@ impl Stakes {
     /// The number of validators that have this much stake together, whichever they are.
     pub(crate) fn count_max(&self, stake: u64) -> usize {
         let mut lightest_first = self.each.to_vec();
-        lightest_first.sort_unstable();
+        lightest_first.shared_sort();
         count_to_reach(stake, lightest_first)
     }
 
@@ -139,7 +141,7 @@ impl Stakes {
     pub fn heaviest_first(&self) -> Vec<ValidatorId> {
         let mut all: Vec<ValidatorId> =
             (0..=u8::MAX).take(self.each.len()).map(ValidatorId).collect();
-        all.sort_by_key(|validator| Reverse(self.of(*validator)));
+        all.shared_sort_by_key(|validator| Reverse(self.of(*validator)));
         all
     }
 
