@@ -10,8 +10,10 @@ use synod_consensus::engine::{Height, Reject, Time, ValidatorId};
 use crate::adapter::Timer;
 use crate::authors::Authors;
 use crate::batches::{Batch, BatchId, Origin};
-use crate::message::{Message, MessageOf};
+use crate::message::Message;
 use crate::records::encode_vertex;
+use crate::step::Step;
+use crate::vertex::{AnyVertex, SharedVertex};
 use crate::{Ordering, Ref, Validator, Vertex};
 
 /// A vertex of a round that is further ahead is ignored. Its receiver catches up by blocks, which
@@ -45,10 +47,10 @@ pub(crate) enum Urgency {
     Patient,
 }
 
-#[derive(Debug)]
-pub(crate) struct Incomplete<D> {
+#[derive(Debug, Default)]
+pub(crate) struct Incomplete {
     /// The vertices that wait, each with a validator that should have all that it needs.
-    waiting: BTreeMap<Ref, (Vertex<D>, ValidatorId)>,
+    waiting: BTreeMap<Ref, (SharedVertex, ValidatorId)>,
     wanted: BTreeMap<Item, Request>,
     /// The further vertices of equivocators that are not ordered, and who has referred to each.
     twins: BTreeMap<Ref, ValidatorId>,
@@ -80,18 +82,6 @@ impl Request {
     }
 }
 
-impl<D> Incomplete<D> {
-    pub(crate) const fn new() -> Self {
-        Self {
-            waiting: BTreeMap::new(),
-            wanted: BTreeMap::new(),
-            twins: BTreeMap::new(),
-            has_overflowed: false,
-            timer: None,
-        }
-    }
-}
-
 impl<P: Ordering> Validator<'_, '_, P> {
     /// Checks a vertex that its author has sent, also by [`Ordering::check_vertex`]. It becomes
     /// available once its ancestors and batches are.
@@ -99,14 +89,11 @@ impl<P: Ordering> Validator<'_, '_, P> {
         if vertex.author != from {
             return Err(Reject::VotePrimary);
         }
-        if self.core.dag.get(&vertex.reference()).is_some() {
+        if self.core.dag.find(&vertex.reference()).is_some() {
             return Ok(());
         }
         self.check(vertex)?;
-        // Further vertices of an equivocator are fetched if others refer to them.
-        if !self.is_twin(vertex) {
-            self.admit(vertex.clone(), from, Urgency::Patient);
-        }
+        self.step().admit_received(from, vertex.to_shared());
         Ok(())
     }
 
@@ -119,7 +106,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     pub fn obtain_from(&mut self, holder: ValidatorId, vertex: Ref) -> bool {
         let is_lacking = self.core.dag.lacks(&vertex);
         if is_lacking && self.has_work() {
-            self.want(Item::Vertex(vertex), holder, Urgency::Patient);
+            self.step().want(Item::Vertex(vertex), holder, Urgency::Patient);
         }
         !is_lacking
     }
@@ -132,7 +119,31 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let request = self.core.incomplete.wanted.get(&Item::Vertex(vertex.reference()));
         let Some(holder) = request.map(|request| request.holder) else { return Ok(()) };
         self.check(&vertex)?;
-        if self.is_twin(&vertex) {
+        self.step().admit_fetched(from, vertex.to_shared(), holder)
+    }
+
+    fn check(&mut self, vertex: &Vertex<P::Data>) -> Result<(), Reject> {
+        let batches_max = self.core.policy.limits.vertex_batches_max;
+        vertex.check(P::SHAPE, self.count(), batches_max, self.host)?;
+        P::check_vertex(vertex, self)
+    }
+}
+
+impl Step<'_, '_> {
+    fn admit_received(&mut self, from: ValidatorId, vertex: SharedVertex) {
+        // Further vertices of an equivocator are fetched if others refer to them.
+        if !self.is_twin(vertex.reference()) {
+            self.admit(vertex, from, Urgency::Patient);
+        }
+    }
+
+    fn admit_fetched(
+        &mut self,
+        from: ValidatorId,
+        vertex: SharedVertex,
+        holder: ValidatorId,
+    ) -> Result<(), Reject> {
+        if self.is_twin(vertex.reference()) {
             let twins = &mut self.core.incomplete.twins;
             twins.retain(|twin, _| !self.core.dag.decided().covers(twin));
             if twins.values().filter(|other| **other == holder).count() >= TWINS_MAX {
@@ -182,17 +193,17 @@ impl<P: Ordering> Validator<'_, '_, P> {
     pub(crate) fn on_fetch(&mut self, from: ValidatorId, height: Height, items: &[Item]) {
         let mut has_all = true;
         for item in items {
-            let answer: Option<MessageOf<P>> = match item {
+            let answer = match item {
                 Item::Batch(id) => self.core.batches.get(id).cloned().map(Message::Batch),
                 Item::Vertex(vertex) => self.core.dag.get(vertex).cloned().map(Message::Fetched),
             };
             match answer {
-                Some(answer) => self.host.send(from, answer),
+                Some(answer) => self.send(from, answer),
                 None => has_all = false,
             }
         }
         if !has_all && height < self.host.tip().height() {
-            self.host.send(from, MessageOf::<P>::Ahead);
+            self.send(from, Message::Ahead);
         }
     }
 
@@ -221,7 +232,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
         for (to, items) in requests {
             for items in items.chunks(WANTED_MAX) {
-                self.host.send(to, MessageOf::<P>::Fetch(self.host.tip().height(), items.to_vec()));
+                self.send(to, Message::Fetch(self.host.tip().height(), items.to_vec()));
             }
         }
         self.core.incomplete.timer = None;
@@ -234,7 +245,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// Wants again what was given up, or has found no room.
     pub(crate) fn want_all_missing(&mut self, urgency: Urgency) {
         for (vertex, holder) in Vec::from_iter(self.core.incomplete.waiting.values().cloned()) {
-            needs(&vertex).for_each(|item| self.want(item, holder, urgency));
+            needs(&*vertex).for_each(|item| self.want(item, holder, urgency));
         }
     }
 
@@ -242,7 +253,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let wanted = &self.core.incomplete.wanted;
         if !self.is_missing(&item)
             || wanted.contains_key(&item)
-            || usize::from(holder.0) >= self.count()
+            || usize::from(holder.0) >= self.core.validators
         {
             return;
         }
@@ -274,7 +285,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
         let mut waiting = core::mem::take(&mut self.core.incomplete.waiting);
         waiting.retain(|reference, (vertex, _)| {
-            if self.core.dag.lacks(reference) && self.is_complete(vertex) {
+            if self.core.dag.lacks(reference) && self.is_complete(&**vertex) {
                 self.store(vertex.clone());
             }
             self.core.dag.lacks(reference)
@@ -282,35 +293,30 @@ impl<P: Ordering> Validator<'_, '_, P> {
         self.core.incomplete.waiting = waiting;
     }
 
-    pub(crate) fn store(&mut self, vertex: Vertex<P::Data>) {
-        self.core.batches.save(&vertex.batches, &mut self.core.numbers, self.host);
-        self.core.batches.refer(&vertex.batches);
+    pub(crate) fn store(&mut self, vertex: SharedVertex) {
+        self.core.batches.save(vertex.batches(), &mut self.core.numbers, self.host);
+        self.core.batches.refer(vertex.batches());
         let number = self.core.numbers.next();
-        self.host.save_encoded(number, encode_vertex(number, &vertex));
+        self.host.save_encoded(number, encode_vertex(number, &*vertex));
         self.core.spreading.on_stored(vertex.reference());
-        self.core.dag.insert(vertex, number);
+        let handle = self.core.dag.insert(vertex.clone(), number);
+        self.border.set_vertex(handle, Some(vertex));
         self.core.has_news = true;
     }
 
-    fn check(&mut self, vertex: &Vertex<P::Data>) -> Result<(), Reject> {
-        let batches_max = self.core.policy.limits.vertex_batches_max;
-        vertex.check(P::SHAPE, self.count(), batches_max, self.host)?;
-        P::check_vertex(vertex, self)
-    }
-
-    fn admit(&mut self, vertex: Vertex<P::Data>, holder: ValidatorId, urgency: Urgency) {
+    fn admit(&mut self, vertex: SharedVertex, holder: ValidatorId, urgency: Urgency) {
         let reference = vertex.reference();
-        let round = self.core.pacemaker.round().max(self.last_committed().round);
+        let round = self.core.pacemaker.round().max(self.core.dag.decided().leader.round);
         if !self.core.dag.lacks(&reference) || reference.round > round + ROUNDS_AHEAD_MAX {
             return;
         }
         self.core.incomplete.wanted.remove(&Item::Vertex(reference));
-        if self.is_complete(&vertex) {
+        if self.is_complete(&*vertex) {
             self.store(vertex);
             return self.store_complete_vertices();
         }
-        needs(&vertex).for_each(|item| self.want(item, holder, urgency));
-        self.add_witness(&vertex, holder);
+        needs(&*vertex).for_each(|item| self.want(item, holder, urgency));
+        self.add_witness(&*vertex, holder);
         let waiting = &mut self.core.incomplete.waiting;
         waiting.insert(reference, (vertex, holder));
         let mut of_author = waiting.keys().filter(|other| other.author == reference.author);
@@ -322,7 +328,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// A validator that has a vertex has all its history. If a part of that was requested in vain,
     /// the next request goes to this validator, and soon. Otherwise a faulty one could name an
     /// item, withhold it until the pauses between requests are long, and then give it to others.
-    fn add_witness(&mut self, vertex: &Vertex<P::Data>, witness: ValidatorId) {
+    fn add_witness(&mut self, vertex: &dyn AnyVertex, witness: ValidatorId) {
         let soon = self.host.now + self.core.pacemaker.base / PATIENCE_PARTS;
         let Incomplete { waiting, wanted, .. } = &mut self.core.incomplete;
         if wanted.values().all(|request| request.attempts == 0) {
@@ -347,7 +353,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
                     && let Some((parent_vertex, _)) = waiting.get(&parent)
                     && seen.insert(parent)
                 {
-                    open.push(parent_vertex);
+                    open.push(&**parent_vertex);
                 }
             }
         }
@@ -357,14 +363,14 @@ impl<P: Ordering> Validator<'_, '_, P> {
     }
 
     /// Whether a vertex of the same round and author is stored or waits.
-    fn is_twin(&self, vertex: &Vertex<P::Data>) -> bool {
+    fn is_twin(&self, vertex: Ref) -> bool {
         let slot = Ref::all_of(vertex.round, vertex.author);
-        self.vertices_at(vertex.round, vertex.author).next().is_some()
+        self.core.dag.at(vertex.round, vertex.author).next().is_some()
             || self.core.incomplete.waiting.range(slot).next().is_some()
     }
 
-    fn is_complete(&self, vertex: &Vertex<P::Data>) -> bool {
-        vertex.batches.iter().all(|id| self.core.batches.get(id).is_some())
+    fn is_complete(&self, vertex: &dyn AnyVertex) -> bool {
+        vertex.batches().iter().all(|id| self.core.batches.get(id).is_some())
             && !self.core.dag.lacks_parent_of(vertex)
     }
 
@@ -396,7 +402,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     }
 }
 
-fn needs<D>(vertex: &Vertex<D>) -> impl Iterator<Item = Item> {
-    let parents = vertex.parents.iter().copied().map(Item::Vertex);
-    parents.chain(vertex.batches.iter().copied().map(Item::Batch))
+fn needs(vertex: &dyn AnyVertex) -> impl Iterator<Item = Item> {
+    let parents = vertex.parents().iter().copied().map(Item::Vertex);
+    parents.chain(vertex.batches().iter().copied().map(Item::Batch))
 }

@@ -14,7 +14,7 @@ impl<'b, P: Ordering> Validator<'_, 'b, P> {
 
     /// The available vertices, the oldest first.
     pub fn available(&self) -> impl Iterator<Item = &Vertex<P::Data>> {
-        self.core.dag.before(u64::MAX)
+        self.core.dag.before(u64::MAX).map(|it| self.typed.vertex(it))
     }
 
     /// The round up to which an author's vertices [are ordered](Self::is_ordered).

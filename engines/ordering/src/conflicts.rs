@@ -13,7 +13,9 @@ use alloc::vec::Vec;
 
 use synod_consensus::engine::{BlockId, Height, ValidatorId};
 
-use crate::{Ordering, Ref, Validator, Vertex};
+use crate::Ref;
+use crate::step::Step;
+use crate::vertex::SharedVertex;
 
 /// What a validator remembers to find conflicts.
 #[derive(Debug, Default)]
@@ -33,13 +35,13 @@ struct Link {
 /// A commit of an old round is compared with this many of the last commits.
 const LINKS_MAX: usize = 64;
 
-impl<P: Ordering> Validator<'_, '_, P> {
+impl Step<'_, '_> {
     /// Checks that the next commits of a chain extend the last one.
-    pub(crate) fn check_new_commits(&mut self, history: &[Vertex<P::Data>]) {
-        if P::IS_PROBABILISTIC {
+    pub(crate) fn check_new_commits(&mut self, history: &[SharedVertex]) {
+        if self.core.policy.is_probabilistic {
             return;
         }
-        let last = self.last_committed();
+        let last = self.core.dag.decided().leader;
         if let Some(first) = history.first().filter(|first| first.parent() != last) {
             self.host.report_conflict(format!(
                 "the commit of {:?} does not extend that of {last:?}: its parent is {:?}",
@@ -81,9 +83,12 @@ impl<P: Ordering> Validator<'_, '_, P> {
             all.iter().filter(move |(_, id)| **id != block).map(|(signer, _)| *signer)
         };
         // Validators that can block a quorum are too many to be all Byzantine.
-        let is_blocked = |block: &BlockId| self.stakes().is_blocking(opponents(*block));
-        let is_violation =
-            if P::IS_PROBABILISTIC { all.values().all(is_blocked) } else { is_blocked(&own) };
+        let is_blocked = |block: &BlockId| self.core.stakes.is_blocking(opponents(*block));
+        let is_violation = if self.core.policy.is_probabilistic {
+            all.values().all(is_blocked)
+        } else {
+            is_blocked(&own)
+        };
         if is_violation {
             let blocks = self.blocks_with_signers(all);
             return self.host.report_conflict(format!(
@@ -105,7 +110,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// The certified chain has another block than this validator's `own`.
     pub(crate) fn on_overruled(&mut self, height: Height, own: BlockId) {
         self.host.count("overruled commits");
-        if !P::IS_PROBABILISTIC
+        if !self.core.policy.is_probabilistic
             && let Some(certified) = self.host.tree().ancestor(&self.host.tip().id(), height)
         {
             let name = self.name_of(self.me);

@@ -6,11 +6,16 @@ use alloc::vec::Vec;
 
 use crate::authors::Authors;
 use crate::frontier::Frontier;
-use crate::{Ref, RefMap, ValidatorId, Vertex};
+use crate::vertex::{AnyVertex, SharedVertex};
+use crate::{Ref, RefMap, ValidatorId};
 
-#[derive(Debug)]
-pub(crate) struct Dag<D> {
-    vertices: RefMap<Stored<D>>,
+#[derive(Debug, Default)]
+pub(crate) struct Dag {
+    vertices: RefMap<Handle>,
+    /// The vertices by their handles.
+    stored: Vec<Option<Stored>>,
+    /// The handles of deleted vertices, which the next ones get.
+    free: Vec<Handle>,
     /// The vertices that have batches and are beyond `decided`.
     carriers: BTreeSet<Ref>,
     /// The frontier of the tip. No validator needs what it covers, because it can fetch the blocks.
@@ -19,22 +24,18 @@ pub(crate) struct Dag<D> {
     decided: Frontier,
 }
 
+/// The index of an available vertex, both here and in [`Typed`](crate::typed::Typed).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Handle(pub(crate) usize);
+
 #[derive(Debug)]
-pub(crate) struct Stored<D> {
-    pub(crate) vertex: Vertex<D>,
+pub(crate) struct Stored {
+    pub(crate) vertex: SharedVertex,
     pub(crate) record: u64,
 }
 
-impl<D> Dag<D> {
-    pub(crate) fn new() -> Self {
-        Self {
-            vertices: RefMap::default(),
-            carriers: BTreeSet::new(),
-            certified: Frontier::default(),
-            decided: Frontier::default(),
-        }
-    }
-
+// Protocols call the `#[inline]` methods from their own crates, for each parent of each vertex.
+impl Dag {
     pub(crate) const fn decided(&self) -> &Frontier {
         &self.decided
     }
@@ -43,40 +44,55 @@ impl<D> Dag<D> {
         &self.certified
     }
 
-    pub(crate) fn get(&self, reference: &Ref) -> Option<&Vertex<D>> {
-        self.vertices.get(reference).map(|stored| &stored.vertex)
+    #[inline]
+    pub(crate) fn find(&self, reference: &Ref) -> Option<Handle> {
+        self.vertices.get(reference).copied()
+    }
+
+    pub(crate) fn get(&self, reference: &Ref) -> Option<&SharedVertex> {
+        self.find(reference).map(|handle| self.vertex(handle))
+    }
+
+    pub(crate) fn vertex(&self, handle: Handle) -> &SharedVertex {
+        &self.stored[handle.0].as_ref().expect("the handle is in use").vertex
     }
 
     /// Whether a vertex is neither here nor so old that it is not needed.
+    #[inline]
     pub(crate) fn lacks(&self, reference: &Ref) -> bool {
         !self.certified.covers(reference) && !self.vertices.contains(reference)
     }
 
     /// Whether it [lacks](Self::lacks) a parent of a vertex that has passed its checks.
-    pub(crate) fn lacks_parent_of(&self, vertex: &Vertex<D>) -> bool {
+    pub(crate) fn lacks_parent_of(&self, vertex: &dyn AnyVertex) -> bool {
+        let round = vertex.reference().round;
         // Nearly all are of the round before, and in the order of its vertices.
-        let mut before = self.vertices.of_round(vertex.round - 1).iter();
-        let mut needed = vertex.parents.iter().filter(|parent| !self.certified.covers(parent));
-        !needed.all(|parent| match parent.round + 1 == vertex.round {
+        let mut before = self.vertices.of_round(round - 1).iter();
+        let mut needed = vertex.parents().iter().filter(|parent| !self.certified.covers(parent));
+        !needed.all(|parent| match parent.round + 1 == round {
             true => before.any(|(reference, _)| reference == parent),
             false => self.vertices.contains(parent),
         })
     }
 
-    pub(crate) fn of_round(&self, round: u64) -> impl Iterator<Item = &Vertex<D>> {
-        self.vertices.of_round(round).iter().map(|(_, stored)| &stored.vertex)
+    #[inline]
+    pub(crate) fn of_round(&self, round: u64) -> impl Iterator<Item = Handle> {
+        self.vertices.of_round(round).iter().map(|(_, handle)| *handle)
     }
 
     /// The vertices of a round and author.
-    pub(crate) fn at(&self, round: u64, author: ValidatorId) -> impl Iterator<Item = &Vertex<D>> {
-        self.vertices.at(round, author).map(|(_, stored)| &stored.vertex)
+    #[inline]
+    pub(crate) fn at(&self, round: u64, author: ValidatorId) -> impl Iterator<Item = Handle> {
+        self.vertices.at(round, author).map(|(_, handle)| *handle)
     }
 
     /// The vertices of all earlier rounds, the oldest first.
-    pub(crate) fn before(&self, round: u64) -> impl DoubleEndedIterator<Item = &Vertex<D>> {
-        self.vertices.before(round).map(|(_, stored)| &stored.vertex)
+    #[inline]
+    pub(crate) fn before(&self, round: u64) -> impl DoubleEndedIterator<Item = Handle> {
+        self.vertices.before(round).map(|(_, handle)| *handle)
     }
 
+    #[inline]
     pub(crate) fn highest_round(&self) -> u64 {
         self.vertices.highest_round()
     }
@@ -86,7 +102,7 @@ impl<D> Dag<D> {
     }
 
     /// These vertices and their ancestors, as far as they are not ordered, the oldest first.
-    pub(crate) fn history(&self, last: &[Ref]) -> Vec<&Vertex<D>> {
+    pub(crate) fn history(&self, last: &[Ref]) -> Vec<Handle> {
         let mut open: BTreeSet<&Ref> = last.iter().filter(|it| !self.decided.covers(it)).collect();
         let mut history = Vec::new();
         let available = open.iter().rev().find(|reference| self.vertices.contains(reference));
@@ -96,11 +112,11 @@ impl<D> Dag<D> {
         let mut exhausted: Vec<Authors> = Vec::new();
         // Parents are of earlier rounds, so no vertex comes twice.
         while let Some(reference) = open.pop_last() {
-            let Some(vertex) = self.get(reference) else { continue };
-            let before = exhausted.get((top - vertex.round) as usize + 1);
-            for parent in vertex.parents_except(before.copied().unwrap_or_default()) {
+            let Some(handle) = self.find(reference) else { continue };
+            let before = exhausted.get((top - reference.round) as usize + 1);
+            for parent in self.vertex(handle).parents_except(before.copied().unwrap_or_default()) {
                 let is_ordered = self.decided.covers(parent);
-                if is_ordered && parent.round + 1 < vertex.round {
+                if is_ordered && parent.round + 1 < reference.round {
                     continue;
                 }
                 let depth = (top - parent.round) as usize;
@@ -117,18 +133,25 @@ impl<D> Dag<D> {
                     exhausted[depth].insert(parent.author);
                 }
             }
-            history.push(vertex);
+            history.push(handle);
         }
         history.reverse();
         history
     }
 
-    pub(crate) fn insert(&mut self, vertex: Vertex<D>, record: u64) {
+    /// Adds a vertex that is not here yet.
+    pub(crate) fn insert(&mut self, vertex: SharedVertex, record: u64) -> Handle {
         let reference = vertex.reference();
-        if !vertex.batches.is_empty() && !self.decided.covers(&reference) {
+        if !vertex.batches().is_empty() && !self.decided.covers(&reference) {
             self.carriers.insert(reference);
         }
-        self.vertices.insert(reference, Stored { vertex, record });
+        let handle = self.free.pop().unwrap_or(Handle(self.stored.len()));
+        if handle.0 == self.stored.len() {
+            self.stored.push(None);
+        }
+        self.stored[handle.0] = Some(Stored { vertex, record });
+        self.vertices.insert(reference, handle);
+        handle
     }
 
     pub(crate) fn decide(&mut self, frontier: Frontier) {
@@ -137,9 +160,12 @@ impl<D> Dag<D> {
     }
 
     /// Removes the vertices that a new tip covers.
-    pub(crate) fn certify(&mut self, frontier: Frontier) -> Vec<Stored<D>> {
+    pub(crate) fn certify(&mut self, frontier: Frontier) -> Vec<(Handle, Stored)> {
         self.certified = frontier;
-        self.vertices.remove_if(|reference| self.certified.covers(reference))
+        let removed = self.vertices.remove_if(|reference| self.certified.covers(reference));
+        self.free.extend(&removed);
+        let mut take = |handle: Handle| self.stored[handle.0].take().expect("the handle is in use");
+        removed.into_iter().map(|handle| (handle, take(handle))).collect()
     }
 
     /// Whether another vertex of the same round and author is here.
@@ -153,6 +179,7 @@ mod tests {
     use synod_consensus::engine::Rng;
 
     use super::*;
+    use crate::Vertex;
 
     const AUTHORS: [u8; 5] = [0, 1, 2, 64, 127];
 
@@ -176,12 +203,24 @@ mod tests {
         all
     }
 
-    fn add_history(dag: &Dag<u8>, last: Ref, history: &mut BTreeSet<Ref>) {
+    fn add_history(dag: &Dag, last: Ref, history: &mut BTreeSet<Ref>) {
         if let Some(vertex) = dag.get(&last).filter(|_| !dag.decided.covers(&last))
             && history.insert(last)
         {
-            vertex.parents.iter().for_each(|parent| add_history(dag, *parent, history));
+            vertex.parents().iter().for_each(|parent| add_history(dag, *parent, history));
         }
+    }
+
+    #[test]
+    fn a_new_vertex_gets_the_handle_of_a_deleted_one() {
+        let [first, second, third] =
+            [1, 2, 3].map(|round| Vertex::unsigned(round, 0, Vec::new(), 0));
+        let mut dag = Dag::default();
+        assert_eq!([&first, &second].map(|it| dag.insert(it.to_shared(), 0).0), [0, 1]);
+        dag.certify(Frontier::default().after_link(first.reference()));
+        assert_eq!(dag.insert(third.to_shared(), 0).0, 0);
+        let round_of = |it: Vertex<u8>| Some(dag.get(&it.reference())?.reference().round);
+        assert_eq!([first, second, third].map(round_of), [None, Some(2), Some(3)]);
     }
 
     #[test]
@@ -189,8 +228,10 @@ mod tests {
         for seed in 0..200 {
             let rng = &mut Rng::new(seed, 0, "test");
             let all = draw_vertices(rng);
-            let mut dag = Dag::new();
-            all.iter().filter(|_| rng.below(8) > 0).for_each(|it| dag.insert(it.clone(), 0));
+            let mut dag = Dag::default();
+            for vertex in all.iter().filter(|_| rng.below(8) > 0) {
+                dag.insert(vertex.to_shared(), 0);
+            }
             let ordered =
                 Vec::from_iter(all.iter().take(rng.below(8) as usize).map(Vertex::reference));
             let frontier = Frontier::default().after_history(Ref::first_of(3), &ordered, 128);
@@ -202,9 +243,10 @@ mod tests {
                 let mut expected = BTreeSet::new();
                 add_history(&dag, vertex.reference(), &mut expected);
                 let history = dag.history(&[vertex.reference()]);
-                assert!(history.into_iter().map(Vertex::reference).eq(expected), "seed {seed}");
+                let found = history.into_iter().map(|handle| dag.vertex(handle).reference());
+                assert!(found.eq(expected), "seed {seed}");
                 let lacks_one = vertex.parents.iter().any(|parent| dag.lacks(parent));
-                assert_eq!(dag.lacks_parent_of(vertex), lacks_one, "seed {seed}");
+                assert_eq!(dag.lacks_parent_of(&*vertex.to_shared()), lacks_one, "seed {seed}");
             }
         }
     }

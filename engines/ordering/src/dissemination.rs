@@ -11,8 +11,9 @@ use synod_consensus::engine::{Reject, ValidatorId};
 use crate::adapter::Timer;
 use crate::availability::{Item, Urgency};
 use crate::batches::{BatchId, Origin};
-use crate::message::MessageOf;
+use crate::message::Message;
 use crate::settings::Dissemination;
+use crate::step::Step;
 use crate::{Ordering, Ref, Shape, Validator};
 
 /// The most batches that one message calls available, and that are remembered for its sender until
@@ -92,7 +93,9 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let spreading = &self.core.spreading;
         !spreading.is_header_delayed || spreading.fresh_batches >= self.core.policy.header_batches
     }
+}
 
+impl Step<'_, '_> {
     pub(crate) fn send_due_batches(&mut self) {
         if !self.core.maker.is_ready() {
             return;
@@ -128,15 +131,15 @@ impl<P: Ordering> Validator<'_, '_, P> {
     pub(crate) fn accept_batch(&mut self, from: ValidatorId, id: BatchId, is_wanted: bool) -> bool {
         let needs_quorum = self.core.policy.dissemination == Dissemination::Acknowledged;
         if needs_quorum {
-            self.host.send(from, MessageOf::<P>::BatchAcknowledgement(id));
+            self.send(from, Message::BatchAcknowledgement(id));
         }
         let is_announced = self.core.spreading.announced.remove(&id).is_some();
-        is_announced || P::SHAPE == Shape::Chain && (is_wanted || !needs_quorum)
+        is_announced || self.core.policy.shape == Shape::Chain && (is_wanted || !needs_quorum)
     }
 
     pub(crate) fn on_acknowledgement(&mut self, from: ValidatorId, id: BatchId) {
         let holders = self.core.batches.acknowledge(id, from);
-        if holders.is_some_and(|holders| self.stakes().is_quorum(holders.iter())) {
+        if holders.is_some_and(|holders| self.core.stakes.is_quorum(holders.iter())) {
             self.release_batch(id);
         }
     }
@@ -187,10 +190,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
             self.send_if_passed_over();
         }
         // The others may refuse this validator's vertices, for example for its clock.
-        if P::SHAPE == Shape::Dag && has_committed {
+        if self.core.policy.shape == Shape::Dag && has_committed {
             let overdue = Vec::from_iter(self.core.batches.own_overdue().take(ANNOUNCED_MAX));
             if !overdue.is_empty() {
-                self.host.broadcast(MessageOf::<P>::BatchAvailable(overdue));
+                self.broadcast(Message::BatchAvailable(overdue));
             }
         }
     }
@@ -202,7 +205,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             announced.insert(id, Note::new(from));
         }
         // In a DAG the batch is overdue, and perhaps no vertex will make this validator fetch it.
-        if P::SHAPE == Shape::Dag {
+        if self.core.policy.shape == Shape::Dag {
             self.want(Item::Batch(id), from, Urgency::Patient);
         }
     }
@@ -214,7 +217,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let policy = self.core.policy;
         let needs_quorum = policy.dissemination == Dissemination::Acknowledged;
         self.core.batches.insert(batch.clone(), Origin::Own, !needs_quorum);
-        self.host.broadcast(MessageOf::<P>::Batch(batch));
+        self.broadcast(Message::Batch(batch));
         if policy.dissemination != Dissemination::InProposal && !policy.batch_delay.is_zero() {
             self.core.spreading.is_batch_delayed = true;
             self.host.set_timer(Timer::Batch, self.host.now + policy.batch_delay);
@@ -231,8 +234,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
     fn release_batch(&mut self, id: BatchId) {
         self.core.batches.open_up(id);
         self.on_proposable();
-        if P::SHAPE == Shape::Chain {
-            self.host.broadcast(MessageOf::<P>::BatchAvailable(Vec::from([id])));
+        if self.core.policy.shape == Shape::Chain {
+            self.broadcast(Message::BatchAvailable(Vec::from([id])));
         }
     }
 
@@ -245,15 +248,15 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// In a chain, the others must go on until this validator leads.
     fn ask_for_turn(&mut self) {
         let spreading = &mut self.core.spreading;
-        if P::SHAPE == Shape::Chain && spreading.ready_ticks.is_none() {
+        if self.core.policy.shape == Shape::Chain && spreading.ready_ticks.is_none() {
             spreading.ready_ticks = Some(0);
-            self.host.broadcast(MessageOf::<P>::TurnRequest(spreading.last_proposed_round));
+            self.broadcast(Message::TurnRequest(self.core.spreading.last_proposed_round));
             self.core.pacemaker.on_fruit();
         }
     }
 
     fn send_if_passed_over(&mut self) {
-        let committed = self.last_committed().round;
+        let committed = self.core.dag.decided().leader.round;
         let patience = MISSED_TURNS_MAX * self.core.rounds_until_turn().max(1);
         let since = &mut self.core.spreading.waiting_since;
         if !self.core.maker.is_ready() {

@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
+use synod_collections::Collect;
 use synod_consensus::engine::{
     Block, BlockId, Bytes, Certificate, Context, Height, Reject, Signature, SignatureList, Time,
     ValidatorId, Verified, commit_digest,
@@ -17,8 +18,8 @@ use synod_consensus::engine::{
 
 use crate::adapter::Timer;
 use crate::blocks::{NewBlock, UNCERTIFIED_MAX};
-use crate::message::MessageOf;
-use crate::{Ordering, Validator};
+use crate::message::Message;
+use crate::step::Step;
 
 /// The most endorsements of a message.
 const ENDORSEMENTS_MAX: usize = 8;
@@ -69,7 +70,7 @@ impl Endorsements {
     }
 }
 
-impl<P: Ordering> Validator<'_, '_, P> {
+impl Step<'_, '_> {
     /// Signs the blocks that this validator has just executed.
     pub(crate) fn endorse(&mut self, blocks: &[NewBlock]) {
         let mut by_collector: BTreeMap<Option<ValidatorId>, Vec<Endorsement>> = BTreeMap::new();
@@ -84,7 +85,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             collection.due = Some(self.host.now + self.core.pacemaker.patience());
             self.collect(self.me, &own);
             if collector != self.me {
-                let to = Some(collector).filter(|collector| self.is_connected(*collector));
+                let to = Some(collector).filter(|collector| self.host.is_connected(*collector));
                 by_collector.entry(to).or_default().push(own);
             }
         }
@@ -141,7 +142,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         if !self.lacks_certificate(height) {
             return Ok(());
         }
-        let stakes = &self.core.config.stakes;
+        let stakes = &self.core.stakes;
         self.host.verify_once(verified, (), |host| {
             let is_valid = by.is_sorted_by(|one, other| one.0 < other.0)
                 && stakes.is_quorum(by.iter().map(|(signer, _)| *signer))
@@ -163,7 +164,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
             }
         }
         for part in overdue.chunks(ENDORSEMENTS_MAX) {
-            self.host.broadcast(MessageOf::<P>::LateEndorsement(part.into()));
+            self.broadcast(Message::LateEndorsement(part.into()));
         }
         self.core.endorsements.is_timer_set = false;
         self.set_endorsement_timer();
@@ -182,10 +183,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
         let collection = self.core.endorsements.heights.get(&block.height())?;
         let certificate = collection.certificate.as_ref().filter(|it| it.0.id == block.id())?;
         // A collector may have sent more signatures than a seal holds.
-        let mut missing = self.stakes().quorum();
+        let mut missing = self.core.stakes.quorum();
         let needed = certificate.0.by.iter().take_while(|(signer, _)| {
             let is_needed = missing > 0;
-            missing = missing.saturating_sub(self.stakes().of(*signer));
+            missing = missing.saturating_sub(self.core.stakes.of(*signer));
             is_needed
         });
         let votes = needed.map(|(signer, signature)| (signer.0, *signature)).collect();
@@ -196,20 +197,20 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// Adds a valid endorsement. A collector sends the certificate as soon as it has one.
     fn collect(&mut self, from: ValidatorId, endorsement: &Endorsement) {
         let Signed { height, id, .. } = *endorsement.0;
-        let smallest_quorum = self.smallest_quorum();
+        let smallest_quorum = self.core.smallest_quorum;
         let collection = self.core.endorsements.heights.entry(height).or_default();
         collection.endorsements.insert(from, endorsement.clone());
         let matching = collection.endorsements.iter().filter(|(_, it)| it.0.id == id);
         if collection.certificate.is_none()
             && collection.endorsements.len() >= smallest_quorum
-            && self.core.config.stakes.is_quorum(matching.clone().map(|(signer, _)| *signer))
+            && self.core.stakes.is_quorum(matching.clone().map(|(signer, _)| *signer))
         {
             let by = matching.map(|(signer, it)| (*signer, it.0.by)).collect();
             collection.certificate = Some(Certified(Signed::new(height, id, by)));
         }
         if let Some(certificate) = collection.certificate.as_ref().filter(|_| collection.is_owed) {
             collection.is_owed = false;
-            self.host.broadcast(MessageOf::<P>::EndorsedBlock(certificate.clone()));
+            self.border.send(None, Message::EndorsedBlock(certificate.clone()), self.host);
         }
         let Some(own) = collection.endorsements.get(&self.me).map(|it| it.0.id) else { return };
         let differs = if from == self.me {
@@ -219,7 +220,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         };
         if differs && !collection.has_conflict {
             collection.has_conflict = true;
-            self.host.count(if P::IS_PROBABILISTIC {
+            self.host.count(if self.core.policy.is_probabilistic {
                 "conflicting commits"
             } else {
                 "conflicting endorsements"
@@ -227,7 +228,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         }
         if collection.has_conflict {
             let all = collection.endorsements.iter().map(|(signer, it)| (*signer, it.0.id));
-            let all = BTreeMap::from_iter(all);
+            let all = all.collect_map();
             self.check_endorsements(height, own, &all);
         }
     }
@@ -241,11 +242,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     fn send_endorsements(&mut self, to: Option<ValidatorId>, endorsements: &[Endorsement]) {
         for part in endorsements.chunks(ENDORSEMENTS_MAX) {
-            let message = MessageOf::<P>::Endorsement(part.into());
-            match to {
-                Some(to) => self.host.send(to, message),
-                None => self.host.broadcast(message),
-            }
+            self.border.send(to, Message::Endorsement(part.into()), self.host);
         }
     }
 

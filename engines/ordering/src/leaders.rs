@@ -2,9 +2,8 @@
 
 use alloc::vec::Vec;
 
-use synod_consensus::engine::{Config, Rng, Stakes, ValidatorId};
+use synod_consensus::engine::{Rng, Stakes, ValidatorId};
 
-use crate::Ordering;
 use crate::authors::Authors;
 use crate::settings::Policy;
 
@@ -17,9 +16,9 @@ pub(crate) struct Leaders {
 }
 
 impl Leaders {
-    pub(crate) fn of<P: Ordering>(config: &Config<P::Params>) -> Self {
-        let Policy { leader_rounds, leader_seed, .. } = Policy::new::<P>(config);
-        Self::new(config.validator_ids().collect(), &config.stakes, leader_seed, leader_rounds)
+    pub(crate) fn of(policy: &Policy, validators: usize, stakes: &Stakes) -> Self {
+        let order = (0..validators as u8).map(ValidatorId).collect();
+        Self::new(order, stakes, policy.leader_seed, policy.leader_rounds)
     }
 
     fn new(mut order: Vec<ValidatorId>, stakes: &Stakes, seed: Option<u64>, rounds: u64) -> Self {

@@ -2,6 +2,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::convert::Infallible;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -10,13 +11,14 @@ use synod_consensus::engine::{Height, wire};
 use crate::availability::Item;
 use crate::batches::{Batch, BatchId};
 use crate::endorsements::{Certified, Endorsement};
+use crate::vertex::SharedVertex;
 use crate::{Ordering, Vertex};
 
 /// A message between validators. Its kinds share the counters with those of the protocol, so
 /// they avoid words that a paper may use, such as `ready`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Message<M, D: Serialize> {
+pub enum Message<M, V> {
     /// A message of the protocol. It must be the first variant, see [`kind`].
     Protocol(M),
     /// The sender has blocks that the receiver lacks.
@@ -28,7 +30,7 @@ pub enum Message<M, D: Serialize> {
     /// The sender, whose tip has this height, lacks these items.
     Fetch(Height, Vec<Item>),
     /// A vertex that was fetched.
-    Fetched(Vertex<D>),
+    Fetched(V),
     /// The sender, whose tip has this height, has waited for a commit for long, with these batches.
     Waiting(Height, Vec<BatchId>),
     /// The sender has this batch of the receiver.
@@ -43,7 +45,28 @@ pub enum Message<M, D: Serialize> {
     LateEndorsement(Arc<[Endorsement]>),
 }
 
-pub(crate) type MessageOf<P> = Message<<P as Ordering>::Message, <P as Ordering>::Data>;
+pub(crate) type MessageOf<P> = Message<<P as Ordering>::Message, Vertex<<P as Ordering>::Data>>;
+
+/// A message that the adapter itself sends.
+pub(crate) type AdapterMessage = Message<Infallible, SharedVertex>;
+
+impl AdapterMessage {
+    pub(crate) fn into_typed<P: Ordering>(self) -> MessageOf<P> {
+        match self {
+            Self::Ahead => Message::Ahead,
+            Self::Batch(batch) => Message::Batch(batch),
+            Self::Endorsement(endorsements) => Message::Endorsement(endorsements),
+            Self::Fetch(height, items) => Message::Fetch(height, items),
+            Self::Fetched(vertex) => Message::Fetched(Vertex::from_shared(vertex)),
+            Self::Waiting(height, ids) => Message::Waiting(height, ids),
+            Self::BatchAcknowledgement(id) => Message::BatchAcknowledgement(id),
+            Self::BatchAvailable(ids) => Message::BatchAvailable(ids),
+            Self::EndorsedBlock(certificate) => Message::EndorsedBlock(certificate),
+            Self::TurnRequest(round) => Message::TurnRequest(round),
+            Self::LateEndorsement(endorsements) => Message::LateEndorsement(endorsements),
+        }
+    }
+}
 
 /// The kind of an encoded message, if it is one of the protocol.
 pub(crate) fn kind<M: DeserializeOwned>(encoding: &[u8]) -> Option<&'static str> {

@@ -5,13 +5,15 @@ use core::fmt::Display;
 
 use synod_consensus::engine::{Description, Mark, Stakes, ValidatorId};
 
-use crate::adapter::Core;
+use crate::step::Core;
+use crate::typed::Typed;
 use crate::{Ordering, Ref, Shape, Statement, Tally, Vertex};
 
 /// Takes what a protocol [tells](Ordering::describe) about itself, and lets it read its vertices.
 /// The vertices and the commits are in it without the protocol's help.
 pub struct Portrait<'a, P: Ordering> {
-    core: &'a Core<P>,
+    core: &'a Core,
+    typed: &'a Typed<P>,
     description: &'a mut Description,
     explained: Vec<Ref>,
 }
@@ -20,17 +22,17 @@ pub struct Portrait<'a, P: Ordering> {
 impl<'a, P: Ordering> Portrait<'a, P> {
     /// The protocol's parameters.
     pub const fn params(&self) -> &'a P::Params {
-        &self.core.config.params
+        &self.typed.config.params
     }
 
     /// See [`Validator::count`](crate::Validator::count).
     pub fn count(&self) -> usize {
-        self.core.config.validators.len()
+        self.core.validators
     }
 
     /// See [`Validator::quorum`](crate::Validator::quorum).
     pub fn quorum(&self) -> usize {
-        self.core.quorum()
+        self.core.quorum
     }
 
     /// See [`Validator::blocking`](crate::Validator::blocking).
@@ -40,7 +42,7 @@ impl<'a, P: Ordering> Portrait<'a, P> {
 
     /// See [`Validator::stakes`](crate::Validator::stakes).
     pub const fn stakes(&self) -> &'a Stakes {
-        &self.core.config.stakes
+        &self.core.stakes
     }
 
     /// See [`Validator::in_turn`](crate::Validator::in_turn).
@@ -55,12 +57,14 @@ impl<'a, P: Ordering> Portrait<'a, P> {
 
     /// The available vertices, the oldest first.
     pub fn vertices(&self) -> impl Iterator<Item = &'a Vertex<P::Data>> + use<'a, P> {
-        self.core.dag.before(u64::MAX)
+        let typed = self.typed;
+        self.core.dag.before(u64::MAX).map(move |it| typed.vertex(it))
     }
 
     /// The available vertices of the next round that point to a vertex.
     pub fn children(&self, parent: Ref) -> impl Iterator<Item = &'a Vertex<P::Data>> + use<'a, P> {
-        let next = self.core.dag.of_round(parent.round + 1);
+        let typed = self.typed;
+        let next = self.core.dag.of_round(parent.round + 1).map(move |it| typed.vertex(it));
         next.filter(move |child| child.parent_at(parent.round, parent.author) == Some(parent))
     }
 
@@ -124,23 +128,37 @@ impl<P: Ordering> Portrait<'_, P> {
     }
 }
 
-pub(crate) fn describe<P: Ordering>(protocol: &P, core: &Core<P>, description: &mut Description) {
+pub(crate) fn describe<P: Ordering>(
+    protocol: &P,
+    core: &Core,
+    typed: &Typed<P>,
+    description: &mut Description,
+) {
     if core.pacemaker.leader.is_none() {
         return; // It only follows the chain.
     }
+    describe_round_and_vertices(core, description);
+    let mut portrait = Portrait { core, typed, description, explained: Vec::new() };
+    protocol.describe(&mut portrait);
+    mark_commits(core, &portrait.explained, portrait.description);
+}
+
+fn describe_round_and_vertices(core: &Core, description: &mut Description) {
     if core.pacemaker.timeouts > 0 {
         description.remark(format_args!("timed out in round {}", core.pacemaker.round()));
     }
-    let mut portrait = Portrait { core, description, explained: Vec::new() };
-    for vertex in portrait.vertices() {
-        let parents = vertex.parents.iter().map(|parent| parent.id);
-        portrait.description.vertex(vertex.reference().id, vertex.round, vertex.author, parents);
+    for vertex in core.dag.before(u64::MAX).map(|it| core.dag.vertex(it)) {
+        let Ref { round, author, id } = vertex.reference();
+        description.vertex(id, round, author, vertex.parents().iter().map(|parent| parent.id));
     }
-    protocol.describe(&mut portrait);
+}
+
+/// Marks the last commits that the protocol has not `explained`.
+fn mark_commits(core: &Core, explained: &[Ref], description: &mut Description) {
     let last = core.dag.decided().leader;
-    for vertex in core.recent_commits.iter().filter(|it| !portrait.explained.contains(it)) {
-        let mark = portrait.description.mark(vertex.id, Mark::COMMITTED);
-        if P::SHAPE == Shape::Chain && vertex.round < last.round {
+    for vertex in core.recent_commits.iter().filter(|it| !explained.contains(it)) {
+        let mark = description.mark(vertex.id, Mark::COMMITTED);
+        if core.policy.shape == Shape::Chain && vertex.round < last.round {
             mark.because("a later committed vertex builds on it", [last.id]);
         }
     }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::wire;
 
 use crate::batches::Batch;
+use crate::vertex::AnyVertex;
 use crate::{Ordering, Vertex};
 
 /// A record. Batches and vertices carry their numbers, by which they are deleted.
@@ -27,7 +28,7 @@ pub(crate) fn encode_batch(number: u64, batch: &Batch) -> Vec<u8> {
 }
 
 /// Encodes the record of a vertex, without encoding the vertex again.
-pub(crate) fn encode_vertex<D: Serialize>(number: u64, vertex: &Vertex<D>) -> Vec<u8> {
+pub(crate) fn encode_vertex(number: u64, vertex: &dyn AnyVertex) -> Vec<u8> {
     encode_with(&Record::Vertex(number, ()), vertex.encoding())
 }
 

@@ -7,6 +7,7 @@ use core::marker::PhantomData;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_collections::Collect;
 use synod_consensus::engine::{Config, EngineFields, Parameters, Rng, SwarmSetting};
 
 use crate::batches::BatchLimits;
@@ -35,9 +36,8 @@ pub(crate) enum Dissemination {
 }
 
 /// What a user has set. docs/concepts/ordering.md explains each field.
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
-pub(crate) struct Settings<P> {
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct Settings {
     batch_bytes: Option<u64>,
     batch_delay_ms: Option<u64>,
     dissemination: Option<Dissemination>,
@@ -47,13 +47,43 @@ pub(crate) struct Settings<P> {
     leader_seed: Option<u64>,
     timeouts_grow: Option<bool>,
     wait_for_disconnected: Option<bool>,
+}
+
+/// The settings as the protocol `P` checks and draws them.
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "", transparent)]
+pub(crate) struct SettingsOf<P> {
+    settings: Settings,
     #[serde(skip)]
     protocol: PhantomData<fn() -> P>,
+}
+
+/// The constants of an [`Ordering`], for code that is not generic over it.
+#[derive(Clone, Copy)]
+struct Traits {
+    shape: Shape,
+    is_paced: bool,
+    is_probabilistic: bool,
+    waits_for_disconnected: bool,
+}
+
+impl Traits {
+    const fn of<P: Ordering>() -> Self {
+        Self {
+            shape: P::SHAPE,
+            is_paced: P::IS_PACED,
+            is_probabilistic: P::IS_PROBABILISTIC,
+            waits_for_disconnected: P::WAITS_FOR_DISCONNECTED,
+        }
+    }
 }
 
 /// The settings of a chain, with the defaults of its protocol.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Policy {
+    pub(crate) shape: Shape,
+    pub(crate) is_probabilistic: bool,
+    pub(crate) timeout: Duration,
     pub(crate) dissemination: Dissemination,
     pub(crate) batch_delay: Duration,
     /// How many new batches a validator makes of its waiting transactions when it proposes.
@@ -68,11 +98,39 @@ pub(crate) struct Policy {
 }
 
 impl Policy {
-    pub(crate) fn new<P: Ordering>(config: &Config<P::Params>) -> Self {
-        let set: Settings<P> = config.shared();
+    pub(crate) fn of<P: Ordering>(config: &Config<P::Params>) -> Self {
+        let set = config.shared::<SettingsOf<P>>().settings;
         let timeout = P::timeout(&config.params);
+        let leader_rounds = P::leader_rounds(&config.params);
+        Self::new(set, Traits::of::<P>(), timeout, leader_rounds, config.validators.len())
+    }
+
+    /// The settings that decide what a crash costs, with the protocol's defaults.
+    pub(crate) fn in_effect(&self) -> EngineFields {
+        let dissemination = match self.dissemination {
+            Dissemination::Acknowledged => "acknowledged",
+            Dissemination::Batches => "batches",
+            Dissemination::InProposal => "in-proposal",
+        };
+        let fields = [
+            ("dissemination".into(), dissemination.into()),
+            ("leader_rounds".into(), self.leader_rounds.into()),
+            ("timeouts_grow".into(), self.timeouts_grow.into()),
+            ("wait_for_disconnected".into(), self.waits_for_disconnected.into()),
+        ];
+        fields.collect_map()
+    }
+
+    fn new(
+        set: Settings,
+        traits: Traits,
+        timeout: Duration,
+        leader_rounds: u64,
+        validators: usize,
+    ) -> Self {
         let dissemination = set.dissemination.unwrap_or_default();
-        let usual_delay = if P::SHAPE == Shape::Dag { DAG_BATCH_DELAY } else { CHAIN_BATCH_DELAY };
+        let usual_delay =
+            if traits.shape == Shape::Dag { DAG_BATCH_DELAY } else { CHAIN_BATCH_DELAY };
         let batch_delay = set.batch_delay_ms.map_or(usual_delay, Duration::from_millis);
         let batches_on_proposal = match dissemination {
             Dissemination::InProposal if set.batch_bytes.is_some() => 1,
@@ -82,26 +140,31 @@ impl Policy {
         };
         let usual_delay = if set.header_batches.is_some() { timeout / 2 } else { Duration::ZERO };
         Self {
+            shape: traits.shape,
+            is_probabilistic: traits.is_probabilistic,
+            timeout,
             dissemination,
             batch_delay,
             batches_on_proposal,
             header_batches: set.header_batches.map_or(usize::MAX, |count| count as usize),
             header_delay: set.header_delay_ms.map_or(usual_delay, Duration::from_millis),
-            leader_rounds: set.leader_rounds.unwrap_or(P::leader_rounds(&config.params)),
+            leader_rounds: set.leader_rounds.unwrap_or(leader_rounds),
             leader_seed: set.leader_seed,
             timeouts_grow: set.timeouts_grow.unwrap_or(true),
-            waits_for_disconnected: set.wait_for_disconnected.unwrap_or(P::WAITS_FOR_DISCONNECTED),
+            waits_for_disconnected: set
+                .wait_for_disconnected
+                .unwrap_or(traits.waits_for_disconnected),
             limits: BatchLimits::new(
                 set.batch_bytes.map(|bytes| bytes as usize),
                 (timeout.as_millis() / batch_delay.as_millis().max(1)) as usize,
-                config.validators.len(),
+                validators,
             ),
         }
     }
 }
 
-impl<P: Ordering> Parameters for Settings<P> {
-    fn check(&self, _: usize) -> Result<(), String> {
+impl Settings {
+    fn check(&self, traits: Traits) -> Result<(), String> {
         for (name, value, least, most) in [
             ("batch_bytes", self.batch_bytes, 1, BATCH_BYTES_MAX),
             ("batch_delay_ms", self.batch_delay_ms, 0, DELAY_MS_MAX),
@@ -114,16 +177,14 @@ impl<P: Ordering> Parameters for Settings<P> {
                 return Err(format!("`{name}` is {value}, but must be {least} to {most}"));
             }
         }
-        match self.without_effect() {
+        match self.without_effect(traits) {
             Some((name, reason)) => Err(format!("`{name}` has no effect {reason}; leave it out")),
             None => Ok(()),
         }
     }
 
     /// Half of the runs have the defaults.
-    fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
-        // These are the protocol's own parameters in the same run.
-        let timeout = P::timeout(&P::Params::for_swarm(setting, rng));
+    fn for_swarm(traits: Traits, timeout: Duration, setting: &SwarmSetting, rng: &mut Rng) -> Self {
         if rng.below(2) == 0 {
             return Self::default();
         }
@@ -132,9 +193,10 @@ impl<P: Ordering> Parameters for Settings<P> {
         let dissemination = rng.pick(&all).copied();
         let has_timer = dissemination != Some(Dissemination::InProposal);
         let mut perhaps = |values: &[u64]| rng.pick(values).copied().filter(|_| rng.below(2) == 0);
-        let header_batches = perhaps(&[1, 2]).filter(|_| P::IS_PACED && has_timer);
+        let header_batches = perhaps(&[1, 2]).filter(|_| traits.is_paced && has_timer);
         // A quiet DAG takes this long for each round.
-        let header_delay_ms = perhaps(&[timeout_ms / 16, timeout_ms / 4]).filter(|_| P::IS_PACED);
+        let header_delay_ms =
+            perhaps(&[timeout_ms / 16, timeout_ms / 4]).filter(|_| traits.is_paced);
         Self {
             batch_bytes: perhaps(&[1_000, 20_000, 500_000]),
             batch_delay_ms: perhaps(&[0, timeout_ms / 10, timeout_ms / 2]).filter(|_| has_timer),
@@ -146,40 +208,21 @@ impl<P: Ordering> Parameters for Settings<P> {
             // Timeouts that do not grow must be long enough from the start.
             timeouts_grow: perhaps(&[0]).map(|_| timeout < setting.block_time),
             wait_for_disconnected: perhaps(&[0, 1])
-                .filter(|_| P::IS_PACED || P::SHAPE == Shape::Chain)
+                .filter(|_| traits.is_paced || traits.shape == Shape::Chain)
                 .map(|choice| choice == 1),
-            protocol: PhantomData,
         }
-    }
-}
-
-impl<P: Ordering> Settings<P> {
-    /// The settings that decide what a crash costs, with the protocol's defaults.
-    pub(crate) fn in_effect(config: &Config<P::Params>) -> EngineFields {
-        let policy = Policy::new::<P>(config);
-        let dissemination = match policy.dissemination {
-            Dissemination::Acknowledged => "acknowledged",
-            Dissemination::Batches => "batches",
-            Dissemination::InProposal => "in-proposal",
-        };
-        EngineFields::from([
-            ("dissemination".into(), dissemination.into()),
-            ("leader_rounds".into(), policy.leader_rounds.into()),
-            ("timeouts_grow".into(), policy.timeouts_grow.into()),
-            ("wait_for_disconnected".into(), policy.waits_for_disconnected.into()),
-        ])
     }
 
     /// A parameter that is set in vain, and why.
-    fn without_effect(&self) -> Option<(&'static str, &'static str)> {
+    fn without_effect(&self, traits: Traits) -> Option<(&'static str, &'static str)> {
         let batch_delay = self.batch_delay_ms.map(|_| "batch_delay_ms");
         let header_batches = self.header_batches.map(|_| "header_batches");
         let header = header_batches.or(self.header_delay_ms.map(|_| "header_delay_ms"));
         let wait = self.wait_for_disconnected.map(|_| "wait_for_disconnected");
-        if let Some(name) = header.filter(|_| P::SHAPE == Shape::Chain) {
+        if let Some(name) = header.filter(|_| traits.shape == Shape::Chain) {
             Some((name, "in a chain, because only a DAG has headers"))
         } else if let Some(name) =
-            header.or(wait).filter(|_| P::SHAPE == Shape::Dag && !P::IS_PACED)
+            header.or(wait).filter(|_| traits.shape == Shape::Dag && !traits.is_paced)
         {
             Some((name, "in a protocol without `Ordering::IS_PACED`"))
         } else if self.dissemination == Some(Dissemination::InProposal) {
@@ -193,32 +236,34 @@ impl<P: Ordering> Settings<P> {
     }
 }
 
+impl<P: Ordering> Parameters for SettingsOf<P> {
+    fn check(&self, _: usize) -> Result<(), String> {
+        self.settings.check(Traits::of::<P>())
+    }
+
+    fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
+        // These are the protocol's own parameters in the same run.
+        let timeout = P::timeout(&P::Params::for_swarm(setting, rng));
+        let settings = Settings::for_swarm(Traits::of::<P>(), timeout, setting, rng);
+        Self { settings, protocol: PhantomData }
+    }
+}
+
 // Derived implementations would demand the same of the protocol.
-impl<P> Clone for Settings<P> {
+impl<P> Clone for SettingsOf<P> {
     fn clone(&self) -> Self {
         Self { ..*self }
     }
 }
 
-impl<P> Default for Settings<P> {
+impl<P> Default for SettingsOf<P> {
     fn default() -> Self {
-        Self {
-            batch_bytes: None,
-            batch_delay_ms: None,
-            dissemination: None,
-            header_batches: None,
-            header_delay_ms: None,
-            leader_rounds: None,
-            leader_seed: None,
-            timeouts_grow: None,
-            wait_for_disconnected: None,
-            protocol: PhantomData,
-        }
+        Self { settings: Settings::default(), protocol: PhantomData }
     }
 }
 
-impl<P> fmt::Debug for Settings<P> {
+impl<P> fmt::Debug for SettingsOf<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Settings").finish_non_exhaustive()
+        self.settings.fmt(f)
     }
 }

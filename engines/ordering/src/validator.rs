@@ -4,31 +4,34 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 
-use synod_consensus::engine::{Context, IdSet, Rng, Stakes, Stamp, Time, ValidatorId};
+use synod_consensus::engine::{Context, Rng, Stakes, Time, ValidatorId};
 
-use crate::adapter::Core;
 use crate::authors::Authors;
-use crate::batches::BatchId;
-use crate::blocks::Commit;
-use crate::frontier::Frontier;
 use crate::message::MessageOf;
-use crate::oracle::Fact;
 use crate::records::RecordOf;
-use crate::{Content, Ordering, Ref, Shape, Vertex};
+use crate::step::{Core, Step};
+use crate::typed::Typed;
+use crate::{Content, Ordering, Ref, Vertex};
 
 /// A proposal and a vote.
 const REPEATED_MAX: usize = 2;
-/// The live page learns of this many commits of one step.
-const RECENT_COMMITS_MAX: usize = 16;
 
 /// What a protocol sees and can do. What it saves in a call is on disk before any message of that
 /// call leaves.
 pub struct Validator<'a, 'b, P: Ordering> {
     pub(crate) me: ValidatorId,
-    pub(crate) core: &'a mut Core<P>,
+    pub(crate) core: &'a mut Core,
+    pub(crate) typed: &'a mut Typed<P>,
     pub(crate) host: &'a mut Context<'b>,
     /// The latest time of a timely vertex, once it was needed in a call.
     pub(crate) time_max: OnceCell<Time>,
+}
+
+impl<'b, P: Ordering> Validator<'_, 'b, P> {
+    /// This validator without the types of its protocol.
+    pub(crate) fn step(&mut self) -> Step<'_, 'b> {
+        Step { me: self.me, core: self.core, border: self.typed, host: self.host }
+    }
 }
 
 /// The validators, messages, records and rounds.
@@ -40,13 +43,13 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// The number of validators.
     pub fn count(&self) -> usize {
-        self.core.config.validators.len()
+        self.core.validators
     }
 
     /// The number of validators that decide: 2f + 1 of 3f + 1, unless the protocol
     /// [states](Ordering::quorum) another.
     pub fn quorum(&self) -> usize {
-        self.core.quorum()
+        self.core.quorum
     }
 
     /// The least number of validators of which every quorum has one: f + 1 of 3f + 1.
@@ -58,7 +61,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// [weighs them](Ordering::WEIGHS_STAKES), and then take the place of
     /// [`quorum`](Self::quorum) and [`blocking`](Self::blocking).
     pub const fn stakes(&self) -> &Stakes {
-        &self.core.config.stakes
+        &self.core.stakes
     }
 
     /// The fewest validators whose stakes make a quorum. Counting is quicker than weighing.
@@ -102,7 +105,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// The protocol's parameters.
     pub const fn params(&self) -> &P::Params {
-        &self.core.config.params
+        &self.typed.config.params
     }
 
     /// This validator's random numbers.
@@ -113,7 +116,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// Sends a message to a validator, which may be this one. A message to another may be lost.
     pub fn send(&mut self, to: ValidatorId, message: P::Message) {
         if to == self.me {
-            self.core.own_messages.push_back(message);
+            self.typed.own_messages.push_back(message);
         } else {
             self.transmit(Some(to), message);
         }
@@ -166,21 +169,18 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// The papers assume that no message is lost. Where only a quorum is up, each loss would cost a
     /// round, so the last messages go again before the timeout.
     pub(crate) fn repeat(&mut self) {
-        let sent = core::mem::take(&mut self.core.sent);
+        let sent = core::mem::take(&mut self.typed.sent);
         for (to, message) in sent.iter().cloned() {
             self.transmit(to, message);
         }
         let will_repeat = self.core.pacemaker.set_next_repeat(self.host);
-        self.core.sent = if will_repeat { sent } else { VecDeque::new() };
+        self.typed.sent = if will_repeat { sent } else { VecDeque::new() };
     }
 
     fn transmit(&mut self, to: Option<ValidatorId>, message: P::Message) {
-        self.core.sent.truncate(REPEATED_MAX - 1);
-        self.core.sent.push_front((to, message.clone()));
-        match to {
-            Some(to) => self.host.send(to, MessageOf::<P>::Protocol(message)),
-            None => self.host.broadcast(MessageOf::<P>::Protocol(message)),
-        }
+        self.typed.sent.truncate(REPEATED_MAX - 1);
+        self.typed.sent.push_front((to, message.clone()));
+        Typed::<P>::transmit(to, MessageOf::<P>::Protocol(message), self.host);
     }
 }
 
@@ -188,12 +188,12 @@ impl<P: Ordering> Validator<'_, '_, P> {
 impl<P: Ordering> Validator<'_, '_, P> {
     /// A vertex, if it is available.
     pub fn vertex(&self, reference: Ref) -> Option<Vertex<P::Data>> {
-        self.core.dag.get(&reference).cloned()
+        self.core.dag.find(&reference).map(|it| self.typed.vertex(it).clone())
     }
 
     /// The available vertices of a round, in the order of their authors.
     pub fn vertices_of(&self, round: u64) -> impl Iterator<Item = &Vertex<P::Data>> {
-        self.core.dag.of_round(round)
+        self.core.dag.of_round(round).map(|it| self.typed.vertex(it))
     }
 
     /// The available vertices of a round and author. Only an equivocator has several.
@@ -202,7 +202,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         round: u64,
         author: ValidatorId,
     ) -> impl Iterator<Item = &Vertex<P::Data>> {
-        self.core.dag.at(round, author)
+        self.core.dag.at(round, author).map(|it| self.typed.vertex(it))
     }
 
     /// The highest round of an available vertex.
@@ -212,7 +212,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
 
     /// An available vertex and its ancestors, as far as they are not ordered, the oldest first.
     pub fn history(&self, last: Ref) -> Vec<&Vertex<P::Data>> {
-        self.core.dag.history(&[last])
+        self.core.dag.history(&[last]).into_iter().map(|it| self.typed.vertex(it)).collect()
     }
 
     /// The parents for a vertex of a DAG: each author's latest eligible vertex before this round,
@@ -223,7 +223,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
         is_eligible: impl Fn(&Vertex<P::Data>) -> bool,
     ) -> Vec<Ref> {
         let mut authors = Authors::default();
-        let earlier = self.core.dag.before(round).rev();
+        let earlier = self.core.dag.before(round).rev().map(|it| self.typed.vertex(it));
         let open = earlier.filter(|it| !self.is_ordered(it.reference()) && is_eligible(it));
         open.filter(|it| authors.insert(it.author)).map(Vertex::reference).collect()
     }
@@ -248,7 +248,7 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// Whether a vertex on these parents would have any transactions, or pass the turn on to a
     /// validator that has some.
     pub fn has_payments_after(&self, parents: &[Ref]) -> bool {
-        self.core.has_payments_for_a_proposal() || !self.batches_after(parents).is_empty()
+        self.core.has_payments_for_a_proposal() || !self.core.batches_after(parents).is_empty()
     }
 
     /// Makes, signs and stores a vertex with the batches that its history lacks. Send it in a
@@ -258,18 +258,12 @@ impl<P: Ordering> Validator<'_, '_, P> {
     ///
     /// If a parent is not [available](Self::obtain), or not of an earlier round.
     pub fn propose(&mut self, round: u64, mut parents: Vec<Ref>, data: P::Data) -> Vertex<P::Data> {
-        assert!(
-            parents.iter().all(|parent| parent.round < round && !self.core.dag.lacks(parent)),
-            "the parents of a proposal must be available, and of earlier rounds"
-        );
-        parents.sort_by_key(|parent| parent.author);
-        self.before_proposal(round);
-        let batches = self.batches_after(&parents);
+        let batches = self.step().prepare_proposal(round, &mut parents);
         let time = self.host.proposal_time();
         let content = Content { round, author: self.me, parents, data, batches, time };
         let vertex = Vertex::sign(content, self.host);
         if self.core.dag.lacks(&vertex.reference()) {
-            self.store(vertex.clone());
+            self.step().store(vertex.to_shared());
         }
         vertex
     }
@@ -281,65 +275,10 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// other.
     pub fn commit(&mut self, leader: Ref) {
         if self.is_ordered(leader) {
-            return self.check_old_commit(leader);
+            return self.step().check_old_commit(leader);
         }
-        if !self.obtain(leader) {
-            return;
+        if self.obtain(leader) {
+            self.step().commit(leader);
         }
-        let history = Vec::from_iter(self.history(leader).into_iter().cloned());
-        match P::SHAPE {
-            Shape::Chain => {
-                self.check_new_commits(&history);
-                self.host.report(Fact::CommittedDirectly(leader.round));
-                for link in history {
-                    self.order(self.core.dag.decided().after_link(link.reference()), &[link]);
-                }
-            }
-            Shape::Dag => {
-                let references = Vec::from_iter(history.iter().map(Vertex::reference));
-                let after =
-                    self.core.dag.decided().after_history(leader, &references, self.count());
-                self.order(after, &history);
-            }
-        }
-    }
-
-    fn batches_after(&self, parents: &[Ref]) -> Vec<BatchId> {
-        let open = self.core.batches.open();
-        let history = if open.is_empty() { Vec::new() } else { self.core.dag.history(parents) };
-        let included: IdSet<&BatchId> = history.iter().flat_map(|it| &it.batches).collect();
-        self.core
-            .batches
-            .proposable(&included)
-            .take(self.core.policy.limits.vertex_batches_max)
-            .collect()
-    }
-
-    /// Makes one commit of these vertices, of which the leader is the last.
-    fn order(&mut self, after: Frontier, vertices: &[Vertex<P::Data>]) {
-        let leader = vertices.last().expect("a history ends with its leader");
-        let batches = self.core.batches.order(vertices.iter().flat_map(|it| &it.batches));
-        if !batches.is_empty() {
-            self.core.pacemaker.on_fruit();
-        }
-        self.core.blocks.commits.push_back(Commit {
-            before: self.core.dag.decided().clone(),
-            after: after.clone(),
-            stamp: Stamp::new(leader.author, leader.time, after.commits),
-            payments: batches.iter().flat_map(|batch| batch.payments.iter().cloned()).collect(),
-            batches,
-        });
-        if !P::IS_PROBABILISTIC {
-            self.host.report(Fact::Committed(after.commits, after.leader));
-        }
-        self.host.count("commits");
-        if self.core.recent_commits.len() == RECENT_COMMITS_MAX {
-            self.core.recent_commits.pop_front();
-        }
-        self.core.recent_commits.push_back(after.leader);
-        self.core.dag.decide(after);
-        self.core.pacemaker.on_commit();
-        self.core.awake_ticks = 0;
-        self.core.has_news = true;
     }
 }

@@ -1,6 +1,8 @@
 //! The signed blocks of a protocol, and references to them.
 
-use alloc::boxed::Box;
+mod erased;
+mod parent_index;
+
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -9,11 +11,12 @@ use core::ops::{Deref, Range};
 use once_cell::race::OnceBox;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_consensus::engine::{
-    Bytes, Context, Reject, Signature, Time, ValidatorId, Verified, digest, wire,
+    Bytes, Context, Reject, Signature, Time, ValidatorId, Verified, digest,
 };
 
+pub(crate) use self::erased::{AnyVertex, SharedVertex};
+use self::parent_index::ParentIndex;
 use crate::Shape;
-use crate::authors::{AUTHORS_MAX, Authors};
 use crate::batches::BatchId;
 
 /// No round is so high that sums of rounds overflow.
@@ -68,11 +71,7 @@ struct Signed<D> {
     content: Content<D>,
     signature: Signature,
     id: Bytes<32>,
-    parent_authors: Authors,
-    /// The authors of the [strong parents](Vertex::strong_parents).
-    strong_authors: Authors,
-    /// For each author of a parent, its index in the parents.
-    parent_places: [u8; AUTHORS_MAX],
+    parent_index: ParentIndex,
     /// Simulated receivers share a vertex, so only the first checks it and encodes it for its disk.
     verified: Verified,
     encoding: OnceBox<Vec<u8>>,
@@ -107,23 +106,13 @@ impl<D> Vertex<D> {
 
     /// Its parent of this round and author, if it has one.
     pub fn parent_at(&self, round: u64, author: ValidatorId) -> Option<Ref> {
-        self.parent_by(author).filter(|parent| parent.round == round).copied()
+        let parent = self.0.parent_index.find(&self.parents, author);
+        parent.filter(|parent| parent.round == round).copied()
     }
 
     /// Its parents of the round just before its own.
     pub fn strong_parents(&self) -> impl Iterator<Item = &Ref> {
         self.parents.iter().filter(|parent| parent.round + 1 == self.round)
-    }
-
-    /// Its parents, without the strong ones of these authors.
-    pub(crate) fn parents_except(&self, authors: Authors) -> impl Iterator<Item = &Ref> {
-        let skipped = self.0.strong_authors.common(authors);
-        self.0.parent_authors.without(skipped).filter_map(|author| self.parent_by(author))
-    }
-
-    fn parent_by(&self, author: ValidatorId) -> Option<&Ref> {
-        let place = *self.0.parent_places.get(usize::from(author.0))?;
-        self.parents.get(usize::from(place)).filter(|parent| parent.author == author)
     }
 }
 
@@ -135,29 +124,14 @@ impl<D: Serialize> Vertex<D> {
     }
 
     fn new(content: Content<D>, signature: Signature, id: Bytes<32>) -> Self {
-        // The form of the content is not checked yet.
-        let strong =
-            content.parents.iter().filter(|it| Some(it.round) == content.round.checked_sub(1));
-        let mut parent_places = [0; AUTHORS_MAX];
-        for (index, parent) in (0..=u8::MAX).zip(&content.parents) {
-            if let Some(place) = parent_places.get_mut(usize::from(parent.author.0)) {
-                *place = index;
-            }
-        }
         Self(Arc::new(Signed {
-            parent_authors: content.parents.iter().map(|parent| parent.author).collect(),
-            strong_authors: strong.map(|parent| parent.author).collect(),
-            parent_places,
+            parent_index: ParentIndex::new(content.round, &content.parents),
             content,
             signature,
             id,
             verified: Verified::default(),
             encoding: OnceBox::new(),
         }))
-    }
-
-    pub(crate) fn encoding(&self) -> &[u8] {
-        self.0.encoding.get_or_init(|| Box::new(wire::encode(self)))
     }
 
     /// Checks what all protocols require.

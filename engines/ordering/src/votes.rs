@@ -2,6 +2,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -53,7 +54,8 @@ struct Signatures<S> {
 #[derive(Debug)]
 pub struct Tally<S = Ref> {
     votes: BTreeMap<S, Votes>,
-    latest: BTreeMap<ValidatorId, VecDeque<S>>,
+    /// What each validator has last voted for, by its index.
+    latest: Vec<VecDeque<S>>,
 }
 
 #[derive(Debug, Default)]
@@ -174,10 +176,9 @@ impl<S: Statement> Tally<S> {
         }
         self.make_room(from, statement, weight);
         let votes = self.votes.entry(statement).or_default();
-        votes.signatures.insert(from, vote.signature);
-        votes.weight += weight;
+        votes.add(from, vote.signature, weight);
         Ok((votes.weight >= needed).then(|| {
-            let votes = votes.signatures.iter().map(|(by, signature)| (*by, *signature)).collect();
+            let votes = votes.list();
             let signatures = Arc::new(Signatures { votes, verified: Verified::default() });
             Quorum { statement, signatures }
         }))
@@ -193,18 +194,37 @@ impl<S: Statement> Tally<S> {
     }
 
     fn make_room(&mut self, from: ValidatorId, statement: S, weight: u64) {
-        let latest = self.latest.entry(from).or_default();
+        let index = usize::from(from.0);
+        if self.latest.len() <= index {
+            self.latest.resize_with(index + 1, VecDeque::new);
+        }
+        let latest = &mut self.latest[index];
         latest.push_back(statement);
         if latest.len() > VOTES_KEPT
             && let Some(oldest) = latest.pop_front()
             && let Some(votes) = self.votes.get_mut(&oldest)
         {
-            votes.signatures.remove(&from);
-            votes.weight = votes.weight.saturating_sub(weight);
+            votes.remove(from, weight);
             if votes.signatures.is_empty() {
                 self.votes.remove(&oldest);
             }
         }
+    }
+}
+
+impl Votes {
+    fn add(&mut self, from: ValidatorId, signature: Signature, weight: u64) {
+        self.signatures.insert(from, signature);
+        self.weight += weight;
+    }
+
+    fn remove(&mut self, from: ValidatorId, weight: u64) {
+        self.signatures.remove(&from);
+        self.weight = self.weight.saturating_sub(weight);
+    }
+
+    fn list(&self) -> SignatureList {
+        self.signatures.iter().map(|(by, signature)| (*by, *signature)).collect()
     }
 }
 
@@ -215,7 +235,7 @@ fn digest_of<S: Statement>(statement: S, host: &Context<'_>) -> Bytes<32> {
 
 impl<S> Default for Tally<S> {
     fn default() -> Self {
-        Self { votes: BTreeMap::new(), latest: BTreeMap::new() }
+        Self { votes: BTreeMap::new(), latest: Vec::new() }
     }
 }
 
