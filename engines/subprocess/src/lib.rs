@@ -1,16 +1,19 @@
 //! Runs an ordering protocol in a child process, so that it can be written in any language.
 //!
-//! [`load`] starts a command, and adds the protocol that it describes to the program's engines. The
+//! `load` starts a command, and adds the protocol that it describes to the program's engines. The
 //! child gets one line of JSON for each step of a validator, and answers with one line of actions.
 //! It has no keys, clock or disk. `docs/reference/protocol-lines.md` defines the lines.
 //!
 //! A mistake of the child during a run is a panic whose message explains it, as a violated
 //! invariant of any other engine is.
 //!
-//! This crate is a part of synod, and its names may change.
+//! Unlike the other engines, it starts processes and so needs `std`. Its names are for synod's own
+//! crates: they are hidden, and may change.
 
 mod actions;
 mod command;
+#[doc(hidden)]
+pub mod fuzzing;
 mod lines;
 mod process;
 mod protocol;
@@ -30,6 +33,7 @@ use self::process::{Process, Role};
 use self::validator::Remote;
 
 /// A protocol in Python that works, from which a user can begin.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Example {
@@ -60,6 +64,7 @@ impl Example {
 }
 
 /// A protocol that a command runs.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Protocol {
     command: Command,
@@ -70,6 +75,7 @@ pub struct Protocol {
 }
 
 /// Why a command gives no protocol.
+#[doc(hidden)]
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("cannot load the protocol `{command}`: {reason}")]
 pub struct LoadError {
@@ -78,6 +84,7 @@ pub struct LoadError {
 }
 
 /// How the program runs its children.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// A child may use the terminal for a debugger, and take any time.
@@ -93,21 +100,25 @@ pub enum Mode {
 ///
 /// The command is the path of a Python file, or a program with its arguments. No shell reads it,
 /// but quotes keep words together.
+#[doc(hidden)]
 pub fn load(command: &str) -> Result<&'static Protocol, LoadError> {
     add(command).map_err(|reason| LoadError { command: command.to_owned(), reason })
 }
 
 /// The protocols that have been loaded, in that order.
+#[doc(hidden)]
 pub fn loaded() -> Vec<&'static Protocol> {
     LOADED.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 /// The loaded protocol with this name.
+#[doc(hidden)]
 pub fn find(name: &str) -> Option<&'static Protocol> {
     loaded().into_iter().find(|protocol| protocol.name() == name)
 }
 
 /// Sets the mode of the children that start from now on.
+#[doc(hidden)]
 pub fn set_mode(mode: Mode) {
     *MODE.lock().unwrap_or_else(PoisonError::into_inner) = mode;
 }
