@@ -11,7 +11,7 @@ use synod_machine::Time;
 use synod_sim::{RunStatus, TraceEvent, World};
 
 use self::environment::Environment;
-use self::node::TypedProcess;
+use self::node::{AnyProcess, TypedProcess};
 pub(crate) use self::node::{Event, Node};
 pub(crate) use self::packet::Packet;
 pub(crate) use self::run::Crash;
@@ -37,7 +37,16 @@ pub(crate) fn simulate<P: Process>(setup: &Setup) -> Outcome {
 
 /// Like [`simulate`], for another claim about the same process.
 pub(crate) fn simulate_with<P: Process>(setup: &Setup, judge: fn(&Run<P>) -> Finding) -> Outcome {
-    let mut world = Environment::world(setup, || Box::new(TypedProcess::<P>::new()));
+    let judge = |setup, world| judge(&Run::new(setup, world));
+    simulate_any(setup, || Box::new(TypedProcess::<P>::new()), &judge)
+}
+
+fn simulate_any(
+    setup: &Setup,
+    new_process: fn() -> Box<dyn AnyProcess>,
+    judge: &dyn Fn(Setup, Box<World<Environment>>) -> Finding,
+) -> Outcome {
+    let mut world = Box::new(Environment::world(setup, new_process));
     let is_cut_off = run_to_horizon(&mut world, setup);
     let (diagram, trace) = Environment::diagram_and_trace(&world);
     let finding = if is_cut_off {
@@ -46,7 +55,12 @@ pub(crate) fn simulate_with<P: Process>(setup: &Setup, judge: fn(&Run<P>) -> Fin
         // Messages that wait for ever are no fault of the protocol.
         Ok(Seen::idle(reason))
     } else {
-        judge_run(&Run::new(setup, world), judge)
+        // Nodes that stop without having heard from each other have had no chance to go wrong.
+        let is_silent = world.net().stats().delivered == 0;
+        judge(setup.clone(), world).map(|mut seen| {
+            seen.is_idle |= seen.is_stuck && is_silent;
+            seen
+        })
     };
     Outcome { finding, diagram, trace }
 }
@@ -59,12 +73,3 @@ fn run_to_horizon(world: &mut World<Environment>, setup: &Setup) -> bool {
 /// Ends a run in which a fault makes messages multiply. The largest run that a classic means to
 /// make has a fifth of it.
 const EVENTS_MAX: u64 = 20_000_000;
-
-fn judge_run<P: Process>(run: &Run<P>, judge: fn(&Run<P>) -> Finding) -> Finding {
-    let mut seen = judge(run)?;
-    // Nodes that stop without having heard from each other have had no chance to go wrong.
-    if seen.is_stuck && !run.has_delivered_messages() {
-        seen.is_idle = true;
-    }
-    Ok(seen)
-}

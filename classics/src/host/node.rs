@@ -16,6 +16,8 @@ use crate::setup::Setup;
 pub(crate) struct Node {
     resources: Resources,
     process: Box<dyn AnyProcess>,
+    /// What its card shows, if the run is traced.
+    shown: ShownState,
 }
 
 /// What a node lends to its process in a [`Context`].
@@ -59,7 +61,11 @@ pub(crate) enum Event {
 
 impl Node {
     pub(super) fn new(me: Id, setup: Rc<Setup>, rng: Rng, process: Box<dyn AnyProcess>) -> Self {
-        Self { resources: Resources { me, setup, rng, disk: None }, process }
+        Self {
+            resources: Resources { me, setup, rng, disk: None },
+            process,
+            shown: ShownState::default(),
+        }
     }
 
     /// The state of the process, unless it has not started.
@@ -87,13 +93,27 @@ impl Protocol for Node {
     fn start(&mut self, _: Time, _: &mut Out<Self>) {}
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {
+        // Processes know nothing of connections, which therefore do not start them either.
+        if matches!(input, Input::PeerDown(_) | Input::PeerUp(_)) {
+            return;
+        }
         self.process.handle(&mut self.resources, now, input, out);
+        let Resources { me, ref setup, .. } = self.resources;
+        if setup.is_traced && me < LANES_MAX {
+            let mut card = Card { me, setup, state: ShownState::default() };
+            self.process.show(&mut card);
+            if card.state != self.shown {
+                self.shown = card.state.clone();
+                out.emit(Event::Shown(card.state));
+            }
+        }
     }
 }
 
 /// A [`TypedProcess`] without its type parameter.
 pub(super) trait AnyProcess: Any {
     fn handle(&mut self, node: &mut Resources, now: Time, input: Input<Node>, out: &mut Out<Node>);
+    fn show(&self, card: &mut Card<'_>);
 }
 
 /// A process with its timers.
@@ -102,22 +122,16 @@ pub(super) struct TypedProcess<P: Process> {
     state: Option<P>,
     /// The timers that are set, by the numbers that they have in the simulator.
     timers: Vec<Option<P::Timer>>,
-    /// What its card shows, if the run is traced.
-    shown: ShownState,
 }
 
 impl<P: Process> TypedProcess<P> {
     pub(super) fn new() -> Self {
-        Self { state: None, timers: Vec::new(), shown: ShownState::default() }
+        Self { state: None, timers: Vec::new() }
     }
 }
 
 impl<P: Process> AnyProcess for TypedProcess<P> {
     fn handle(&mut self, node: &mut Resources, now: Time, input: Input<Node>, out: &mut Out<Node>) {
-        // Processes know nothing of connections, which therefore do not start them either.
-        if matches!(input, Input::PeerDown(_) | Input::PeerUp(_)) {
-            return;
-        }
         let cx = &mut Context {
             me: node.me,
             n: node.setup.nodes,
@@ -129,36 +143,50 @@ impl<P: Process> AnyProcess for TypedProcess<P> {
             out,
         };
         let process = self.state.get_or_insert_with(|| P::start(cx));
-        match input {
-            Input::Command(Command::Deliver(held)) => {
-                if let Some(reached_index) = held.reached_index {
-                    cx.out.emit(Event::Delivered { reached_index });
-                }
-                process.on_message(held.from, held.message.open(), cx);
-            }
-            Input::Command(Command::Down(node)) => process.on_down(node, cx),
-            Input::Message { from, message } => {
-                let from = from.0 as Id;
-                if cx.setup.faults.arrivals.is_empty() {
-                    process.on_message(from, message.open(), cx);
-                } else {
-                    cx.out.emit(Event::Held { from, message });
-                }
-            }
-            Input::Timer(number) => {
+        match call_for(input, cx.setup, cx.out) {
+            Some(Call::Down(node)) => process.on_down(node, cx),
+            Some(Call::Message(from, message)) => process.on_message(from, message.open(), cx),
+            Some(Call::Timer(number)) => {
                 if let Some(timer) = cx.timers[number].take() {
                     process.on_timer(timer, cx);
                 }
             }
-            Input::Command(Command::Start) | Input::PeerDown(_) | Input::PeerUp(_) => {}
+            None => {}
         }
-        if cx.setup.is_traced && cx.me < LANES_MAX {
-            let mut card = Card { me: cx.me, setup: cx.setup, state: ShownState::default() };
-            process.show(&mut card);
-            if card.state != self.shown {
-                self.shown = card.state.clone();
-                cx.out.emit(Event::Shown(card.state));
+    }
+
+    fn show(&self, card: &mut Card<'_>) {
+        if let Some(process) = &self.state {
+            process.show(card);
+        }
+    }
+}
+
+/// A handler of a [`Process`], with its arguments.
+enum Call {
+    Down(Id),
+    Message(Id, Packet),
+    Timer(usize),
+}
+
+/// The handler that an input is for. A message that must wait for its turn goes to the environment.
+fn call_for(input: Input<Node>, setup: &Setup, out: &mut Out<Node>) -> Option<Call> {
+    match input {
+        Input::Command(Command::Deliver(held)) => {
+            if let Some(reached_index) = held.reached_index {
+                out.emit(Event::Delivered { reached_index });
             }
+            Some(Call::Message(held.from, held.message))
         }
+        Input::Command(Command::Down(node)) => Some(Call::Down(node)),
+        Input::Message { from, message } if setup.faults.arrivals.is_empty() => {
+            Some(Call::Message(from.0 as Id, message))
+        }
+        Input::Message { from, message } => {
+            out.emit(Event::Held { from: from.0 as Id, message });
+            None
+        }
+        Input::Timer(number) => Some(Call::Timer(number)),
+        Input::Command(Command::Start) | Input::PeerDown(_) | Input::PeerUp(_) => None,
     }
 }

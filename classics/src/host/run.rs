@@ -15,7 +15,7 @@ pub struct Run<P: Process> {
     pub n: usize,
     /// What the nodes have reported, in order.
     pub facts: Vec<Reported<P::Fact>>,
-    world: World<Environment>,
+    world: Box<World<Environment>>,
 }
 
 /// A fact that a node has reported to the judge.
@@ -37,14 +37,14 @@ pub(crate) struct Crash {
 }
 
 impl<P: Process> Run<P> {
-    pub(super) fn new(setup: &Setup, mut world: World<Environment>) -> Self {
+    pub(super) fn new(setup: Setup, mut world: Box<World<Environment>>) -> Self {
         let (environment, _) = world.parts_mut();
         let mut facts = Vec::new();
         for Reported { at, by, fact } in std::mem::take(&mut environment.facts) {
             let fact = *fact.downcast().expect("all nodes are of one type");
             facts.push(Reported { at, by, fact });
         }
-        Self { setup: setup.clone(), n: setup.nodes, facts, world }
+        Self { n: setup.nodes, setup, facts, world }
     }
 
     /// The nodes that are up at the end and are not Byzantine.
@@ -74,10 +74,6 @@ impl<P: Process> Run<P> {
     pub fn messages(&self) -> usize {
         let net = self.world.net();
         net.peers().map(|peer| net.traffic(peer).sent.messages as usize).sum()
-    }
-
-    pub(super) fn has_delivered_messages(&self) -> bool {
-        self.world.net().stats().delivered > 0
     }
 
     /// The name that a node has in diagrams and options.
