@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use synod_experiment::ExperimentError;
 use synod_localnet::LocalnetError;
-use synod_node::StartError;
 use synod_node::config::ConfigError;
+use synod_node_startup::StartError;
 use synod_scenario::ScenarioError;
 use synod_sim::model::ModelError;
 use synod_view::ViewError;

@@ -2,8 +2,8 @@
 
 use synod_experiment::protocols::ProtocolError;
 use synod_localnet::LocalnetError;
-use synod_node::StartError;
 use synod_node::api::client::ClientError;
+use synod_node_startup::StartError;
 
 /// The exit codes of `synod`. Scripts rely on them, so the meaning of a number never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

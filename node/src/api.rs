@@ -1,63 +1,64 @@
-//! The HTTP API: REST and JSON over axum, server-sent events, metrics and an OpenAPI document.
+//! The HTTP server, and the work of the API that grows with transactions, blocks or events.
 //!
-//! Handlers parse a request, query the protocol thread and convert the result to JSON. Long work,
-//! such as iterating over all UTXOs or reading blocks, runs on other threads, which read clones of
-//! the driver's state and the disk. [`Access`] decides who may use the API.
+//! The routes and their OpenAPI document are in `node/http-routes`, which is not optimised. Generic
+//! functions and the bodies of `async fn`s are compiled in the crate that calls them. So what has
+//! to be fast is a plain function here, a boxed future, or a finished [`MethodRouter`].
+//!
+//! Long work, such as iterating over all UTXOs or reading blocks, runs on other threads, which read
+//! clones of the driver's state and the disk. [`Access`] decides who may use the API.
 
 mod access;
-mod balance;
+pub mod balance;
 mod chain_events;
-pub mod client;
-mod conversions;
-mod error;
+pub mod error;
 mod error_bodies;
-mod error_code;
-mod events;
-mod extract;
-mod hex;
-mod history;
-mod lookup;
+pub mod events;
+pub mod extract;
+pub mod history;
+pub mod ids;
+mod long_answer;
+pub mod lookup;
 mod observations;
-mod openapi;
-mod remote;
-mod routes;
+pub mod remote;
 mod server;
-#[cfg(test)]
-pub(crate) mod testing;
-#[cfg(test)]
-mod tests;
-pub mod types;
-pub(crate) mod views;
+pub mod submit;
+pub mod views;
 
+use std::any::Any;
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::routing::{MethodRouter, get, post};
+use axum::routing::MethodRouter;
+use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
+pub use synod_node_api_types as types;
+pub use synod_node_http_client as client;
 use tokio::sync::{Semaphore, watch};
 
-pub use self::access::{Access, TOKEN_FILE};
+pub use self::access::{Access, Ends, TOKEN_FILE};
 pub use self::chain_events::DROPPED;
 use self::error::Failure;
 pub use self::history::FILE as HISTORY_FILE;
 use self::history::History;
-#[doc(hidden)]
+pub use self::long_answer::LongAnswer;
 pub use self::lookup::PRUNED_CONFIRMATIONS_MIN;
-#[doc(hidden)]
-pub use self::openapi::openapi_document;
-pub(crate) use self::routes::faults::parse as parse_faults;
-pub use self::server::serve;
+pub use self::server::{serve, serve_with_limit};
 use crate::handle::NodeHandle;
 use crate::metrics::Submits;
 
+/// The paths of the API, each with the handlers of its methods.
+pub type Routes = Vec<(&'static str, MethodRouter<Api>)>;
+
 /// The state that all handlers share.
 #[derive(Clone)]
-struct Api {
-    handle: NodeHandle,
+pub struct Api {
+    /// The protocol thread.
+    pub handle: NodeHandle,
     /// The metrics of libp2p and of the node's network layer.
-    registry: Arc<Registry>,
-    submits: Submits,
+    pub registry: Arc<Registry>,
+    /// Counts submitted transactions by their result.
+    pub submits: Submits,
     /// Becomes true when the node stops.
     stop: watch::Receiver<bool>,
     /// The index of transactions by address.
@@ -72,7 +73,7 @@ struct Api {
 impl Api {
     /// Runs long `work`, whose time grows with the number of UTXOs or blocks, on a thread where it
     /// may block.
-    async fn scan<T: Send + 'static>(
+    pub async fn scan<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
@@ -81,19 +82,35 @@ impl Api {
     }
 
     /// Runs short `work` on a thread where it may block.
-    async fn read<T: Send + 'static>(
+    pub async fn read<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
-        let _reader = self.readers.acquire().await.expect("the semaphore is never closed");
-        tokio::task::spawn_blocking(work)
-            .await
-            .unwrap_or_else(|error| Err(Failure::panicked(&error)))
+        let result = self.read_any(Box::new(move || Ok(Box::new(work()?)))).await?;
+        Ok(*result.downcast().expect("`work` returns a `T`"))
+    }
+
+    /// Takes boxes, because tokio's task is compiled again for each type of work.
+    fn read_any(&self, work: AnyWork) -> BoxFuture<'_, AnyResult> {
+        Box::pin(async move {
+            let _reader = self.readers.acquire().await.expect("the semaphore is never closed");
+            tokio::task::spawn_blocking(work)
+                .await
+                .unwrap_or_else(|error| Err(Failure::panicked(&error)))
+        })
     }
 }
 
+type AnyWork = Box<dyn FnOnce() -> AnyResult + Send>;
+type AnyResult = Result<Box<dyn Any + Send>, Failure>;
+
 /// The router that answers all requests to the API.
-fn router(handle: NodeHandle, registry: Registry, stop: watch::Receiver<bool>) -> Router {
+pub fn router(
+    routes: Routes,
+    handle: NodeHandle,
+    registry: Registry,
+    stop: watch::Receiver<bool>,
+) -> Router {
     let api = Api {
         history: Arc::new(History::new(handle.archive().folder())),
         handle,
@@ -103,7 +120,7 @@ fn router(handle: NodeHandle, registry: Registry, stop: watch::Receiver<bool>) -
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         scanners: Arc::new(Semaphore::new(READERS_MAX / 2)),
     };
-    let routes = routes()
+    let routes = routes
         .into_iter()
         .fold(Router::new(), |router, (path, methods)| router.route(path, methods));
     routes
@@ -113,59 +130,13 @@ fn router(handle: NodeHandle, registry: Registry, stop: watch::Receiver<bool>) -
         .with_state(api)
 }
 
-fn routes() -> Vec<(&'static str, MethodRouter<Api>)> {
-    use self::routes::{chain, discovery, faults, ids, node, play, transactions};
-    vec![
-        ("/health", get(node::health)),
-        ("/metrics", get(node::metrics)),
-        ("/openapi.json", get(openapi::openapi)),
-        ("/v1/addresses/{address}", get(transactions::address)),
-        ("/v1/addresses/{address}/transactions", get(transactions::history)),
-        ("/v1/blocks/{block}", get(chain::block)),
-        ("/v1/blocks/{block}/ids", get(chain::block_ids)),
-        ("/v1/chain", get(chain::chain)),
-        ("/v1/events", get(events::events)),
-        ("/v1/fetch", post(discovery::fetch)),
-        ("/v1/find", post(discovery::find)),
-        ("/v1/ids/{beginning}", get(ids::ids)),
-        (
-            "/v1/items",
-            get(discovery::items)
-                .post(discovery::add_item)
-                .layer(DefaultBodyLimit::max(ITEM_BYTES_MAX)),
-        ),
-        ("/v1/items/{hash}", get(discovery::item).delete(discovery::remove_item)),
-        ("/v1/lookup", post(discovery::lookup)),
-        ("/v1/faults", get(faults::faults).put(faults::set_faults)),
-        ("/v1/mempool", get(transactions::mempool)),
-        ("/v1/mine", post(play::mine)),
-        ("/v1/overlays", get(discovery::overlays)),
-        ("/v1/peers", get(node::peers)),
-        ("/v1/status", get(node::status)),
-        ("/v1/time", get(play::time).put(play::set_time)),
-        ("/v1/transactions", post(transactions::submit)),
-        (
-            "/v1/transactions/batch",
-            post(transactions::submit_batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)),
-        ),
-        ("/v1/transactions/check", post(transactions::check)),
-        ("/v1/transactions/{id}", get(transactions::transaction)),
-        ("/v1/transactions/{id}/raw", get(transactions::raw)),
-        ("/v1/tree", get(chain::tree)),
-    ]
-}
-
 /// The longest body of a request: the largest transaction in hexadecimal, with room for the JSON
 /// around it.
-const BODY_BYTES_MAX: usize = 2 * synod_ledger::TX_BYTES_MAX + 4_096;
+pub const BODY_BYTES_MAX: usize = 2 * synod_ledger::TX_BYTES_MAX + 4_096;
 
 /// The longest body of a batch: room for the 1,000 transactions that it may have, of about 4 kB
 /// each, in hexadecimal.
-const BATCH_BYTES_MAX: usize = 8 << 20;
-
-/// The longest body of an item. It leaves room for items that are slightly too long, because the
-/// content protocol refuses them with a clearer message.
-const ITEM_BYTES_MAX: usize = synod_dht::content::CONTENT_BYTES_MAX as usize + 1_024;
+pub const BATCH_BYTES_MAX: usize = 8 << 20;
 
 /// The maximum number of concurrent reads, half of which may be scans. More would slow the driver
 /// down.

@@ -16,23 +16,22 @@ pub fn read(data: &Path) -> Option<String> {
 }
 
 /// Whether a store has been reported as damaged, and has not been found whole since.
-pub(crate) fn exists(data: &Path) -> bool {
+pub fn exists(data: &Path) -> bool {
     data.join(FILE).exists()
 }
 
-pub(crate) fn write(data: &Path, message: &str) -> io::Result<()> {
+/// Reports the damage.
+pub fn write(data: &Path, message: &str) -> io::Result<()> {
     fs::write(data.join(FILE), format!("{message}\n"))
 }
 
 /// Empties the report of an earlier start, so that it does not pass for the reason of this one's
 /// end.
-pub(crate) fn empty(data: &Path) -> io::Result<()> {
+pub fn empty(data: &Path) -> io::Result<()> {
     if exists(data) { fs::write(data.join(FILE), "") } else { Ok(()) }
 }
 
-pub(crate) fn remove(data: &Path) -> io::Result<()> {
-    match fs::remove_file(data.join(FILE)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed,
-    }
+/// Removes the report, if there is one.
+pub fn remove(data: &Path) -> io::Result<()> {
+    synod_files::remove_file(&data.join(FILE))
 }

@@ -30,6 +30,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use synod_collections::Collect as _;
 use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipId, GossipItem,
     Message as ReplicaMessage, Solution,
@@ -50,11 +51,11 @@ use self::downloads::Downloads;
 use self::early_reads::EarlyReads;
 use self::network::Gossiped;
 use self::peer_table::PeerTable;
-pub(crate) use self::play::Play;
+pub use self::play::Play;
 pub use self::release::writes;
 use self::submissions::Submissions;
 pub use self::traffic::OverlayTraffic;
-pub(crate) use self::turn::Turn;
+pub use self::turn::Turn;
 use crate::config::OverlaysConfig;
 use crate::handle::{DriverRequest, NodeHandle, NodeInfo};
 use crate::metrics::ChainMetrics;
@@ -82,47 +83,47 @@ const REFUSED_MAX: usize = 64;
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 
 /// Everything that the driver needs to start.
-pub(crate) struct DriverParts {
+pub struct DriverParts {
     /// The genesis's time, in milliseconds since the Unix epoch.
-    pub(crate) genesis_unix_ms: u64,
+    pub genesis_unix_ms: u64,
     /// The peer's parts. The driver adds the overlays.
-    pub(crate) params: synod_peer::Parts,
+    pub params: synod_peer::Parts,
     /// The peer's disk.
-    pub(crate) store: Arc<Store>,
+    pub store: Arc<Store>,
     /// Sends commands to the network.
-    pub(crate) network: Arc<Network>,
+    pub network: Arc<Network>,
     /// Events from the network.
-    pub(crate) net_events: mpsc::Receiver<NetEvent>,
+    pub net_events: mpsc::Receiver<NetEvent>,
     /// Requests from the API.
-    pub(crate) requests: mpsc::UnboundedReceiver<DriverRequest>,
+    pub requests: mpsc::UnboundedReceiver<DriverRequest>,
     /// Publishes events to the API's subscribers.
-    pub(crate) handle: NodeHandle,
+    pub handle: NodeHandle,
     /// The metrics that the driver fills.
-    pub(crate) chain_metrics: ChainMetrics,
+    pub chain_metrics: ChainMetrics,
     /// The miner threads.
-    pub(crate) miner: Miner,
+    pub miner: Miner,
     /// Nonces that the miner has found.
-    pub(crate) found_nonces: mpsc::UnboundedReceiver<Found>,
+    pub found_nonces: mpsc::UnboundedReceiver<Found>,
     /// What the API reports about the node itself.
-    pub(crate) info: NodeInfo,
+    pub info: NodeInfo,
     /// The overlays that the node takes part in.
-    pub(crate) overlays: OverlaysConfig,
+    pub overlays: OverlaysConfig,
     /// The key with which the node signs its provider records.
-    pub(crate) provider_key: ProviderKey,
+    pub provider_key: ProviderKey,
     /// The network's limit on connections.
-    pub(crate) connections_max: usize,
+    pub connections_max: usize,
     /// Whether the node was started without bootstrap addresses.
-    pub(crate) is_first: bool,
+    pub is_first: bool,
     /// The seed of the overlays' random choices.
-    pub(crate) seed: (u64, u64),
+    pub seed: (u64, u64),
     /// What the driver needs for a devnet.
-    pub(crate) play: Play,
+    pub play: Play,
     /// Whether the node deletes old blocks.
-    pub(crate) prune: bool,
+    pub prune: bool,
     /// Becomes true when the node is to stop.
-    pub(crate) stop: watch::Receiver<bool>,
+    pub stop: watch::Receiver<bool>,
     /// Notified once the chain has been read from disk.
-    pub(crate) ready: oneshot::Sender<()>,
+    pub ready: oneshot::Sender<()>,
 }
 
 /// Why the driver ended on its own.
@@ -204,7 +205,7 @@ struct Driver {
 }
 
 /// Runs the driver on this thread until the node stops or the disk fails.
-pub(crate) fn run(parts: DriverParts) -> Result<(), DriverError> {
+pub fn run(parts: DriverParts) -> Result<(), DriverError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     runtime.block_on(async {
@@ -238,7 +239,7 @@ impl Driver {
         let host =
             Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
         let kept = parts.params.chain.iter().flat_map(|chain| &chain.neighbours.kept);
-        let validators = kept.filter_map(|key| net::peer_of(&key.0.0)).collect();
+        let validators = kept.filter_map(|key| net::peer_of(&key.0.0)).collect_set();
         Ok(Self {
             dialler: Dialler::new(
                 Instant::now(),

@@ -18,7 +18,7 @@ use synod_ledger::{
     State, Tx, TxId, Undo,
 };
 use synod_machine::{Counters, PeerId as Handle, Time};
-use tokio::sync::{Semaphore, broadcast, oneshot};
+use tokio::sync::{Semaphore, broadcast, mpsc, oneshot};
 
 use crate::api::types::{ApiEvent, ClockWait, CommitsInfo, RefusedPeer, WaitingInfo};
 use crate::content_requests::ContentRequest;
@@ -118,6 +118,13 @@ pub struct FullChainView<'a> {
     pub is_loading: bool,
     /// The time of the next block, at the earliest, if the chain is a devnet.
     pub play_time: Option<Time>,
+}
+
+impl FullChainView<'_> {
+    /// Clones the unconfirmed transactions, for use on another thread.
+    pub fn pending(&self) -> Vec<Tx> {
+        self.mempool.iter().cloned().collect()
+    }
 }
 
 impl<'a> View<'a> {
@@ -388,7 +395,7 @@ pub struct Acknowledged {
 
 impl Acknowledged {
     /// Whether the replica has the transaction before it is submitted.
-    pub(crate) fn is_known(replica: &Replica, id: &TxId) -> bool {
+    pub fn is_known(replica: &Replica, id: &TxId) -> bool {
         replica.tx_status(id).is_some() || replica.mempool().contains(id)
     }
 }
@@ -439,6 +446,12 @@ impl NodeHandle {
             inner: Arc::new(Inner { send: Box::new(send), events, archive, slots }),
             observers: Observers::new(),
         }
+    }
+
+    /// A handle, and the channel in which its requests arrive.
+    pub fn channel(archive: Arc<dyn Archive>) -> (Self, mpsc::UnboundedReceiver<DriverRequest>) {
+        let (sender, requests) = mpsc::unbounded_channel();
+        (Self::new(move |request| sender.send(request).map_err(|_| Stopped), archive), requests)
     }
 
     /// Runs `query` on the protocol thread between two steps and returns its result. The query must

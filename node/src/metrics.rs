@@ -16,6 +16,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::{Registry, Unit};
+use synod_collections::Collect as _;
 use synod_consensus::engine::{EngineState, Role};
 use synod_ledger::SignatureCount;
 use synod_machine::{Counters, MessageCount, Traffic};
@@ -33,14 +34,15 @@ pub type Submits = Family<[(&'static str, String); 1], Counter>;
 
 /// The metrics that the driver fills as things happen.
 #[derive(Clone, Debug)]
-pub(crate) struct ChainMetrics {
+pub struct ChainMetrics {
     pub(crate) block_delay: Histogram,
     pub(crate) reorganisation_depth: Histogram,
     pub(crate) engine_events: Family<[(&'static str, &'static str); 1], Counter>,
 }
 
 impl ChainMetrics {
-    pub(crate) fn new(registry: &mut Registry) -> Self {
+    /// Creates the metrics, and adds them to `registry`.
+    pub fn new(registry: &mut Registry) -> Self {
         // From 5 ms to 41 s, and from 1 to 128 blocks.
         let block_delay = Histogram::new(exponential_buckets(0.005, 2.0, 14));
         let reorganisation_depth = Histogram::new(exponential_buckets(1.0, 2.0, 8));
@@ -213,8 +215,8 @@ impl SnapshotCollector {
     fn encode_host(&self, writer: &mut MetricWriter<'_>) -> fmt::Result {
         let counters = &self.snapshot.counters;
         writer.counter("synod_steps", "Steps of the node's state machine", counters.steps)?;
-        let rejects: BTreeMap<_, _> =
-            counters.rejects.iter().map(|(reason, &count)| (reason.name(), count)).collect();
+        let rejects =
+            counters.rejects.iter().map(|(reason, &count)| (reason.name(), count)).collect_map();
         writer.counters("synod_rejects", "Rejected messages, by reason", "reason", &rejects)?;
         let traffic = counters.traffic.by_kind();
         let directions: [(&str, Direction); 2] =

@@ -39,6 +39,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 pub use libp2p::gossipsub::{MessageAcceptance, MessageId};
 pub use libp2p::{Multiaddr, PeerId};
 use libp2p::{Swarm, swarm};
@@ -445,7 +446,16 @@ impl Network {
 }
 
 /// Starts the network and waits until it listens.
-pub async fn start(
+// An `async fn` would compile the swarm in the caller's crate, which may not be optimised.
+pub fn start(
+    config: NetConfig,
+    events: mpsc::Sender<NetEvent>,
+    registry: &mut Registry,
+) -> BoxFuture<'_, Result<Network, NetError>> {
+    Box::pin(start_swarm(config, events, registry))
+}
+
+async fn start_swarm(
     config: NetConfig,
     events: mpsc::Sender<NetEvent>,
     registry: &mut Registry,

@@ -184,6 +184,11 @@ impl Store {
         Ok(self.records(core::slice::from_ref(key))?.pop().flatten())
     }
 
+    /// A [record](Self::record) of a node. It is decoded in this crate, which is optimised.
+    pub fn record_of_peer(&self, key: &Key) -> Result<Option<synod_peer::Record>, StoreError> {
+        self.record(key)
+    }
+
     /// The records of `keys`, in this order. `None` stands for those that are missing.
     pub fn records<R: Wire>(&self, keys: &[Key]) -> Result<Vec<Option<R>>, StoreError> {
         self.read(keys, decode)

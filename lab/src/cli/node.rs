@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use synod_experiment::{escape, protocols};
+use synod_experiment::protocols;
 use synod_localnet::LocalnetError;
 use synod_localnet::nodes::process;
 use synod_localnet::setup::create::LOOPBACK;
@@ -14,12 +14,13 @@ use synod_localnet::setup::join::{
     CONTACT_TIME, JoinTarget, NewPeer, create_peer, wait_for_contact,
 };
 use synod_localnet::setup::settings::{Gossip, Transport};
-use synod_node::StartError;
 use synod_node::api::client::Client;
 use synod_node::config::{
     Config, MiningConfig, OverlaysConfig, RunFile, load_genesis, parse_hash_rate,
 };
 use synod_node::net::Multiaddr;
+use synod_node_startup::StartError;
+use synod_text::escape;
 use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::debug_fn;
@@ -86,7 +87,7 @@ shown with their defaults:
   mine_after = []                      # with \"payments\": ids of peers whose block it waits for
   [mining]                             # without this section the node does not mine
   address = \"syn1...\"                  # receives the block rewards
-  hash_rate = 50000                    # hashes per second of all threads together; 0 disables \
+  hash_rate = 2000                     # hashes per second of all threads together; 0 disables \
                          mining
   threads = 1                          # the number of mining threads
   [network]
@@ -259,7 +260,7 @@ pub(super) fn serve(
         config.mining = None;
     }
     let bootstrap = config.bootstrap.clone();
-    synod_node::run(config, synod_localnet::scenario::emulation(path)?, &mut |run| {
+    synod_node_startup::run(config, synod_localnet::scenario::emulation(path)?, &mut |run| {
         if context.shell.json {
             context.shell.json_line(run);
         } else if origin == Origin::File {
@@ -349,13 +350,14 @@ mod tests {
         let shown_config = Config::parse(&shown, path).expect("the configuration is valid");
         let minimal = format!(
             "name = \"carl\"\ngenesis = \"genesis.toml\"\n[mining]\naddress = \
-             \"{address}\"\nhash_rate = 50000"
+             \"{address}\"\nhash_rate = 2000"
         );
         assert_eq!(
             shown_config,
             Config::parse(&minimal, path).expect("the configuration is valid")
         );
-        let written = toml::to_string(&shown_config).expect("the configuration can be serialised");
+        let written =
+            synod_formats::to_toml(&shown_config).expect("the configuration can be serialised");
         for (field, _) in written.lines().filter_map(|line| line.split_once(" = ")) {
             assert!(
                 LONG_HELP.contains(&format!("  {field} = ")),

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use synod_experiment::protocols::{ProtocolError, inherited, is_failure};
 use synod_localnet::LocalnetError;
-use synod_node::StartError;
+use synod_node_startup::StartError;
 
 use crate::error::CommandError;
 use crate::exit::Exit;

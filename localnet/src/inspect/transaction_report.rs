@@ -161,7 +161,7 @@ impl<'a> Inquiry<'a> {
     }
 
     async fn report_unseen(&self, tx: &Tx, answers: Vec<Answer>) -> TransactionReport {
-        let info = TransactionInfo::conflicted(tx);
+        let info = synod_node::api::lookup::conflicted(tx);
         let other_nodes = sightings(answers);
         // A light client cannot check a transaction, and so names no reason.
         let checked = self.peer.client.check(tx).await.ok();

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use synod_ledger::{TX_BYTES_MAX, Tx};
 use synod_machine::text;
+use synod_node::api::submit;
 use synod_node::api::types::SubmitRequest;
 use synod_scenario::input;
 
@@ -25,7 +26,8 @@ pub struct TransactionFile {
 impl TransactionFile {
     /// Writes `tx` to a new file. It is an error if the file exists.
     pub fn create(path: &Path, tx: &Tx) -> Result<(), LocalnetError> {
-        let json = serde_json::to_string(&SubmitRequest::new(tx)).expect("the request is one text");
+        let json =
+            synod_formats::to_json(&SubmitRequest::new(tx)).expect("the request is one text");
         let mut file = File::create_new(path).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => LocalnetError::InvalidRequest {
                 message: format!(
@@ -68,9 +70,10 @@ impl TransactionFile {
 
 fn parse(bytes: &[u8]) -> Result<Tx, String> {
     let text = text::decode(bytes).map_err(|error| error.to_string())?;
-    let request: SubmitRequest = serde_json::from_str(&text)
+    let request: SubmitRequest = synod_formats::from_json(&text)
         .map_err(|error| format!("the file is damaged, or is no transaction file: {error}"))?;
-    let tx = request.decode().map_err(|reason| format!("the file is damaged: {reason}"))?;
+    let tx = submit::decode(&request.transaction)
+        .map_err(|failure| format!("the file is damaged: {}", failure.into_body().error.message))?;
     let id = tx.id();
     let is_signed =
         tx.inputs.iter().all(|input| input.key.verify(id.0.as_slice(), &input.signature));

@@ -20,7 +20,8 @@ pub struct CommitsInfo {
 
 impl CommitsInfo {
     /// `None` if there is nothing to tell.
-    pub(crate) fn of(replica: &Replica) -> Option<Self> {
+    #[inline] // A node calls this for each query.
+    pub fn of(replica: &Replica) -> Option<Self> {
         let decided = replica.decided().into_iter();
         let info = Self {
             uncertified: decided

@@ -63,7 +63,7 @@ impl Serialize for FindMode {
 
 impl<'de> Deserialize<'de> for FindMode {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        crate::config::by_name(deserializer, &Self::all(), Self::name)
+        synod_node_config::by_name(deserializer, &Self::all(), Self::name)
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 use synod_files::{DEFAULT_MODE, Durability};
 
-use crate::api::types::Faults;
+use crate::Faults;
 
 /// The present [`Faults`], if the node has had any. Whoever injects faults into a node that is down
 /// or paused writes this file.
@@ -37,7 +37,7 @@ pub struct FaultChange {
 /// Reads a file with faults. Without the file, there are none.
 pub fn read(path: &Path) -> io::Result<Faults> {
     match fs::read(path) {
-        Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
+        Ok(bytes) => Ok(synod_formats::from_json_bytes(&bytes)?),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Faults::default()),
         Err(error) => Err(error),
     }
@@ -49,7 +49,7 @@ pub fn write(path: &Path, faults: &Faults) -> io::Result<()> {
 }
 
 /// Keeps the faults that a client has set, and lists the change.
-pub(crate) fn record(data: &Path, faults: &Faults) -> io::Result<()> {
+pub fn record(data: &Path, faults: &Faults) -> io::Result<()> {
     let before = read(&data.join(FAULTS_FILE)).unwrap_or_default();
     if before == *faults {
         return Ok(());
@@ -62,5 +62,5 @@ pub(crate) fn record(data: &Path, faults: &Faults) -> io::Result<()> {
     }
     let time_unix_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
     let change = FaultChange { time_unix_ms, before, after: faults.clone() };
-    changes.write_all((serde_json::to_string(&change)? + "\n").as_bytes())
+    changes.write_all((synod_formats::to_json(&change)? + "\n").as_bytes())
 }

@@ -1,14 +1,18 @@
 //! Bytes of any length as hexadecimal text.
+//!
+//! The functions are inline, so that optimised callers get optimised loops.
 
 /// Two lower-case digits per byte.
-pub(crate) fn encode(bytes: &[u8]) -> String {
+#[inline]
+pub fn encode(bytes: &[u8]) -> String {
     let pair = |byte: &u8| [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]];
     let pairs: Vec<[u8; 2]> = bytes.iter().map(pair).collect();
     String::from_utf8(pairs.into_flattened()).expect("digits are ASCII")
 }
 
 /// Returns `None` unless `text` is an even number of hexadecimal digits.
-pub(crate) fn decode(text: &str) -> Option<Vec<u8>> {
+#[inline]
+pub fn decode(text: &str) -> Option<Vec<u8>> {
     let (pairs, []) = text.as_bytes().as_chunks() else { return None };
     // Random digits would mislead the processor at each branch, so the loops have none.
     let value = |digit: u8| (digit & 15) + 9 * (digit >> 6);

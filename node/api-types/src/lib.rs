@@ -8,10 +8,15 @@
 mod chain;
 mod commits;
 mod discovery;
+mod error_code;
+pub mod fault_files;
+pub mod hex;
 mod ids;
 mod node;
 mod play;
 mod transactions;
+
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{BlockId, Height, TxId};
@@ -28,6 +33,7 @@ pub use discovery::{
     HitInfo, IndexInfo, ItemInfo, KademliaInfo, LookupAnswer, LookupRequest, NewItem, NodeRef,
     OverlaysInfo, SuperpeerInfo, TrafficInfo,
 };
+pub use error_code::ErrorCode;
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{
     CertifiedBlock, ChainInfo, ClockError, ClockWait, ConnectedPeer, Direction, EngineInfo, Faults,
@@ -41,6 +47,11 @@ pub use transactions::{
     MempoolEntry, MempoolInfo, MempoolQuery, OutputInfo, PaymentInfo, ProofInfo, RawTransaction,
     RepliesInfo, StakeInfo, SubmitRequest, Submitted, TransactionInfo, TransactionStatus,
 };
+
+/// The time limit for a request's headers, from the start of the connection or the end of the
+/// request before. It is hyper's default. Clients must not reuse connections that were idle for so
+/// long.
+pub const HEADER_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The body of every error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -99,9 +99,15 @@ pub struct Status {
     pub waiting: Option<WaitingInfo>,
 }
 
+impl Status {
+    /// Parses a status. The parser is large, and this keeps it out of optimised crates.
+    pub fn from_json(json: &[u8]) -> serde_json::Result<Self> {
+        synod_formats::from_json_bytes(json)
+    }
+}
+
 /// A block that can never leave the main chain, nor can those below it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FinalBlock {
     /// The block.
     #[schema(value_type = String)]
@@ -113,7 +119,6 @@ pub struct FinalBlock {
 
 /// What a node's consensus engine is doing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct EngineInfo {
     /// The node's part: `leader`, `voter`, `candidate`, `miner`, `staker` or `follower`. A
     /// validator that has lost its disk is `recovering`, or `retired` for good.
@@ -130,7 +135,6 @@ pub struct EngineInfo {
 
 /// A period with one leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct RoundInfo {
     /// What the engine calls it, such as `view`, `term` or `slot`.
     pub name: String,

@@ -5,7 +5,7 @@ use synod_ledger::{Address, BlockId, Height, Tx};
 use synod_machine::wire;
 use utoipa::ToSchema;
 
-use crate::api::hex;
+use crate::hex;
 
 /// The body of `POST /v1/mine`. An empty object makes one block with the transactions that wait.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -5,11 +5,11 @@ use synod_ledger::{
     Address, Amount, BlockId, ChainId, Height, OutPoint, Output, OutputKind, Payment, PublicKey,
     Signature, Tx, TxId, TxInput, merkle,
 };
-use synod_machine::Bytes;
+use synod_machine::{Bytes, wire};
 use utoipa::{IntoParams, ToSchema};
 
 use super::chain::CoinbaseInfo;
-use super::{ErrorBody, ErrorDetail};
+use super::{ErrorBody, ErrorDetail, hex};
 
 /// The inputs and outputs of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -395,6 +395,14 @@ pub struct ConflictInfo {
 pub struct SubmitRequest {
     /// The transaction's wire encoding in hexadecimal.
     pub transaction: String,
+}
+
+impl SubmitRequest {
+    /// The request that submits `tx`.
+    #[inline] // A client calls this for each transaction.
+    pub fn new(tx: &Tx) -> Self {
+        Self { transaction: hex::encode(&wire::encode(tx)) }
+    }
 }
 
 /// The answer for an acknowledged transaction, which is on this node's disk.

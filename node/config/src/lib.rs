@@ -12,14 +12,13 @@ mod run_file;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use libp2p::Multiaddr;
+use multiaddr::Multiaddr;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
 use synod_ledger::{Address, BlockId};
 
 pub use hash_rate::{ParseHashRateError, format_hash_rate, parse_hash_rate};
-pub(crate) use overlays::by_name;
-pub use overlays::{Defence, DhtKind, OverlaysConfig, SearchKind};
+pub use overlays::{Defence, DhtKind, OverlaysConfig, SearchKind, by_name};
 pub use read::{ConfigError, adversaries, load_genesis, parse_genesis};
 pub use run_file::RunFile;
 
@@ -100,7 +99,7 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MineWhen {
-    /// When somebody asks for them ([`POST /v1/mine`](crate::api::types::MineRequest)).
+    /// When somebody asks for them (`POST /v1/mine`).
     #[default]
     OnDemand,
     /// Also for each transaction, at once.

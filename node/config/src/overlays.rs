@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use libp2p::Multiaddr;
-use libp2p::multiaddr::Protocol;
+use multiaddr::{Multiaddr, Protocol};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_dht::added;
 use synod_dht::content_routing::Wiring;
@@ -105,12 +104,12 @@ impl Serialize for SearchKind {
 
 impl<'de> Deserialize<'de> for SearchKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        crate::config::by_name(deserializer, &Self::all(), Self::name)
+        by_name(deserializer, &Self::all(), Self::name)
     }
 }
 
 /// Reads the name of one of `all`. The error is the one that a derived `Deserialize` gives.
-pub(crate) fn by_name<'de, D: Deserializer<'de>, T: Copy>(
+pub fn by_name<'de, D: Deserializer<'de>, T: Copy>(
     deserializer: D,
     all: &[T],
     name: fn(T) -> &'static str,

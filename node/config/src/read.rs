@@ -7,8 +7,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use libp2p::Multiaddr;
-use libp2p::multiaddr::Protocol;
+use multiaddr::{Multiaddr, Protocol};
 use serde::de::DeserializeOwned;
 use synod_consensus::adversary::Behaviour;
 use synod_ledger::{GenesisError, VersionedGenesis};
@@ -204,7 +203,7 @@ fn read(path: &Path, bytes_max: u64) -> Result<String, ConfigError> {
 }
 
 fn parse<T: DeserializeOwned>(text: &str, path: &Path) -> Result<T, ConfigError> {
-    toml::from_str(text)
+    synod_formats::from_toml(text)
         .map_err(|error| invalid(text, path, error.span(), error.message().to_owned()))
 }
 

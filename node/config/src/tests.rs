@@ -160,12 +160,12 @@ fn only_name_and_genesis_are_required() {
 
 #[test]
 fn a_written_configuration_is_read_back_unchanged() {
-    let config: Config = toml::from_str(&full()).expect("valid");
-    let written = toml::to_string(&config).expect("writable");
-    assert_eq!(toml::from_str::<Config>(&written).expect("readable"), config);
-    let bare: Config = toml::from_str("name = \"a\"\ngenesis = \"g\"").expect("valid");
-    let written = toml::to_string(&bare).expect("writable");
-    assert_eq!(toml::from_str::<Config>(&written).expect("readable"), bare);
+    let config: Config = synod_formats::from_toml(&full()).expect("valid");
+    let written = synod_formats::to_toml(&config).expect("writable");
+    assert_eq!(synod_formats::from_toml::<Config>(&written).expect("readable"), config);
+    let bare: Config = synod_formats::from_toml("name = \"a\"\ngenesis = \"g\"").expect("valid");
+    let written = synod_formats::to_toml(&bare).expect("writable");
+    assert_eq!(synod_formats::from_toml::<Config>(&written).expect("readable"), bare);
 }
 
 #[test]
@@ -232,7 +232,7 @@ fn missing_keys_and_unexpected_text_are_reported() {
 fn an_obsolete_setting_is_accepted_and_not_written() {
     let config = parse("name = \"a\"\ngenesis = \"g\"\n[network]\nneighbours_max = 12\n")
         .expect("older files have it");
-    let written = toml::to_string(&config).expect("TOML");
+    let written = synod_formats::to_toml(&config).expect("TOML");
     assert!(!written.contains("neighbours_max"), "{written}");
 }
 

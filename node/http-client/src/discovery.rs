@@ -2,12 +2,12 @@
 
 use axum::http::Method;
 use synod_machine::Bytes;
-
-use super::{Client, ClientError, Payload, parse};
-use crate::api::types::{
+use synod_node_api_types::{
     FetchRequest, FindAnswer, FindRequest, ItemInfo, LookupAnswer, LookupRequest, NewItem,
     OverlaysInfo,
 };
+
+use super::{Client, ClientError, Payload, parse};
 
 impl Client {
     /// `GET /v1/overlays`. Fails with the code `no_overlay` if the node takes part in no overlay.

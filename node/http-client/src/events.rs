@@ -1,51 +1,70 @@
 //! The stream of server-sent events (HTML standard, section 9.2.6) of `GET /v1/events`.
 
-use std::marker::PhantomData;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
+use synod_node_api_types::ApiEvent;
 use tokio::time::Instant;
 
 use super::ClientError;
 use super::http::Response;
-use crate::api::types::ApiEvent;
 
 /// One node's events, in the order in which they happened.
 #[derive(Debug)]
 pub struct Events<T = ApiEvent> {
-    url: String,
-    response: Response,
-    buffer: Vec<u8>,
-    /// The `data` lines of an event that is not complete yet.
-    data: String,
-    event: PhantomData<fn() -> T>,
+    stream: EventStream,
+    /// A pointer, so that the parser is compiled in this crate.
+    parse: fn(&str) -> serde_json::Result<T>,
 }
 
 impl<T: DeserializeOwned> Events<T> {
-    pub(super) const fn new(url: String, response: Response) -> Self {
-        Self { url, response, buffer: Vec::new(), data: String::new(), event: PhantomData }
+    pub(super) fn new(url: String, response: Response) -> Self {
+        let stream = EventStream { url, response, buffer: Vec::new(), data: String::new() };
+        Self { stream, parse: |data| serde_json::from_str(data) }
     }
 
     /// Waits for the next event. Returns `Ok(None)` after the node has ended the stream, which it
     /// does when it stops.
     pub async fn next(&mut self) -> Result<Option<T>, ClientError> {
-        loop {
-            while let Some(line) = self.take_line() {
-                if let Some(event) = self.on_line(&line)? {
-                    return Ok(Some(event));
+        let Some(data) = self.stream.next_data().await? else { return Ok(None) };
+        (self.parse)(&data)
+            .map(Some)
+            .map_err(|error| self.stream.protocol_error(&error.to_string()))
+    }
+}
+
+/// Splits the body of a response into the data of its events.
+#[derive(Debug)]
+struct EventStream {
+    url: String,
+    response: Response,
+    buffer: Vec<u8>,
+    /// The `data` lines of an event that is not complete yet.
+    data: String,
+}
+
+impl EventStream {
+    fn next_data(&mut self) -> BoxFuture<'_, Result<Option<String>, ClientError>> {
+        Box::pin(async move {
+            loop {
+                while let Some(line) = self.take_line() {
+                    if let Some(data) = self.on_line(&line) {
+                        return Ok(Some(data));
+                    }
                 }
+                let bytes = self
+                    .response
+                    .chunk(Instant::now() + SILENCE_TIMEOUT)
+                    .await
+                    .map_err(|error| error.at(&self.url))?;
+                let Some(bytes) = bytes else { return Ok(None) };
+                if self.buffer.len() + self.data.len() + bytes.len() > EVENT_BYTES_MAX {
+                    return Err(self.protocol_error("an event is longer than 1 MiB"));
+                }
+                self.buffer.extend_from_slice(&bytes);
             }
-            let bytes = self
-                .response
-                .chunk(Instant::now() + SILENCE_TIMEOUT)
-                .await
-                .map_err(|error| error.at(&self.url))?;
-            let Some(bytes) = bytes else { return Ok(None) };
-            if self.buffer.len() + self.data.len() + bytes.len() > EVENT_BYTES_MAX {
-                return Err(self.protocol_error("an event is longer than 1 MiB"));
-            }
-            self.buffer.extend_from_slice(&bytes);
-        }
+        })
     }
 
     fn take_line(&mut self) -> Option<String> {
@@ -56,18 +75,15 @@ impl<T: DeserializeOwned> Events<T> {
 
     /// An empty line ends an event. Comments, which the node sends to keep the connection alive,
     /// and the field `event`, whose value the data repeats, are ignored.
-    fn on_line(&mut self, line: &str) -> Result<Option<T>, ClientError> {
+    fn on_line(&mut self, line: &str) -> Option<String> {
         if let Some(data) = line.strip_prefix("data:") {
             self.data.push_str(data.strip_prefix(' ').unwrap_or(data));
-            return Ok(None);
+            return None;
         }
         if !line.is_empty() || self.data.is_empty() {
-            return Ok(None);
+            return None;
         }
-        let data = std::mem::take(&mut self.data);
-        serde_json::from_str(&data)
-            .map(Some)
-            .map_err(|error| self.protocol_error(&error.to_string()))
+        Some(std::mem::take(&mut self.data))
     }
 
     fn protocol_error(&self, reason: &str) -> ClientError {

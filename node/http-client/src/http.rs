@@ -14,10 +14,9 @@ use axum::http::{HeaderMap, Request, StatusCode, Uri, header};
 use hyper::body::{Body as _, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
+use synod_node_api_types::HEADER_TIME_MAX;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
-
-use crate::api::server::HEADER_TIME_MAX;
 
 /// Why a request got no complete response. The text names the cause, such as "Connection refused".
 #[derive(Debug)]

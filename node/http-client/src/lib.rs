@@ -4,6 +4,9 @@
 //! A [`Client`] and its clones share their open connections, and many tasks may use them at once.
 //! [`ClientError`] distinguishes three cases that need different reactions: the node refused the
 //! request, the request was never sent, or the request was sent and its result is unknown.
+//!
+//! An `async fn` is compiled in the crate that awaits it, which may not be optimised. So the
+//! methods that do HTTP, or work for each transaction or event, return boxed futures.
 
 mod discovery;
 mod events;
@@ -13,23 +16,23 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, Method, Request, header};
+use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use synod_ledger::{Address, Tx, TxId};
 use synod_machine::wire;
-use synod_peer::detail::Detailed;
-use tokio::time::Instant;
-
-use self::http::{ConnectionPool, HttpError, Response};
-use super::hex;
-use super::types::{
+pub use synod_node_api_types::ErrorCode;
+use synod_node_api_types::{
     AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockIds, BlockInfo, BlockRef,
     BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, ErrorBody,
     Faults, Health, HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolQuery,
     MineRequest, Mined, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode, TreeQuery,
+    hex,
 };
+use synod_peer::detail::Detailed;
+use tokio::time::Instant;
 
-pub use super::error_code::ErrorCode;
+use self::http::{ConnectionPool, HttpError, Response};
 pub use events::Events;
 
 /// A client of one node's API.
@@ -158,7 +161,10 @@ impl Client {
 
     /// `GET /v1/status`.
     pub async fn status(&self) -> Result<Status, ClientError> {
-        self.read("/v1/status", &()).await
+        let url = self.url("/v1/status");
+        let (_, content) = self.call(Method::GET, &url, Payload::None).await?;
+        Status::from_json(&content)
+            .map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
     }
 
     /// `GET /v1/peers`.
@@ -177,13 +183,13 @@ impl Client {
     }
 
     /// `GET /v1/blocks/{block}`.
-    pub async fn block(&self, block: BlockRef) -> Result<BlockInfo, ClientError> {
-        self.read(&format!("/v1/blocks/{block}"), &()).await
+    pub fn block(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockInfo, ClientError>> {
+        Box::pin(async move { self.read(&format!("/v1/blocks/{block}"), &()).await })
     }
 
     /// `GET /v1/blocks/{block}/ids`.
-    pub async fn block_ids(&self, block: BlockRef) -> Result<BlockIds, ClientError> {
-        self.read(&format!("/v1/blocks/{block}/ids"), &()).await
+    pub fn block_ids(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockIds, ClientError>> {
+        Box::pin(async move { self.read(&format!("/v1/blocks/{block}/ids"), &()).await })
     }
 
     /// `GET /v1/ids/{beginning}`: the ids of blocks, transactions and shared items that begin so.
@@ -207,51 +213,55 @@ impl Client {
     }
 
     /// `GET /v1/addresses/{address}`, with any UTXOs.
-    pub async fn coins(
+    pub fn coins(
         &self,
         address: Address,
         page: CoinPage,
-    ) -> Result<AddressInfo, ClientError> {
-        self.read(&format!("/v1/addresses/{address}"), &page).await
+    ) -> BoxFuture<'_, Result<AddressInfo, ClientError>> {
+        Box::pin(async move { self.read(&format!("/v1/addresses/{address}"), &page).await })
     }
 
     /// `GET /v1/mempool`.
-    pub async fn mempool(&self, query: MempoolQuery) -> Result<MempoolInfo, ClientError> {
-        self.read("/v1/mempool", &query).await
+    pub fn mempool(&self, query: MempoolQuery) -> BoxFuture<'_, Result<MempoolInfo, ClientError>> {
+        Box::pin(async move { self.read("/v1/mempool", &query).await })
     }
 
     /// `POST /v1/transactions`. `Ok` means that the transaction is on the node's disk.
-    pub async fn submit(&self, tx: &Tx) -> Result<Submitted, ClientError> {
-        let request = SubmitRequest { transaction: hex::encode(&wire::encode(tx)) };
-        self.write(Method::POST, "/v1/transactions", &request).await
+    pub fn submit<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<Submitted, ClientError>> {
+        Box::pin(async move {
+            let request = SubmitRequest::new(tx);
+            self.write(Method::POST, "/v1/transactions", &request).await
+        })
     }
 
     /// `POST /v1/transactions/batch`: one result per transaction, in order. An `Err` in the list
     /// says why the node refused that transaction; its `status` is 0, because only the whole
     /// request has an HTTP status.
-    pub async fn submit_batch(
-        &self,
-        txs: &[Tx],
-    ) -> Result<Vec<Result<Submitted, ApiError>>, ClientError> {
-        let request = BatchRequest {
-            transactions: txs.iter().map(|tx| hex::encode(&wire::encode(tx))).collect(),
-        };
-        let path = "/v1/transactions/batch";
-        let outcomes: Vec<BatchOutcome> = self.write(Method::POST, path, &request).await?;
-        if outcomes.len() != txs.len() {
-            let reason = format!("{} results for {} transactions", outcomes.len(), txs.len());
-            return Err(ClientError::Protocol { url: self.url(path), reason });
-        }
-        let results = outcomes.into_iter().map(|outcome| match outcome {
-            BatchOutcome::Accepted(submitted) => Ok(submitted),
-            BatchOutcome::Refused(body) => Err(ApiError::new(0, body)),
-        });
-        Ok(results.collect())
+    pub fn submit_batch<'a>(
+        &'a self,
+        txs: &'a [Tx],
+    ) -> BoxFuture<'a, Result<Vec<Result<Submitted, ApiError>>, ClientError>> {
+        Box::pin(async move {
+            let request = BatchRequest {
+                transactions: txs.iter().map(|tx| hex::encode(&wire::encode(tx))).collect(),
+            };
+            let path = "/v1/transactions/batch";
+            let outcomes: Vec<BatchOutcome> = self.write(Method::POST, path, &request).await?;
+            if outcomes.len() != txs.len() {
+                let reason = format!("{} results for {} transactions", outcomes.len(), txs.len());
+                return Err(ClientError::Protocol { url: self.url(path), reason });
+            }
+            let results = outcomes.into_iter().map(|outcome| match outcome {
+                BatchOutcome::Accepted(submitted) => Ok(submitted),
+                BatchOutcome::Refused(body) => Err(ApiError::new(0, body)),
+            });
+            Ok(results.collect())
+        })
     }
 
     /// `POST /v1/transactions/check`: whether the node would accept a transaction.
     pub async fn check(&self, tx: &Tx) -> Result<CheckedPayment, ClientError> {
-        let request = SubmitRequest { transaction: hex::encode(&wire::encode(tx)) };
+        let request = SubmitRequest::new(tx);
         self.write(Method::POST, "/v1/transactions/check", &request).await
     }
 
@@ -290,23 +300,25 @@ impl Client {
     }
 
     /// `GET /v1/events`: the node's events from now on, until it stops.
-    pub async fn events(&self) -> Result<Events, ClientError> {
-        self.stream("/v1/events").await
+    pub fn events(&self) -> BoxFuture<'_, Result<Events, ClientError>> {
+        Box::pin(async move { self.stream("/v1/events").await })
     }
 
     /// The same without the transactions that enter the mempool.
-    pub async fn events_without_transactions(&self) -> Result<Events, ClientError> {
-        self.stream("/v1/events?without_transactions=true").await
+    pub fn events_without_transactions(&self) -> BoxFuture<'_, Result<Events, ClientError>> {
+        Box::pin(async move { self.stream("/v1/events?without_transactions=true").await })
     }
 
     /// `GET /v1/events?kinds=all,engine`: the node's present state, and then all that it does. A
     /// reader that is too slow gets an error, and must ask again.
-    pub async fn observations(&self) -> Result<Events<Detailed<String>>, ClientError> {
-        match self.stream("/v1/events?kinds=all,engine").await {
-            // A node of an earlier release does not describe its engine.
-            Err(ClientError::Api(_)) => self.stream("/v1/events?kinds=all").await,
-            result => result,
-        }
+    pub fn observations(&self) -> BoxFuture<'_, Result<Events<Detailed<String>>, ClientError>> {
+        Box::pin(async move {
+            match self.stream("/v1/events?kinds=all,engine").await {
+                // A node of an earlier release does not describe its engine.
+                Err(ClientError::Api(_)) => self.stream("/v1/events?kinds=all").await,
+                result => result,
+            }
+        })
     }
 
     async fn stream<T: DeserializeOwned>(&self, path: &str) -> Result<Events<T>, ClientError> {
@@ -354,58 +366,62 @@ impl Client {
     }
 
     /// Sends a request and returns the headers and the whole body of the answer.
-    async fn call(
-        &self,
+    fn call<'a>(
+        &'a self,
         method: Method,
-        url: &str,
+        url: &'a str,
         payload: Payload,
-    ) -> Result<(HeaderMap, Vec<u8>), ClientError> {
-        let deadline = Instant::now() + self.timeout;
-        let mut response = self.send(method, url, payload, deadline).await?;
-        let headers = std::mem::take(&mut response.headers);
-        let content = response.content(deadline).await.map_err(|error| error.at(url))?;
-        Ok((headers, content))
+    ) -> BoxFuture<'a, Result<(HeaderMap, Vec<u8>), ClientError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + self.timeout;
+            let mut response = self.send(method, url, payload, deadline).await?;
+            let headers = std::mem::take(&mut response.headers);
+            let content = response.content(deadline).await.map_err(|error| error.at(url))?;
+            Ok((headers, content))
+        })
     }
 
     /// Sends a request and waits until `deadline` for the headers of the answer. A status that is
     /// not 2xx is an error.
-    async fn send(
-        &self,
+    fn send<'a>(
+        &'a self,
         method: Method,
-        url: &str,
+        url: &'a str,
         payload: Payload,
         deadline: Instant,
-    ) -> Result<Response, ClientError> {
-        let mut request = Request::builder().method(method).uri(url);
-        if let Some(authorization) = &self.authorization {
-            request = request.header(header::AUTHORIZATION, authorization);
-        }
-        let body = match payload {
-            Payload::None => Body::empty(),
-            Payload::Bytes(bytes) => bytes.into(),
-            Payload::Json(text) => {
-                request = request.header(header::CONTENT_TYPE, "application/json");
-                text.into()
+    ) -> BoxFuture<'a, Result<Response, ClientError>> {
+        Box::pin(async move {
+            let mut request = Request::builder().method(method).uri(url);
+            if let Some(authorization) = &self.authorization {
+                request = request.header(header::AUTHORIZATION, authorization);
             }
-        };
-        let request = request.body(body).map_err(|error| ClientError::Unreachable {
-            url: url.to_owned(),
-            reason: error.to_string(),
-        })?;
-        let response =
-            self.connections.send(request, deadline).await.map_err(|error| error.at(url))?;
-        let status = response.status;
-        if status.is_success() {
-            return Ok(response);
-        }
-        let content = response.content(deadline).await.map_err(|error| error.at(url))?;
-        match serde_json::from_slice(&content) {
-            Ok(body) => Err(ApiError::new(status.as_u16(), body).into()),
-            Err(_) => Err(ClientError::Protocol {
+            let body = match payload {
+                Payload::None => Body::empty(),
+                Payload::Bytes(bytes) => bytes.into(),
+                Payload::Json(text) => {
+                    request = request.header(header::CONTENT_TYPE, "application/json");
+                    text.into()
+                }
+            };
+            let request = request.body(body).map_err(|error| ClientError::Unreachable {
                 url: url.to_owned(),
-                reason: format!("status {status}"),
-            }),
-        }
+                reason: error.to_string(),
+            })?;
+            let response =
+                self.connections.send(request, deadline).await.map_err(|error| error.at(url))?;
+            let status = response.status;
+            if status.is_success() {
+                return Ok(response);
+            }
+            let content = response.content(deadline).await.map_err(|error| error.at(url))?;
+            match synod_formats::from_json_bytes(&content) {
+                Ok(body) => Err(ApiError::new(status.as_u16(), body).into()),
+                Err(_) => Err(ClientError::Protocol {
+                    url: url.to_owned(),
+                    reason: format!("status {status}"),
+                }),
+            }
+        })
     }
 
     fn url(&self, path: &str) -> String {
@@ -446,7 +462,7 @@ impl HttpError {
 }
 
 fn parse<T: DeserializeOwned>(url: String, content: &[u8]) -> Result<T, ClientError> {
-    serde_json::from_slice(content)
+    synod_formats::from_json_bytes(content)
         .map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
 }
 

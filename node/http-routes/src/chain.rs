@@ -6,17 +6,16 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use synod_consensus::Chain;
-use synod_ledger::{Block, Height, Tx};
-
-use crate::api::client::ErrorCode;
-use crate::api::error::Failure;
-use crate::api::extract::{PathParam, QueryParams};
-use crate::api::lookup::BlockPosition;
-use crate::api::types::{
+use synod_ledger::{Block, Height};
+use synod_node::api::client::ErrorCode;
+use synod_node::api::error::Failure;
+use synod_node::api::extract::{PathParam, QueryParams};
+use synod_node::api::lookup::BlockPosition;
+use synod_node::api::types::{
     BlockIds, BlockInfo, BlockRef, BlockSummary, ChainQuery, ErrorBody, TreeNode, TreeQuery,
 };
-use crate::api::{Api, remote, views};
-use crate::handle::{ChainView, View};
+use synod_node::api::{Api, LongAnswer, remote, views};
+use synod_node::handle::{ChainView, View};
 
 /// Lists blocks of the main chain, newest first. For the next page, set `before` to the height of
 /// the last block in the list. If the list ends early because the node has pruned the next block,
@@ -34,7 +33,7 @@ use crate::handle::{ChainView, View};
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn chain(
+pub(crate) async fn chain(
     State(api): State<Api>,
     QueryParams(query): QueryParams<ChainQuery>,
 ) -> Result<(HeaderMap, Json<Vec<BlockSummary>>), Failure> {
@@ -84,7 +83,7 @@ pub(in crate::api) async fn chain(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn tree(
+pub(crate) async fn tree(
     State(api): State<Api>,
     QueryParams(query): QueryParams<TreeQuery>,
 ) -> Result<Json<Vec<TreeNode>>, Failure> {
@@ -120,14 +119,14 @@ pub(in crate::api) async fn tree(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn block(
+pub(crate) async fn block(
     State(api): State<Api>,
     PathParam(block_ref): PathParam<BlockRef>,
-) -> Result<Json<BlockInfo>, Failure> {
+) -> Result<LongAnswer, Failure> {
     let FoundBlock { block, position, chain, is_remote } = find_block(&api, block_ref).await?;
     let undo = if is_remote { None } else { position.undo(&api).await? };
     let info = api.read(move || Ok(views::block_info(&chain, &block, undo.as_deref(), &position)));
-    Ok(Json(info.await?))
+    Ok(LongAnswer::Block(Box::new(info.await?)))
 }
 
 /// Returns the ids of a block's transactions, which takes far less time than the whole block.
@@ -158,17 +157,13 @@ pub(in crate::api) async fn block(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn block_ids(
+pub(crate) async fn block_ids(
     State(api): State<Api>,
     PathParam(block_ref): PathParam<BlockRef>,
-) -> Result<Json<BlockIds>, Failure> {
+) -> Result<LongAnswer, Failure> {
     let block = find_block(&api, block_ref).await?.block;
-    let ids = api.read(move || {
-        let transactions = block.payments().iter().map(Tx::id).collect();
-        let parent = block.header().parent;
-        Ok(BlockIds { id: block.id(), parent, height: block.height(), transactions })
-    });
-    Ok(Json(ids.await?))
+    let ids = api.read(move || Ok(views::block_ids(&block)));
+    Ok(LongAnswer::BlockIds(ids.await?))
 }
 
 struct FoundBlock {

@@ -1,5 +1,7 @@
 //! Overlays: sharing, searching and fetching items, and the routing tables.
 
+mod views;
+
 use std::time::{Duration, Instant};
 
 use axum::Json;
@@ -9,20 +11,19 @@ use axum::response::IntoResponse;
 use synod_dht::content::{AddError, hash_of};
 use synod_dht::content_routing::{self, Dht, SearchMode};
 use synod_dht::overlay::{Cost, Failure as OverlayFailure, Quorum};
-use synod_dht::search::{Item, Name, Question, TextError};
+use synod_dht::search::{Item, Name, Question};
 use synod_machine::Bytes;
-use tokio::time::timeout;
-
-use crate::api::client::ErrorCode;
-use crate::api::error::{BODY_TOO_LARGE, Failure};
-use crate::api::extract::{Body, PathParam, QueryParams, RawBody};
-use crate::api::types::{
+use synod_node::api::Api;
+use synod_node::api::client::ErrorCode;
+use synod_node::api::error::{BODY_TOO_LARGE, Failure};
+use synod_node::api::extract::{Body, PathParam, QueryParams, RawBody};
+use synod_node::api::types::{
     CostInfo, ErrorBody, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo,
     ItemInfo, LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
 };
-use crate::api::{Api, views};
-use crate::content_requests::{ContentRequest, FindHit, SearchBackend};
-use crate::net::PeerId;
+use synod_node::content_requests::{ContentRequest, FindHit, SearchBackend};
+use synod_node::net::PeerId;
+use tokio::time::timeout;
 
 /// The timeout of a search. All searches end earlier on their own, libp2p's after ten seconds.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(25);
@@ -45,9 +46,7 @@ const HOLDER: HeaderName = HeaderName::from_static("synod-holder");
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn overlays(
-    State(api): State<Api>,
-) -> Result<Json<OverlaysInfo>, Failure> {
+pub(crate) async fn overlays(State(api): State<Api>) -> Result<Json<OverlaysInfo>, Failure> {
     api.handle.query(views::overlays).await?.map(Json).ok_or_else(no_overlay)
 }
 
@@ -69,7 +68,7 @@ pub(in crate::api) async fn overlays(
         )
     )
 )]
-pub(in crate::api) async fn find(
+pub(crate) async fn find(
     State(api): State<Api>,
     Body(request): Body<FindRequest>,
 ) -> Result<Json<FindAnswer>, Failure> {
@@ -112,7 +111,7 @@ pub(in crate::api) async fn find(
         )
     )
 )]
-pub(in crate::api) async fn lookup(
+pub(crate) async fn lookup(
     State(api): State<Api>,
     Body(request): Body<LookupRequest>,
 ) -> Result<Json<LookupAnswer>, Failure> {
@@ -164,7 +163,7 @@ pub(in crate::api) async fn lookup(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn fetch(
+pub(crate) async fn fetch(
     State(api): State<Api>,
     Body(request): Body<FetchRequest>,
 ) -> Result<impl IntoResponse, Failure> {
@@ -202,8 +201,8 @@ pub(in crate::api) async fn fetch(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn items(State(api): State<Api>) -> Result<Json<Vec<ItemInfo>>, Failure> {
-    let items = |view: &crate::handle::View<'_>| {
+pub(crate) async fn items(State(api): State<Api>) -> Result<Json<Vec<ItemInfo>>, Failure> {
+    let items = |view: &synod_node::handle::View<'_>| {
         Some(view.overlays.as_ref()?.machine.content().items().map(views::item).collect())
     };
     api.handle.query(items).await?.map(Json).ok_or_else(no_overlay)
@@ -229,7 +228,7 @@ pub(in crate::api) async fn items(State(api): State<Api>) -> Result<Json<Vec<Ite
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn add_item(
+pub(crate) async fn add_item(
     State(api): State<Api>,
     QueryParams(new): QueryParams<NewItem>,
     content: Result<RawBody, Failure>,
@@ -274,7 +273,7 @@ pub(in crate::api) async fn add_item(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn item(
+pub(crate) async fn item(
     State(api): State<Api>,
     PathParam(hash): PathParam<Bytes<32>>,
 ) -> Result<impl IntoResponse, Failure> {
@@ -299,7 +298,7 @@ pub(in crate::api) async fn item(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn remove_item(
+pub(crate) async fn remove_item(
     State(api): State<Api>,
     PathParam(hash): PathParam<Bytes<32>>,
 ) -> Result<StatusCode, Failure> {
@@ -407,10 +406,4 @@ fn invalid(message: String) -> Failure {
 fn unknown_item(hash: &Bytes<32>) -> Failure {
     Failure::new(StatusCode::NOT_FOUND, "unknown_item", format!("this node does not share {hash}"))
         .hint("POST /v1/find finds nodes that do")
-}
-
-impl From<TextError> for Failure {
-    fn from(error: TextError) -> Self {
-        invalid(error.to_string())
-    }
 }

@@ -6,15 +6,14 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use synod_node::api::Api;
+use synod_node::api::error::Failure;
+use synod_node::api::extract::Body;
+use synod_node::api::types::{ClockError, ErrorBody, Faults, Shape};
+use synod_node::fault_files;
+use synod_node::handle::View;
+use synod_node::net::{self, PeerId};
 use synod_peer::Behaviour;
-
-use crate::api::Api;
-use crate::api::error::Failure;
-use crate::api::extract::Body;
-use crate::api::types::{ClockError, ErrorBody, Faults, Shape};
-use crate::fault_files;
-use crate::handle::View;
-use crate::net::{self, PeerId};
 
 /// Returns the injected faults of this node.
 #[utoipa::path(
@@ -26,7 +25,7 @@ use crate::net::{self, PeerId};
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn faults(State(api): State<Api>) -> Result<Json<Faults>, Failure> {
+pub(crate) async fn faults(State(api): State<Api>) -> Result<Json<Faults>, Failure> {
     Ok(Json(api.handle.query(|view| to_api(&view.node.faults, view.node.mining_paused)).await?))
 }
 
@@ -52,7 +51,7 @@ pub(in crate::api) async fn faults(State(api): State<Api>) -> Result<Json<Faults
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn set_faults(
+pub(crate) async fn set_faults(
     State(api): State<Api>,
     Body(requested): Body<Faults>,
 ) -> Result<Json<Faults>, Failure> {
@@ -92,7 +91,8 @@ fn has_link_shaping(faults: &net::Faults) -> bool {
     faults.default != unshaped || faults.links.values().any(|shape| *shape != unshaped)
 }
 
-pub(crate) fn parse(requested: &Faults) -> Result<net::Faults, Failure> {
+/// Checks the faults of a request, and converts them for the node's network.
+pub fn parse(requested: &Faults) -> Result<net::Faults, Failure> {
     let ids = |texts: &[String]| -> Result<BTreeSet<_>, _> {
         texts.iter().map(|text| peer_id(text)).collect()
     };

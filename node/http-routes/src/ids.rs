@@ -1,17 +1,12 @@
 //! Completes ids that are abbreviated to their first digits.
 
-use std::collections::BTreeSet;
-
 use axum::Json;
 use axum::extract::State;
-use synod_ledger::{BlockNode, Tx, TxId};
-use synod_machine::Bytes;
-
-use crate::api::error::Failure;
-use crate::api::extract::PathParam;
-use crate::api::types::{ErrorBody, IdBeginning, MatchingIds};
-use crate::api::{Api, views};
-use crate::handle::{ChainView, View};
+use synod_node::api::Api;
+use synod_node::api::error::Failure;
+use synod_node::api::extract::PathParam;
+use synod_node::api::ids::matching_ids;
+use synod_node::api::types::{ErrorBody, IdBeginning, MatchingIds};
 
 /// Lists the ids of blocks, transactions and shared items that begin with these digits.
 #[utoipa::path(
@@ -25,68 +20,9 @@ use crate::handle::{ChainView, View};
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn ids(
+pub(crate) async fn ids(
     State(api): State<Api>,
     PathParam(beginning): PathParam<IdBeginning>,
 ) -> Result<Json<MatchingIds>, Failure> {
-    let (first, last) = beginning.range();
-    let archive = api.handle.archive();
-    // Read before memory: a block that is written in between is found in memory.
-    let stored =
-        api.read(move || Ok(archive.tx_ids(&TxId(first), &TxId(last), MATCHES_MAX)?)).await?;
-    let is_match = move |id: &Bytes<32>| (first..=last).contains(id);
-    let matches = api.handle.query(move |view: &View<'_>| MatchingIds {
-        blocks: lowest(view.tree.iter().map(BlockNode::id).filter(|id| is_match(&id.0))),
-        items: lowest(shared_items(view).filter(is_match)),
-        transactions: lowest(
-            stored.into_iter().chain(transactions(view).filter(|id| is_match(&id.0))),
-        ),
-    });
-    Ok(Json(matches.await?))
+    Ok(Json(matching_ids(&api, beginning).await?))
 }
-
-fn shared_items(view: &View<'_>) -> impl Iterator<Item = Bytes<32>> {
-    let items = view.overlays.as_ref().map(|overlays| overlays.machine.content().items());
-    items.into_iter().flatten().map(|item| item.hash)
-}
-
-/// The transactions in memory: pending ones, those that conflict with them, and those of recent
-/// blocks.
-fn transactions(view: &View<'_>) -> impl Iterator<Item = TxId> {
-    let mempool = match &view.chain_view {
-        ChainView::Full(full) => Some(full.mempool),
-        ChainView::Light(_) => None,
-    };
-    let pending = mempool.into_iter().flat_map(|mempool| {
-        mempool
-            .ids()
-            .chain(mempool.conflicts().flat_map(|conflict| [conflict.kept, conflict.seen.id()]))
-    });
-    // The index does not have the genesis.
-    let recent =
-        views::ancestors_from(view, view.tip()).take(RECENT_BLOCKS).chain([view.chain.id()]);
-    let blocks = recent.filter_map(move |id| view.recent_block(&id));
-    let confirmed = blocks.flat_map(|block| {
-        let payments: Vec<TxId> = block.payments().iter().map(Tx::id).collect();
-        payments.into_iter().chain([block.coinbase().id()])
-    });
-    pending.chain(confirmed)
-}
-
-/// The lowest ids in order, each once.
-fn lowest<T: Ord>(ids: impl Iterator<Item = T>) -> Vec<T> {
-    let mut lowest = BTreeSet::new();
-    for id in ids {
-        lowest.insert(id);
-        if lowest.len() > MATCHES_MAX {
-            lowest.pop_last();
-        }
-    }
-    lowest.into_iter().collect()
-}
-
-/// The maximum number of ids of each kind in an answer. Two already show that a beginning is
-/// ambiguous.
-const MATCHES_MAX: usize = 10;
-/// The number of blocks by which the index of transactions on disk can lag behind, as in `lookup`.
-const RECENT_BLOCKS: usize = 64;

@@ -4,11 +4,10 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::IntoResponse;
-
-use crate::api::error::Failure;
-use crate::api::types::{ConnectedPeer, ErrorBody, Health, Status};
-use crate::api::{Api, views};
-use crate::metrics::{self, Snapshot};
+use synod_node::api::error::Failure;
+use synod_node::api::types::{ConnectedPeer, ErrorBody, Health, Status};
+use synod_node::api::{Api, views};
+use synod_node::metrics::{self, Snapshot};
 
 /// Tells whether the node is running.
 #[utoipa::path(
@@ -20,7 +19,7 @@ use crate::metrics::{self, Snapshot};
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn health(State(api): State<Api>) -> Result<Json<Health>, Failure> {
+pub(crate) async fn health(State(api): State<Api>) -> Result<Json<Health>, Failure> {
     let settled = api.handle.query(|view| view.settled).await?;
     Ok(Json(Health { ok: true, settled }))
 }
@@ -35,7 +34,7 @@ pub(in crate::api) async fn health(State(api): State<Api>) -> Result<Json<Health
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn status(State(api): State<Api>) -> Result<Json<Status>, Failure> {
+pub(crate) async fn status(State(api): State<Api>) -> Result<Json<Status>, Failure> {
     Ok(Json(api.handle.query(views::status).await?))
 }
 
@@ -49,9 +48,7 @@ pub(in crate::api) async fn status(State(api): State<Api>) -> Result<Json<Status
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn peers(
-    State(api): State<Api>,
-) -> Result<Json<Vec<ConnectedPeer>>, Failure> {
+pub(crate) async fn peers(State(api): State<Api>) -> Result<Json<Vec<ConnectedPeer>>, Failure> {
     Ok(Json(api.handle.query(views::peers).await?))
 }
 
@@ -71,7 +68,7 @@ pub(in crate::api) async fn peers(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn metrics(
+pub(crate) async fn metrics(
     State(api): State<Api>,
     headers: HeaderMap,
 ) -> Result<impl IntoResponse, Failure> {

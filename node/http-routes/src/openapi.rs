@@ -3,10 +3,10 @@
 use std::sync::LazyLock;
 
 use axum::Json;
+use synod_node::api::types;
 use utoipa::OpenApi;
 
-use super::routes::{chain, discovery, faults, ids, node, play, transactions};
-use super::{events, openapi, types};
+use super::{chain, discovery, events, faults, ids, node, openapi, play, transactions};
 
 /// The API's OpenAPI document.
 #[utoipa::path(

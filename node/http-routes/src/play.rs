@@ -7,15 +7,13 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use synod_consensus::play::DraftError;
 use synod_machine::Time;
-
-use super::transactions::decode;
-use crate::api::Api;
-use crate::api::client::ErrorCode;
-use crate::api::error::Failure;
-use crate::api::extract::Body;
-use crate::api::types::{ChainTime, ErrorBody, MineRequest, Mined, MinedBlock};
-use crate::handle::{ChainView, View};
-use crate::play::{MineError, MineOrder, PlayRequest};
+use synod_node::api::Api;
+use synod_node::api::error::Failure;
+use synod_node::api::extract::Body;
+use synod_node::api::submit::decode;
+use synod_node::api::types::{ChainTime, ErrorBody, MineRequest, Mined, MinedBlock};
+use synod_node::handle::{ChainView, View};
+use synod_node::play::{MineError, MineOrder, PlayRequest};
 
 /// Makes blocks at once, on a devnet with blocks on demand. The answer comes when they are on this
 /// node's disk and its chain has followed them.
@@ -47,7 +45,7 @@ use crate::play::{MineError, MineOrder, PlayRequest};
         )
     )
 )]
-pub(in crate::api) async fn mine(
+pub(crate) async fn mine(
     State(api): State<Api>,
     Body(request): Body<MineRequest>,
 ) -> Result<Json<Mined>, Failure> {
@@ -100,7 +98,7 @@ pub(in crate::api) async fn mine(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn time(State(api): State<Api>) -> Result<Json<ChainTime>, Failure> {
+pub(crate) async fn time(State(api): State<Api>) -> Result<Json<ChainTime>, Failure> {
     let read_view = |view: &View<'_>| {
         let ChainView::Full(full) = &view.chain_view else { return Err(MineError::Light) };
         let time = full.play_time.ok_or(DraftError::NoPlay)?;
@@ -124,7 +122,7 @@ pub(in crate::api) async fn time(State(api): State<Api>) -> Result<Json<ChainTim
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn set_time(
+pub(crate) async fn set_time(
     State(api): State<Api>,
     Body(ChainTime { time_unix_ms }): Body<ChainTime>,
 ) -> Result<Json<ChainTime>, Failure> {
@@ -135,66 +133,6 @@ pub(in crate::api) async fn set_time(
     let time = time_unix_ms.checked_sub(genesis).map(Time::from_millis).ok_or(MineError::Past)?;
     api.handle.play(|reply| PlayRequest::SetTime { time, reply }).await??;
     self::time(State(api)).await
-}
-
-impl From<MineError> for Failure {
-    fn from(error: MineError) -> Self {
-        let (status, code, hint) = match error {
-            MineError::Draft(DraftError::NoPlay) => (
-                StatusCode::CONFLICT,
-                "no_play",
-                "create such a network with `synod up --mine on-demand`",
-            ),
-            MineError::Draft(DraftError::Signed { .. }) => (
-                StatusCode::CONFLICT,
-                ErrorCode::AlreadySigned.name(),
-                "ask another node for this block",
-            ),
-            MineError::Draft(DraftError::Stake) => {
-                (StatusCode::CONFLICT, "no_stake", "ask a node with a stake")
-            }
-            MineError::Draft(DraftError::Votes) => {
-                (StatusCode::CONFLICT, "votes", "ask for one block, without other fields")
-            }
-            MineError::Draft(DraftError::Parent) => (
-                StatusCode::UNPROCESSABLE_ENTITY,
-                "unknown_block",
-                "it may not have reached this node yet",
-            ),
-            MineError::Draft(DraftError::Work) => (
-                StatusCode::CONFLICT,
-                "target",
-                "create the network with `synod up --mine on-demand`",
-            ),
-            MineError::Invalid { .. } | MineError::Draft(DraftError::Invalid { .. }) => (
-                StatusCode::UNPROCESSABLE_ENTITY,
-                "block_invalid",
-                "`POST /v1/transactions/check` tells what is wrong with a transaction",
-            ),
-            MineError::Future => {
-                (StatusCode::UNPROCESSABLE_ENTITY, "time_future", "choose an earlier time")
-            }
-            MineError::Light => return Self::light("the UTXOs that a block needs"),
-            MineError::Loading => return Self::unsettled(),
-            MineError::NoPayments => (
-                StatusCode::CONFLICT,
-                ErrorCode::NoPayments.name(),
-                "submit a transaction to this node first",
-            ),
-            MineError::Past => (
-                StatusCode::UNPROCESSABLE_ENTITY,
-                "time_past",
-                "`GET /v1/time` has the earliest possible time",
-            ),
-        };
-        Self::new(status, code, error.to_string()).hint(hint)
-    }
-}
-
-impl From<DraftError> for Failure {
-    fn from(error: DraftError) -> Self {
-        MineError::from(error).into()
-    }
 }
 
 /// The maximum number of blocks in one request. The driver makes them in less than a second.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -15,72 +15,26 @@ use axum::response::Response;
 use prometheus_client::registry::Registry;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use synod_consensus::{
-    Chain, Command, Event, GossipItem, Limits, Params, Record, Replica, Solution,
-};
+use synod_consensus::{Command, Event, GossipItem, Limits, Params, Record, Replica, Solution};
 use synod_dht::content_routing::Source;
 use synod_ledger::{
-    Address, Amount, Balance, Block, BlockId, Coin, CompactTarget, Engine, Genesis, LedgerParams,
-    OutPoint, PaymentBuilder, PowParams, Retarget, SecretKey, Snapshot, Tx, TxId, Undo,
+    Address, Amount, Block, BlockId, Coin, OutPoint, PaymentBuilder, Snapshot, Tx, TxId, Undo,
 };
 use synod_machine::{Bytes, Effect, Host, Input, Key, PeerId, Protocol, Time, wire};
+use synod_node::api::types::{ApiEvent, hex};
+use synod_node::api::{router, views};
+use synod_node::handle::{
+    Acknowledged, Archive, DriverRequest, NodeHandle, NodeInfo, Stopped, View,
+};
+use synod_node::store::{StoreError, StoreSizes};
+pub(super) use synod_node::testing::{ALICE, BOB, NEIGHBOUR, address, chain, key, node_info};
 use tokio::sync::{oneshot, watch};
 use tower::ServiceExt;
 
-use super::types::ApiEvent;
-use super::{hex, router, views};
-use crate::handle::{
-    Acknowledged, Archive, DriverRequest, NodeHandle, NodeInfo, PeerInfo, Stopped, View,
-};
-use crate::net::Faults;
-use crate::store::{StoreError, StoreSizes};
+use crate::routes;
 
-/// Alice and Bob each own 1,000 units in ten UTXOs; blocks pay 50 to the miner.
-pub(crate) const ALICE: u8 = 1;
-pub(crate) const BOB: u8 = 2;
+/// The receiver of rewards.
 pub(super) const MINER: u8 = 3;
-
-/// A valid peer ID, which the node and its only neighbour share.
-pub(super) const NEIGHBOUR: &str = "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN";
-
-pub(super) fn key(user: u8) -> SecretKey {
-    SecretKey::from_bytes([user; 32])
-}
-
-pub(crate) fn address(user: u8) -> Address {
-    key(user).address()
-}
-
-pub(crate) fn chain() -> Arc<Chain> {
-    let balance = |user: u8| Balance {
-        name: user.to_string(),
-        address: address(user),
-        amount: Amount(1_000),
-        coins: 10,
-        stake: Amount::ZERO,
-    };
-    let pow = PowParams {
-        target: CompactTarget::MAX,
-        block_time_ms: 2_000,
-        retarget: Retarget::Off,
-        declared: true,
-    };
-    let ledger = LedgerParams {
-        subsidy: Amount(50),
-        halving_interval: 1_000,
-        maturity: 3,
-        block_bytes_max: 100_000,
-        fee_min: Amount(2),
-    };
-    Chain::simulated(Genesis {
-        name: "test".to_owned(),
-        time_unix_ms: 1_700_000_000_000,
-        engine: Engine::Pow(pow),
-        ledger,
-        balances: vec![balance(ALICE), balance(BOB)],
-    })
-    .expect("a valid genesis")
-}
 
 /// A UTXO of `user` in the genesis.
 pub(super) fn coin(user: u8, index: usize) -> (OutPoint, Coin) {
@@ -335,36 +289,6 @@ fn limits() -> Limits {
     Limits { bodies_max: 2, ..Limits::default() }
 }
 
-pub(crate) fn node_info() -> NodeInfo {
-    NodeInfo {
-        name: "peer1".to_owned(),
-        adversary: None,
-        peer_id: NEIGHBOUR.to_owned(),
-        listen: vec![format!("/ip4/127.0.0.1/tcp/4001/p2p/{NEIGHBOUR}")],
-        started: Instant::now(),
-        peers: vec![PeerInfo {
-            peer_id: NEIGHBOUR.to_owned(),
-            address: "/ip4/127.0.0.1/tcp/4002".to_owned(),
-            outbound: true,
-            agent: "synod/0.1.0".to_owned(),
-            connected: Instant::now(),
-            height: None,
-            rtt: Some(Duration::from_micros(1_500)),
-            sent_bytes: 7,
-            received_bytes: 8,
-            dropped_frames: 9,
-        }],
-        refused: Vec::new(),
-        clock_wait: None,
-        clock_lead_ms: None,
-        faults_allowed: true,
-        faults: Faults::default(),
-        mining_paused: false,
-        hash_rate: 12.5,
-        hashes_total: 99,
-    }
-}
-
 /// A node without a network, and its API.
 pub(super) struct Node {
     pub(super) handle: NodeHandle,
@@ -493,7 +417,7 @@ impl Drop for Node {
 /// The router of the API for `handle`. The API stops when the returned sender is dropped.
 pub(super) fn app(handle: NodeHandle) -> (Router, watch::Sender<bool>) {
     let (stop, stopped) = watch::channel(false);
-    (router(handle, Registry::default(), stopped), stop)
+    (router(routes(), handle, Registry::default(), stopped), stop)
 }
 
 pub(super) async fn call(

@@ -5,21 +5,20 @@ use std::time::{Duration, Instant};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use futures::future::join_all;
-use synod_ledger::{Address, Tx, TxError, TxId};
+use axum::routing::MethodRouter;
+use synod_ledger::{Address, TxError, TxId};
 use synod_machine::wire;
-
-use crate::api::client::ErrorCode;
-use crate::api::error::Failure;
-use crate::api::extract::{Body, PathParam, QueryParams};
-use crate::api::history::{self, Transfer, TxPlace};
-use crate::api::types::{
-    AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ErrorBody, HistoryEntry,
-    HistoryPage, HistoryQuery, MempoolInfo, MempoolQuery, RawTransaction, SubmitRequest, Submitted,
-    TransactionInfo,
+use synod_node::api::client::ErrorCode;
+use synod_node::api::error::Failure;
+use synod_node::api::extract::{Body, PathParam, QueryParams};
+use synod_node::api::history::{self, TxPlace};
+use synod_node::api::types::{
+    AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ErrorBody, HistoryPage,
+    HistoryQuery, MempoolInfo, MempoolQuery, RawTransaction, SubmitRequest, Submitted,
+    TransactionInfo, hex,
 };
-use crate::api::{Api, balance, hex, lookup, views};
-use crate::handle::{Acknowledged, ChainView, SubmitError, View};
+use synod_node::api::{Api, LongAnswer, balance, lookup, submit, views};
+use synod_node::handle::{ChainView, View};
 
 /// Submits a transaction. The answer is 202 once the transaction is on this node's disk, even if it
 /// was submitted before; `known` tells which.
@@ -52,19 +51,8 @@ use crate::handle::{Acknowledged, ChainView, SubmitError, View};
         )
     )
 )]
-pub(in crate::api) async fn submit(
-    State(api): State<Api>,
-    Body(request): Body<SubmitRequest>,
-) -> Result<(StatusCode, Json<Submitted>), Failure> {
-    let result = async {
-        let tx = decode(&request.transaction)?;
-        let id = tx.id();
-        let result = api.handle.submit(tx).await;
-        accept_if_confirmed(&api, id, result).await
-    };
-    let result = result.await;
-    count_result(&api, &result);
-    Ok((StatusCode::ACCEPTED, Json(result?)))
+pub(crate) fn submit() -> MethodRouter<Api> {
+    submit::post_one()
 }
 
 /// Submits several transactions in order. The answer has `{"id", "known"}` or `{"error"}` for each
@@ -86,37 +74,8 @@ pub(in crate::api) async fn submit(
         )
     )
 )]
-pub(in crate::api) async fn submit_batch(
-    State(api): State<Api>,
-    Body(request): Body<BatchRequest>,
-) -> Result<Json<Vec<BatchOutcome>>, Failure> {
-    let got = request.transactions.len();
-    if got > BATCH_MAX {
-        let message = format!("expected up to {BATCH_MAX} transactions, got {got}");
-        return Err(Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "batch_too_large", message));
-    }
-    let decoded = api
-        .read(move || Ok(request.transactions.iter().map(|text| decode(text)).collect::<Vec<_>>()));
-    let decoded = decoded.await?;
-    let txs = decoded.iter().filter_map(|tx| tx.as_ref().ok()).cloned().collect();
-    let mut results = api.handle.submit_all(txs).await.into_iter();
-    // At once, because each look-up takes up to a second while the node reorganises.
-    let outcomes = join_all(decoded.into_iter().map(|tx| {
-        let submitted =
-            tx.map(|tx| (tx.id(), results.next().expect("each transaction has one result")));
-        async {
-            let result = match submitted {
-                Ok((id, result)) => accept_if_confirmed(&api, id, result).await,
-                Err(failure) => Err(failure),
-            };
-            count_result(&api, &result);
-            match result {
-                Ok(submitted) => BatchOutcome::Accepted(submitted),
-                Err(failure) => BatchOutcome::Refused(failure.into_body()),
-            }
-        }
-    }));
-    Ok(Json(outcomes.await))
+pub(crate) fn submit_batch() -> MethodRouter<Api> {
+    submit::post_batch()
 }
 
 /// Returns a transaction, which may be a coinbase, with its status, content and Merkle proof.
@@ -146,7 +105,7 @@ pub(in crate::api) async fn submit_batch(
         )
     )
 )]
-pub(in crate::api) async fn transaction(
+pub(crate) async fn transaction(
     State(api): State<Api>,
     PathParam(id): PathParam<TxId>,
 ) -> Result<Json<TransactionInfo>, Failure> {
@@ -179,11 +138,11 @@ pub(in crate::api) async fn transaction(
         )
     )
 )]
-pub(in crate::api) async fn address(
+pub(crate) async fn address(
     State(api): State<Api>,
     PathParam(address): PathParam<Address>,
     QueryParams(page): QueryParams<CoinPage>,
-) -> Result<Json<AddressInfo>, Failure> {
+) -> Result<LongAnswer, Failure> {
     let first = usize::try_from(page.skip.unwrap_or_default()).unwrap_or(usize::MAX);
     let page =
         first..first.saturating_add(page.coins.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize);
@@ -194,8 +153,7 @@ pub(in crate::api) async fn address(
         let ChainView::Full(full) = &view.chain_view else {
             return Err(Failure::light("balances"));
         };
-        let pending = || full.mempool.iter().cloned().collect::<Vec<Tx>>();
-        Ok(view.settled.then(|| (full.state.clone(), view.chain.clone(), pending())))
+        Ok(view.settled.then(|| (full.state.clone(), view.chain.clone(), full.pending())))
     };
     for _ in 0..ATTEMPTS_MAX {
         if let Some((state, chain, pending)) = api.handle.query(read_view).await?? {
@@ -208,7 +166,7 @@ pub(in crate::api) async fn address(
                 }))
             });
             if let Some(info) = info.await? {
-                return Ok(Json(info));
+                return Ok(LongAnswer::Address(info));
             }
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
@@ -229,16 +187,16 @@ pub(in crate::api) async fn address(
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn mempool(
+pub(crate) async fn mempool(
     State(api): State<Api>,
     QueryParams(query): QueryParams<MempoolQuery>,
-) -> Result<Json<MempoolInfo>, Failure> {
+) -> Result<LongAnswer, Failure> {
     let limit = query.limit.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize;
     let read_view = move |view: &View<'_>| match &view.chain_view {
         ChainView::Full(full) => Ok(views::mempool(full.mempool, view.chain, limit)),
         ChainView::Light(_) => Err(Failure::light("unconfirmed transactions")),
     };
-    Ok(Json(api.handle.query(read_view).await??))
+    Ok(LongAnswer::Mempool(api.handle.query(read_view).await??))
 }
 
 /// Tells whether this node would accept a transaction, and why not. Nothing is stored or sent.
@@ -263,11 +221,11 @@ pub(in crate::api) async fn mempool(
         )
     )
 )]
-pub(in crate::api) async fn check(
+pub(crate) async fn check(
     State(api): State<Api>,
     Body(request): Body<SubmitRequest>,
 ) -> Result<Json<CheckedPayment>, Failure> {
-    let tx = decode(&request.transaction)?;
+    let tx = submit::decode(&request.transaction)?;
     let id = tx.id();
     for _ in 0..ATTEMPTS_MAX {
         let read_view = |view: &View<'_>| match &view.chain_view {
@@ -352,7 +310,7 @@ pub(in crate::api) async fn check(
         )
     )
 )]
-pub(in crate::api) async fn raw(
+pub(crate) async fn raw(
     State(api): State<Api>,
     PathParam(id): PathParam<TxId>,
 ) -> Result<Json<RawTransaction>, Failure> {
@@ -388,11 +346,11 @@ pub(in crate::api) async fn raw(
         )
     )
 )]
-pub(in crate::api) async fn history(
+pub(crate) async fn history(
     State(api): State<Api>,
     PathParam(address): PathParam<Address>,
     QueryParams(query): QueryParams<HistoryQuery>,
-) -> Result<Json<HistoryPage>, Failure> {
+) -> Result<LongAnswer, Failure> {
     let before: Option<TxPlace> =
         query.before.map(|text| text.parse()).transpose().map_err(|()| {
             Failure::new(
@@ -417,14 +375,8 @@ pub(in crate::api) async fn history(
         };
         let read_view = move |view: &View<'_>| {
             let ChainView::Full(full) = &view.chain_view else { return None };
-            let entry = |tx: &Tx| Transfer::pending(full, tx).entry(address, None);
             let is_current = view.settled && view.tip() == last;
-            is_current.then(|| {
-                (
-                    view.height(),
-                    full.mempool.iter().filter_map(entry).collect::<Vec<HistoryEntry>>(),
-                )
-            })
+            is_current.then(|| (view.height(), history::pending(full, address)))
         };
         if let Some((height, pending)) = api.handle.query(read_view).await?
             && let Some(confirmed) = history::page(&api, last, address, before, limit).await?
@@ -437,7 +389,7 @@ pub(in crate::api) async fn history(
         transactions.clear(); // They are on the first page.
     }
     transactions.extend(confirmed.entries);
-    Ok(Json(HistoryPage {
+    Ok(LongAnswer::History(HistoryPage {
         address,
         height,
         tip,
@@ -447,59 +399,10 @@ pub(in crate::api) async fn history(
     }))
 }
 
-pub(in crate::api) fn decode(text: &str) -> Result<Tx, Failure> {
-    let bytes = hex::decode(text).ok_or_else(|| {
-        let message = "`transaction` is not valid hexadecimal";
-        Failure::new(
-            StatusCode::UNPROCESSABLE_ENTITY,
-            synod_machine::Reject::Malformed.name(),
-            message,
-        )
-    })?;
-    Ok(synod_peer::codec::decode_payment(&bytes)?)
-}
-
-/// Turns the refusal of a transaction that is already confirmed into success. The mempool refuses
-/// such a transaction because its UTXOs are spent, but the transaction itself has spent them.
-async fn accept_if_confirmed(
-    api: &Api,
-    id: TxId,
-    result: Result<Acknowledged, SubmitError>,
-) -> Result<Submitted, Failure> {
-    let coin_is_spent = |error: &SubmitError| {
-        use synod_consensus::SubmitError as Refusal;
-        matches!(
-            error,
-            SubmitError::Refused(Refusal::Tx(
-                TxError::Conflict { .. } | TxError::MissingCoin { .. }
-            ))
-        )
-    };
-    match result {
-        Err(error) if coin_is_spent(&error) => {
-            // Boxed, because a batch has a thousand of these futures, and few get here.
-            if Box::pin(lookup::is_confirmed(api, id)).await? {
-                Ok(Submitted { id, known: true })
-            } else {
-                Err(error.into())
-            }
-        }
-        Ok(Acknowledged { id, is_known }) => Ok(Submitted { id, known: is_known }),
-        Err(error) => Err(error.into()),
-    }
-}
-
-fn count_result(api: &Api, result: &Result<Submitted, Failure>) {
-    let result = result.as_ref().map_or_else(Failure::code, |_| "accepted");
-    api.submits.get_or_create(&[("result", result.to_owned())]).inc();
-}
-
 /// The maximum number of transactions on a page of an address's history.
 const HISTORY_MAX: u32 = 1_000;
 /// How long a request for the history reads old blocks.
 const INDEXING_TIME_MAX: Duration = Duration::from_secs(5);
-/// The maximum number of transactions in a batch.
-const BATCH_MAX: usize = 1_000;
 /// How often, and at which interval, a balance is requested until the node is settled: about five
 /// seconds in all, which is longer than a restart.
 const ATTEMPTS_MAX: usize = if cfg!(test) { 50 } else { 500 };

@@ -36,9 +36,11 @@ pub struct Access {
 
 /// The addresses of a connection.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ends {
-    pub(super) local: IpAddr,
-    pub(super) remote: IpAddr,
+pub struct Ends {
+    /// The node's address.
+    pub local: IpAddr,
+    /// The client's address.
+    pub remote: IpAddr,
 }
 
 impl Access {
@@ -63,7 +65,8 @@ impl Access {
         Ok(Self { token: Some(Sha256::digest(token).into()), ..access })
     }
 
-    pub(super) fn new(hosts: &[String], origins: &[String], token: Option<&str>) -> Self {
+    /// Allows these hosts and origins, and requests with this token.
+    pub fn new(hosts: &[String], origins: &[String], token: Option<&str>) -> Self {
         Self {
             hosts: hosts.to_vec(),
             origins: origins.to_vec(),
@@ -72,7 +75,7 @@ impl Access {
     }
 
     /// Checks a request before anything else looks at it.
-    pub(super) fn check<B>(&self, ends: Ends, request: &Request<B>) -> Result<(), Failure> {
+    pub fn check<B>(&self, ends: Ends, request: &Request<B>) -> Result<(), Failure> {
         let headers = request.headers();
         let named = headers.get_all(header::HOST).iter().map(HeaderValue::as_bytes);
         let named =
@@ -178,7 +181,7 @@ fn load_token(path: &Path) -> io::Result<String> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let mut secret = [0; 32];
             getrandom::fill(&mut secret).map_err(|error| io::Error::other(error.to_string()))?;
-            let token = super::hex::encode(&secret);
+            let token = super::types::hex::encode(&secret);
             write_private_file(path, format!("{token}\n").as_bytes()).map_err(failed)?;
             Ok(token)
         }

@@ -8,7 +8,7 @@ use crate::store::StoreError;
 /// The UTXOs of `owner` in `state`, sorted by outpoint. Returns `None` if the disk has the UTXOs of
 /// another moment: the replica writes them from time to time, and its state may be a little older
 /// or newer.
-pub(super) fn coins_of(
+pub fn coins_of(
     archive: &dyn Archive,
     state: &State,
     owner: &Address,

@@ -4,57 +4,65 @@ use axum::Json;
 use axum::extract::rejection::{BytesRejection, JsonRejection, PathRejection, QueryRejection};
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+use synod_consensus::play::DraftError;
+use synod_dht::search::TextError;
 use synod_ledger::{Height, TxError};
 use synod_machine::{Reject, WireError};
 
 use super::client::ErrorCode;
 use super::types::{BlockRef, ErrorBody, ErrorDetail};
 use crate::handle::{Stopped, SubmitError};
+use crate::play::MineError;
 use crate::store::{self, StoreError};
 
 /// The code of the error for bodies that are longer than a route accepts.
-pub(crate) const BODY_TOO_LARGE: &str = "body_too_large";
+pub const BODY_TOO_LARGE: &str = "body_too_large";
 
 /// The error that answers a failed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failure {
+pub struct Failure {
     status: StatusCode,
     detail: ErrorDetail,
 }
 
 impl Failure {
-    pub(crate) fn new(status: StatusCode, code: &str, message: impl Into<String>) -> Self {
+    /// An error without a hint.
+    pub fn new(status: StatusCode, code: &str, message: impl Into<String>) -> Self {
         Self {
             status,
             detail: ErrorDetail { code: code.to_owned(), message: message.into(), hint: None },
         }
     }
 
-    pub(crate) fn hint(mut self, hint: &str) -> Self {
+    /// Adds what the user can do about it.
+    pub fn hint(mut self, hint: &str) -> Self {
         self.detail.hint = Some(hint.to_owned());
         self
     }
 
-    pub(crate) fn code(&self) -> &str {
+    /// The stable name of the error.
+    pub fn code(&self) -> &str {
         &self.detail.code
     }
 
-    pub(crate) fn is(&self, code: ErrorCode) -> bool {
+    /// Whether the error has this code.
+    pub fn is(&self, code: ErrorCode) -> bool {
         self.code() == code.name()
     }
 
-    pub(crate) fn into_body(self) -> ErrorBody {
+    /// The body of the answer.
+    pub fn into_body(self) -> ErrorBody {
         ErrorBody { error: self.detail }
     }
 
     /// The error of a light client for data that needs blocks or UTXOs.
-    pub(crate) fn light(what: &str) -> Self {
+    pub fn light(what: &str) -> Self {
         let message = format!("this node stores headers only and does not know {what}");
         Self::new(StatusCode::CONFLICT, "light", message).hint("ask a full node")
     }
 
     /// The error for a block that this node does not have.
-    pub(crate) fn unknown_block(block: BlockRef) -> Self {
+    pub fn unknown_block(block: BlockRef) -> Self {
         Self::new(StatusCode::NOT_FOUND, "unknown_block", format!("this node has no block {block}"))
             .hint("it may be above this node's chain, or this node may only know its header")
     }
@@ -68,7 +76,7 @@ impl Failure {
     }
 
     /// The error while the node loads its chain or reorganises.
-    pub(crate) fn unsettled() -> Self {
+    pub fn unsettled() -> Self {
         Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
             ErrorCode::Unsettled.name(),
@@ -213,6 +221,72 @@ impl From<StoreError> for Failure {
         tracing::error!(%error, "the store cannot be read");
         let message = format!("{}: {error}", error.file(store::FILE.as_ref()).display());
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "store", message).hint(error.hint())
+    }
+}
+
+impl From<MineError> for Failure {
+    fn from(error: MineError) -> Self {
+        let (status, code, hint) = match error {
+            MineError::Draft(DraftError::NoPlay) => (
+                StatusCode::CONFLICT,
+                "no_play",
+                "create such a network with `synod up --mine on-demand`",
+            ),
+            MineError::Draft(DraftError::Signed { .. }) => (
+                StatusCode::CONFLICT,
+                ErrorCode::AlreadySigned.name(),
+                "ask another node for this block",
+            ),
+            MineError::Draft(DraftError::Stake) => {
+                (StatusCode::CONFLICT, "no_stake", "ask a node with a stake")
+            }
+            MineError::Draft(DraftError::Votes) => {
+                (StatusCode::CONFLICT, "votes", "ask for one block, without other fields")
+            }
+            MineError::Draft(DraftError::Parent) => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "unknown_block",
+                "it may not have reached this node yet",
+            ),
+            MineError::Draft(DraftError::Work) => (
+                StatusCode::CONFLICT,
+                "target",
+                "create the network with `synod up --mine on-demand`",
+            ),
+            MineError::Invalid { .. } | MineError::Draft(DraftError::Invalid { .. }) => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "block_invalid",
+                "`POST /v1/transactions/check` tells what is wrong with a transaction",
+            ),
+            MineError::Future => {
+                (StatusCode::UNPROCESSABLE_ENTITY, "time_future", "choose an earlier time")
+            }
+            MineError::Light => return Self::light("the UTXOs that a block needs"),
+            MineError::Loading => return Self::unsettled(),
+            MineError::NoPayments => (
+                StatusCode::CONFLICT,
+                ErrorCode::NoPayments.name(),
+                "submit a transaction to this node first",
+            ),
+            MineError::Past => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "time_past",
+                "`GET /v1/time` has the earliest possible time",
+            ),
+        };
+        Self::new(status, code, error.to_string()).hint(hint)
+    }
+}
+
+impl From<DraftError> for Failure {
+    fn from(error: DraftError) -> Self {
+        MineError::from(error).into()
+    }
+}
+
+impl From<TextError> for Failure {
+    fn from(error: TextError) -> Self {
+        Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid_body", error.to_string())
     }
 }
 

@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodRouter, get};
 use futures::stream::{self, Stream};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
@@ -14,42 +15,15 @@ use tokio::sync::watch;
 
 use super::error::Failure;
 use super::extract::QueryParams;
-use super::types::{ApiEvent, ErrorBody, EventsQuery, ParseBlockRefError};
+use super::types::{ApiEvent, EventsQuery, ParseBlockRefError};
 use super::{Api, chain_events, observations};
 
-/// Streams events from now on, as server-sent events. The data of each event is a JSON object that
-/// repeats the event's name. A reader that is too slow gets the event `lagged` with the number of
-/// events that it missed.
-///
-/// With `after` or `address`, the events are `connected` and `disconnected` instead, one for each
-/// block that joins or leaves the main chain, in order. They have ids, so that a reader can go on
-/// where it was interrupted and misses none.
-///
-/// With `kinds`, the events are observations, which `docs/how-to/use-the-http-api.md` describes.
-/// The first ones tell the present state.
-#[utoipa::path(
-    get,
-    path = "/v1/events",
-    tag = "events",
-    params(EventsQuery),
-    responses(
-        (
-            status = 200,
-            description = "An endless stream",
-            body = ApiEvent,
-            content_type = "text/event-stream"
-        ),
-        (status = 400, description = "Invalid query", body = ErrorBody),
-        (status = 404, description = "No such block: `unknown_block`", body = ErrorBody),
-        (status = 409, description = "A light client: `light`", body = ErrorBody),
-        (
-            status = 410,
-            description = "This node has deleted the next block: `pruned`",
-            body = ErrorBody
-        )
-    )
-)]
-pub(super) async fn events(
+/// The handler of `GET /v1/events`.
+pub fn get_events() -> MethodRouter<Api> {
+    get(events)
+}
+
+async fn events(
     State(api): State<Api>,
     QueryParams(query): QueryParams<EventsQuery>,
     headers: HeaderMap,

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use super::error::Failure;
 
 /// A JSON body.
-pub(crate) struct Body<T>(pub(crate) T);
+pub struct Body<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     type Rejection = Failure;
@@ -21,7 +21,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
 }
 
 /// A body of any content type.
-pub(crate) struct RawBody(pub(crate) Bytes);
+pub struct RawBody(pub Bytes);
 
 impl<S: Send + Sync> FromRequest<S> for RawBody {
     type Rejection = Failure;
@@ -32,7 +32,7 @@ impl<S: Send + Sync> FromRequest<S> for RawBody {
 }
 
 /// The parameters of the query string.
-pub(crate) struct QueryParams<T>(pub(crate) T);
+pub struct QueryParams<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for QueryParams<T> {
     type Rejection = Failure;
@@ -44,7 +44,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for QueryParams<T>
 }
 
 /// The variable part of the path.
-pub(crate) struct PathParam<T>(pub(crate) T);
+pub struct PathParam<T>(pub T);
 
 impl<S: Send + Sync, T: std::str::FromStr<Err: std::fmt::Display>> FromRequestParts<S>
     for PathParam<T>

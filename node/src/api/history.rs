@@ -14,13 +14,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use synod_ledger::{Address, BlockId, Height, STAKE_HISTORY_BLOCKS};
 
-pub(super) use self::index::Page;
+pub use self::index::Page;
 use self::index::{Index, IndexedBlock};
-pub(super) use self::transfer::Transfer;
+use self::transfer::Transfer;
 use super::Api;
 use super::error::Failure;
 use super::lookup::BlockPosition;
-use crate::handle::{Archive, ChainView, View};
+use super::types::HistoryEntry;
+use crate::handle::{Archive, ChainView, FullChainView, View};
 use crate::store::{StoreError, catch_damage};
 
 /// The name of the index in a node's data folder.
@@ -42,7 +43,7 @@ struct State {
 
 /// The place of a transaction on the main chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct TxPlace {
+pub struct TxPlace {
     pub(super) height: Height,
     pub(super) index: u32,
 }
@@ -66,7 +67,7 @@ impl FromStr for TxPlace {
 }
 
 /// Indexes further blocks of the main chain. Returns the last one, or `None` if there may be more.
-pub(super) async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
+pub async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
     let history = Arc::clone(&api.history);
     let last = api.scan(move || Ok(history.with_index(Index::last).flatten())).await?;
     let next = api.handle.query(move |view: &View<'_>| match view.chain_view {
@@ -94,7 +95,7 @@ pub(super) async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
 
 /// At most `count_max` transactions of `address` before a place. `None` if the index no longer ends
 /// at `tip`.
-pub(super) async fn page(
+pub async fn page(
     api: &Api,
     tip: BlockId,
     address: Address,
@@ -106,6 +107,11 @@ pub(super) async fn page(
         (index.last()? == Some(tip)).then(|| index.page(address, before, count_max)).transpose()
     };
     api.scan(move || Ok(history.with_index(read).flatten())).await
+}
+
+/// The unconfirmed transactions of `address`.
+pub fn pending(full: &FullChainView<'_>, address: Address) -> Vec<HistoryEntry> {
+    full.mempool.iter().filter_map(|tx| Transfer::pending(full, tx).entry(address, None)).collect()
 }
 
 impl History {
@@ -217,7 +223,7 @@ mod tests {
     use synod_machine::Bytes;
 
     use super::*;
-    use crate::api::testing::{ALICE, address, chain};
+    use crate::testing::{ALICE, address, chain};
 
     /// Indexes the genesis if the index is empty, and returns the number of Alice's transactions.
     fn ask(history: &History) -> Option<usize> {

@@ -8,6 +8,8 @@ use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
+use synod_collections::SharedSort as _;
 use synod_consensus::TxStatus;
 use synod_ledger::{Amount, Block, BlockId, BlockNode, BlockStatus, Height, Tx, TxId, Undo};
 
@@ -19,9 +21,11 @@ use crate::handle::{Archive, ChainView, FullChainView, View};
 
 /// A block of the block tree.
 #[derive(Clone, Debug)]
-pub(super) struct BlockPosition {
-    pub(super) id: BlockId,
-    pub(super) height: Height,
+pub struct BlockPosition {
+    /// Its id.
+    pub id: BlockId,
+    /// Its height.
+    pub height: Height,
     /// Zero if it is not on the main chain.
     pub(super) confirmations: u64,
     pub(super) is_final: bool,
@@ -46,7 +50,7 @@ impl BlockPosition {
     }
 
     /// Finds a block by id or height.
-    pub(super) fn find(view: &View<'_>, block: BlockRef) -> Option<Self> {
+    pub fn find(view: &View<'_>, block: BlockRef) -> Option<Self> {
         match block {
             BlockRef::Height(height) if height <= view.height() => {
                 Self::by_id(view, view.tree.ancestor(&view.tip(), height)?.id())
@@ -57,7 +61,7 @@ impl BlockPosition {
     }
 
     /// The main chain's blocks below the height `before`, newest first.
-    pub(super) fn newest(view: &View<'_>, before: Option<Height>, limit: usize) -> Vec<Self> {
+    pub fn newest(view: &View<'_>, before: Option<Height>, limit: usize) -> Vec<Self> {
         let tip = view.tip();
         let tip_height = view.height();
         let first = match before {
@@ -84,12 +88,12 @@ impl BlockPosition {
     }
 
     /// The same block at a later time.
-    pub(super) fn with_confirmations(self, confirmations: u64) -> Self {
+    pub fn with_confirmations(self, confirmations: u64) -> Self {
         Self { confirmations, ..self }
     }
 
     /// The block itself, from memory or disk.
-    pub(super) fn body(&self, archive: &dyn Archive) -> Result<Option<Block>, Failure> {
+    pub fn body(&self, archive: &dyn Archive) -> Result<Option<Block>, Failure> {
         match &self.recent {
             Some(block) => Ok(Some(block.clone())),
             None => Ok(archive.block(&self.id)?),
@@ -98,7 +102,7 @@ impl BlockPosition {
 
     /// The block's undo data, from which amounts and fees follow. A block is confirmed before that
     /// is on disk, so this waits for it.
-    pub(super) async fn undo(&self, api: &Api) -> Result<Option<Arc<Undo>>, Failure> {
+    pub async fn undo(&self, api: &Api) -> Result<Option<Arc<Undo>>, Failure> {
         let is_expected = self.confirmations > 0 && self.height > Height(0) && !self.is_old();
         let id = self.id;
         for _ in 0..ATTEMPTS_MAX {
@@ -119,7 +123,7 @@ impl BlockPosition {
 
     /// Why the block is neither in memory nor on disk: it was pruned, or else the reason is
     /// `other`. New blocks may not be on disk yet.
-    pub(super) fn missing(&self, other: impl FnOnce() -> Failure) -> Failure {
+    pub fn missing(&self, other: impl FnOnce() -> Failure) -> Failure {
         if self.is_old() { Failure::pruned(self.height) } else { other() }
     }
 }
@@ -145,7 +149,11 @@ struct TxState {
 }
 
 /// Looks a transaction up. Returns `Ok(None)` if this node does not know it.
-pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
+pub fn transaction(api: &Api, id: TxId) -> BoxFuture<'_, Result<Option<TransactionInfo>, Failure>> {
+    Box::pin(find_transaction(api, id))
+}
+
+async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
     for _ in 0..ATTEMPTS_MAX {
         let archive = api.handle.archive();
         let (indexed, acknowledged) =
@@ -215,7 +223,7 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
 }
 
 /// Whether a block on this node's disk confirms the transaction.
-pub(super) async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
+pub async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
     for _ in 0..ATTEMPTS_MAX {
         let found = match transaction(api, id).await {
             // The index has the transaction in an old block of the main chain.
@@ -284,7 +292,7 @@ fn abandoned_blocks(view: &View<'_>, indexed: &[(BlockId, u32)]) -> Vec<Abandone
         (!is_active).then_some(AbandonedBlock { height: node.height(), block: *block })
     });
     let mut abandoned: Vec<AbandonedBlock> = abandoned.collect();
-    abandoned.sort_unstable();
+    abandoned.shared_sort();
     abandoned
 }
 
@@ -296,22 +304,20 @@ fn index_in(block: &Block, id: TxId) -> Option<u32> {
 }
 
 fn pending(tx: &Tx, amounts: &[Amount]) -> TransactionInfo {
-    TransactionInfo { status: TransactionStatus::Pending, ..conflicted(tx) }
-        .with_amounts(tx, amounts)
+    let info = TransactionInfo { status: TransactionStatus::Pending, ..conflicted(tx) };
+    with_amounts(info, tx, amounts)
 }
 
-impl TransactionInfo {
-    /// Adds what follows from the amounts that the transaction spends. They are empty if they are
-    /// unknown.
-    fn with_amounts(self, tx: &Tx, amounts: &[Amount]) -> Self {
-        let fee = views::fee(tx, amounts);
-        Self { payment: Some(views::payment(tx, amounts.iter().copied())), fee, ..self }
-    }
+/// Adds what follows from the amounts that the transaction spends. They are empty if they are
+/// unknown.
+fn with_amounts(info: TransactionInfo, tx: &Tx, amounts: &[Amount]) -> TransactionInfo {
+    let fee = views::fee(tx, amounts);
+    TransactionInfo { payment: Some(views::payment(tx, amounts.iter().copied())), fee, ..info }
 }
 
 /// Describes a transaction that is in no block of the main chain because another transaction spends
 /// its UTXOs. For other transactions, callers replace the fields that differ.
-pub(super) fn conflicted(tx: &Tx) -> TransactionInfo {
+pub fn conflicted(tx: &Tx) -> TransactionInfo {
     TransactionInfo {
         id: tx.id(),
         status: TransactionStatus::Conflicted,
@@ -375,7 +381,7 @@ fn in_block(
     };
     let amounts =
         undo.and_then(|undo| views::spent_amounts(&block, undo, index)).unwrap_or_default();
-    Ok(Some(info.with_amounts(tx, &amounts)))
+    Ok(Some(with_amounts(info, tx, &amounts)))
 }
 
 /// The number of recent blocks to search in memory. The index on disk lags behind by at most this
@@ -388,4 +394,4 @@ pub const PRUNED_CONFIRMATIONS_MIN: u64 = RECENT_BLOCKS as u64 + 1;
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The maximum number of attempts of a lookup, which take about a second in all.
-const ATTEMPTS_MAX: usize = if cfg!(test) { 5 } else { 50 };
+const ATTEMPTS_MAX: usize = 50;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use futures::future::BoxFuture;
 use synod_consensus::Light;
 use synod_consensus::light::Inclusion;
 use synod_dht::content_routing::{self, Dht, SearchMode};
@@ -32,12 +33,14 @@ const ITEMS_MAX: usize = 8;
 const HITS_MAX: u16 = 4;
 
 /// Reads a block of the main chain from other nodes.
-pub(super) async fn block(api: &Api, id: BlockId) -> Result<(Block, Inclusion), Failure> {
-    let check = move |light: &Light, block: &Block| match block.id() == id {
-        true => light.check_block(block).map_err(|error| error.to_string()),
-        false => Err(format!("received block {} instead", block.id())),
-    };
-    fetch_from_peers(api, &format!("block {id}"), &id.0, check).await
+pub fn block(api: &Api, id: BlockId) -> BoxFuture<'_, Result<(Block, Inclusion), Failure>> {
+    Box::pin(async move {
+        let check = move |light: &Light, block: &Block| match block.id() == id {
+            true => light.check_block(block).map_err(|error| error.to_string()),
+            false => Err(format!("received block {} instead", block.id())),
+        };
+        fetch_from_peers(api, &format!("block {id}"), &id.0, check).await
+    })
 }
 
 /// Reads a transaction of the main chain from other nodes.

@@ -2,7 +2,6 @@
 //! and ends in order.
 
 use std::convert::Infallible;
-use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +11,7 @@ use axum::body::Body;
 use axum::http::{Request, header};
 use axum::response::{IntoResponse, Response};
 use axum::serve::Listener;
+use futures::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
@@ -23,45 +23,43 @@ use tokio::sync::{mpsc, watch};
 
 use super::access::{Access, Ends};
 use super::error_bodies::ErrorBodies;
-use super::router;
+use super::types::HEADER_TIME_MAX;
+use super::{Routes, router};
 use crate::handle::NodeHandle;
-
-/// The time limit for a request's headers, from the start of the connection or the end of the
-/// request before. It is hyper's default. Clients must not reuse connections that were idle for so
-/// long.
-pub(super) const HEADER_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The longest time that running requests can delay the end of the process.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(2);
 
-/// Serves the API on `listener` until `stop` completes, then waits for running requests for a
+/// Serves `routes` on `listener` until `stop` completes, then waits for running requests for a
 /// limited time. `registry` has the metrics of libp2p and of the node's network layer.
-pub async fn serve(
+pub fn serve(
     listener: TcpListener,
+    routes: Routes,
     handle: NodeHandle,
     registry: Registry,
     access: Access,
-    stop: impl Future<Output = ()>,
-) {
-    serve_with_limit(listener, handle, registry, access, stop, HEADER_TIME_MAX).await;
+    stop: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, ()> {
+    Box::pin(serve_with_limit(listener, routes, handle, registry, access, stop, HEADER_TIME_MAX))
 }
 
-pub(super) async fn serve_with_limit(
+/// Like [`serve`], with another time limit for a request's headers.
+pub async fn serve_with_limit(
     mut listener: TcpListener,
+    routes: Routes,
     handle: NodeHandle,
     registry: Registry,
     access: Access,
-    stop: impl Future<Output = ()>,
+    mut stop: BoxFuture<'static, ()>,
     header_time_max: Duration,
 ) {
     let (stopping, stopped) = watch::channel(false);
     let server = Arc::new(Server {
         access,
-        router: TowerToHyperService::new(router(handle, registry, stopped.clone())),
+        router: TowerToHyperService::new(router(routes, handle, registry, stopped.clone())),
     });
     // Each connection has a sender. When all are dropped, all connections have ended.
     let (connected, mut all_ended) = mpsc::channel::<Infallible>(1);
-    let mut stop = pin!(stop);
     loop {
         let stream = tokio::select! {
             (stream, _) = Listener::accept(&mut listener) => stream,

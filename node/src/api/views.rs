@@ -1,12 +1,11 @@
 //! Converts the node's and the ledger's values to the API's JSON types, without I/O.
 
-mod overlays;
-
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use synod_collections::{Collect as _, SharedSort as _};
 use synod_consensus::engine::{EngineState, ValidatorId};
 use synod_consensus::{AcceptedReply, Chain, SafetyViolation};
 use synod_ledger::{
@@ -15,18 +14,18 @@ use synod_ledger::{
     Signature, State, Tx, TxInput, Undo, merkle,
 };
 
-pub(super) use self::overlays::{item, overlays};
 use super::lookup::BlockPosition;
 use super::types::{
-    AddressInfo, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo, CoinInfo,
-    CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo, EvidenceInfo,
-    FinalBlock, InputInfo, MempoolEntry, MempoolInfo, MempoolSize, NodeStatus, OutputInfo,
-    PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo, SealKind, StakeHeader, StakeInfo,
-    Status, TreeNode, ViolationInfo, VoteInfo,
+    AddressInfo, BlockIds, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo,
+    CoinInfo, CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo,
+    EvidenceInfo, FinalBlock, InputInfo, MempoolEntry, MempoolInfo, MempoolSize, NodeStatus,
+    OutputInfo, PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo, SealKind, StakeHeader,
+    StakeInfo, Status, TreeNode, ViolationInfo, VoteInfo,
 };
 use crate::handle::{ChainView, FullChainView, PeerInfo, View};
 
-pub(super) fn status(view: &View<'_>) -> Status {
+/// Describes the node.
+pub fn status(view: &View<'_>) -> Status {
     let node = view.node;
     let tip = view.tip();
     let height = view.height();
@@ -111,7 +110,8 @@ fn chain_info(chain: &Chain) -> ChainInfo {
     }
 }
 
-pub(super) fn peers(view: &View<'_>) -> Vec<ConnectedPeer> {
+/// Describes the connected peers.
+pub fn peers(view: &View<'_>) -> Vec<ConnectedPeer> {
     let peer = |peer: &PeerInfo| ConnectedPeer {
         peer_id: peer.peer_id.clone(),
         address: peer.address.clone(),
@@ -129,11 +129,11 @@ pub(super) fn peers(view: &View<'_>) -> Vec<ConnectedPeer> {
 
 /// The blocks of all branches at the last `depth` heights, up to the best header's height, highest
 /// first.
-pub(super) fn tree(view: &View<'_>, depth: u64) -> Vec<TreeNode> {
+pub fn tree(view: &View<'_>, depth: u64) -> Vec<TreeNode> {
     let lowest = Height((view.best_header_height().0 + 1).saturating_sub(depth));
     let height_of = |id: &BlockId| view.tree.get(id).map(BlockNode::height);
     let active = ancestors_from(view, view.tip()).take_while(|id| height_of(id) >= Some(lowest));
-    let active: BTreeSet<BlockId> = active.collect();
+    let active: BTreeSet<BlockId> = active.collect_set();
     let nodes_in_range =
         view.tree.iter().filter(|node| node.height() >= lowest).map(|node| TreeNode {
             id: node.id(),
@@ -149,7 +149,7 @@ pub(super) fn tree(view: &View<'_>, depth: u64) -> Vec<TreeNode> {
             weight: format!("{:x}", node.weight()),
         });
     let mut nodes: Vec<TreeNode> = nodes_in_range.collect();
-    nodes.sort_by_key(|node| (Reverse(node.height), Reverse(node.active), node.id));
+    nodes.shared_sort_by_key(|node| (Reverse(node.height), Reverse(node.active), node.id));
     nodes
 }
 
@@ -164,11 +164,8 @@ pub(super) fn ancestors_from<'a>(
     })
 }
 
-pub(super) fn block_summary(
-    chain: &Chain,
-    block: &Block,
-    position: &BlockPosition,
-) -> BlockSummary {
+/// Describes a block without its transactions.
+pub fn block_summary(chain: &Chain, block: &Block, position: &BlockPosition) -> BlockSummary {
     let genesis = chain.genesis();
     let header = block.header();
     BlockSummary {
@@ -209,7 +206,7 @@ fn seal(header: &Header) -> SealInfo {
 }
 
 /// Describes a block.
-pub(super) fn block_info(
+pub fn block_info(
     chain: &Chain,
     block: &Block,
     undo: Option<&Undo>,
@@ -238,6 +235,12 @@ pub(super) fn block_info(
             .filter_map(|evidence| evidence_info(genesis, evidence))
             .collect(),
     }
+}
+
+/// Lists the ids of a block's transactions.
+pub fn block_ids(block: &Block) -> BlockIds {
+    let transactions = block.payments().iter().map(Tx::id).collect();
+    BlockIds { id: block.id(), parent: block.header().parent, height: block.height(), transactions }
 }
 
 fn evidence_info(genesis: &Genesis, evidence: &Evidence) -> Option<EvidenceInfo> {
@@ -325,7 +328,7 @@ pub(super) fn fee(tx: &Tx, spent: &[Amount]) -> Option<Amount> {
 
 /// The balance of `address` in `state`, where it owns the UTXOs `confirmed`, and after the
 /// unconfirmed transactions `pending`.
-pub(super) fn address(
+pub fn address(
     state: &State,
     rules: &Rules,
     confirmed: &[(OutPoint, Coin)],
@@ -396,7 +399,8 @@ pub(super) fn address(
     }
 }
 
-pub(super) fn mempool(mempool: &Mempool, chain: &Chain, limit: usize) -> MempoolInfo {
+/// Describes the mempool, with at most `limit` transactions and as many conflicts.
+pub fn mempool(mempool: &Mempool, chain: &Chain, limit: usize) -> MempoolInfo {
     let entry = |tx: &Tx| MempoolEntry {
         id: tx.id(),
         fee: mempool.fee(&tx.id()).expect("transactions in the mempool have a fee"),
@@ -453,7 +457,7 @@ pub(crate) fn violation(
 }
 
 /// Describes a double spend.
-pub(crate) fn conflict(conflict: &Conflict) -> ConflictInfo {
+pub fn conflict(conflict: &Conflict) -> ConflictInfo {
     ConflictInfo { coin: coin_ref(&conflict.coin), kept: conflict.kept, seen: conflict.seen.id() }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use libp2p::multiaddr::Protocol;
+use synod_collections::Collect as _;
 use synod_consensus::Message as ChainMessage;
 use synod_dht::content_routing::{Member, Setup, Wiring};
 use synod_dht::{Contact, Kademlia, Node, added, chord, content_routing, gossip, kademlia};
@@ -33,7 +34,7 @@ pub(super) fn setup(parts: &DriverParts, peer_table: &mut PeerTable) -> Option<S
     wiring.replicas = config.replica_count();
     wiring.defences.detection = config.defences.contains(&Defence::Detection);
     wiring.defences.regions = config.defences.contains(&Defence::Regions);
-    for kind in BTreeSet::from_iter(&config.search) {
+    for kind in config.search.iter().collect_set() {
         match kind {
             SearchKind::Flood => wiring.flood = true,
             SearchKind::Index => {
@@ -200,7 +201,7 @@ impl Driver {
         }
         nodes.extend(routing.added_searches().iter().flat_map(|added| added.neighbours()));
         let neighbours = routing.flood().map(|flood| flood.neighbours()).unwrap_or_default();
-        nodes.into_iter().map(|node| node.peer).chain(neighbours).collect()
+        nodes.into_iter().map(|node| node.peer).chain(neighbours).collect_set()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use synod_collections::Collect as _;
 use synod_consensus::play::{self, Draft, DraftError};
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
 use synod_ledger::{Address, BlockId, BlockNode, BlockStatus, Tx, TxId};
@@ -18,7 +19,7 @@ use crate::play::{MineError, MineOrder, PlayRequest};
 type MineReply = oneshot::Sender<Result<Vec<BlockId>, MineError>>;
 
 /// What the driver keeps for a devnet.
-pub(crate) struct Play {
+pub struct Play {
     /// Who gets the rewards by default.
     reward_to: Option<Address>,
     /// When this node makes blocks. `None` if the chain is not a devnet.
@@ -55,7 +56,8 @@ fn selected(replica: &Replica) -> Vec<Tx> {
 }
 
 impl Play {
-    pub(crate) fn new(
+    /// The state at the start. `is_restored` says whether the node returns from a snapshot.
+    pub fn new(
         reward_to: Option<Address>,
         mine: Option<MineWhen>,
         turn: Turn,
@@ -172,7 +174,7 @@ impl Driver {
             return false;
         }
         if std::mem::take(&mut play.is_restoring) {
-            play.restored = replica.mempool().ids().collect();
+            play.restored = replica.mempool().ids().collect_set();
         }
         if !play.wants_block {
             return false;
@@ -216,7 +218,7 @@ impl Driver {
                 Some(TxStatus::Confirmed(height)) => Some(height),
                 Some(TxStatus::Conflicted(_) | TxStatus::Open) | None => None,
             });
-            let heights: BTreeSet<_> = heights.collect();
+            let heights = heights.collect_set();
             let blocks = heights
                 .into_iter()
                 .filter_map(|height| replica.tree().ancestor(&replica.tip(), height));

@@ -112,7 +112,7 @@ mod tests {
     use synod_machine::{Bytes, Time};
 
     use super::*;
-    use crate::api::testing::chain;
+    use crate::testing::chain;
 
     /// A tree with the genesis, and a function that adds a child to it. The last argument makes the
     /// child unique.

@@ -11,7 +11,7 @@ use synod_ledger::Height;
 use crate::handle::NodeInfo;
 
 /// A peer's place in the order, and the moments from which it counts.
-pub(crate) struct Turn {
+pub struct Turn {
     /// The ids of the peers before this one.
     earlier: Vec<String>,
     /// Whether the network has no other peer.
@@ -24,7 +24,8 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    pub(crate) const fn new(earlier: Vec<String>, is_alone: bool, now: Instant) -> Self {
+    /// The turn of a peer that starts `now`, after the peers with the ids `earlier`.
+    pub const fn new(earlier: Vec<String>, is_alone: bool, now: Instant) -> Self {
         Self { earlier, is_alone, started_at: now, awake_at: now, resumed_at: None }
     }
 
@@ -77,7 +78,7 @@ const STANDBY_PER_NEIGHBOUR: Duration = Duration::from_secs(2);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::testing::node_info;
+    use crate::testing::node_info;
 
     const fn ms(millis: u64) -> Duration {
         Duration::from_millis(millis)

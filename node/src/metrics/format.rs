@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use synod_collections::Collect as _;
+
 /// A text format of metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -41,8 +43,9 @@ impl Format {
                 // A histogram with negative buckets must have neither sum nor count. Gossipsub's
                 // scores have both.
                 let negative = encoded.lines().filter(|line| line.contains("le=\"-"));
-                let negative: BTreeSet<&str> =
-                    negative.filter_map(|line| sample_name(line).strip_suffix("_bucket")).collect();
+                let negative: BTreeSet<&str> = negative
+                    .filter_map(|line| sample_name(line).strip_suffix("_bucket"))
+                    .collect_set();
                 let is_forbidden = |name: &str| {
                     name.rsplit_once('_').is_some_and(|(family, part)| {
                         matches!(part, "count" | "sum") && negative.contains(family)
@@ -60,7 +63,7 @@ impl Format {
                 let counters: BTreeSet<&str> = encoded
                     .lines()
                     .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
-                    .collect();
+                    .collect_set();
                 let convert = |line: &str| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
                     ["#", "UNIT", ..] => None,
                     ["#", kind, name, rest] if counters.contains(name) => {

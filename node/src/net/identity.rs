@@ -1,12 +1,13 @@
 //! The node's key file: 32 secret bytes, which are the node's key both in libp2p and in the ledger.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use libp2p::PeerId;
 use libp2p::identity::{KeyType, Keypair, PublicKey, ed25519};
+use synod_files::{Durability, PRIVATE_MODE, folder_of};
 
 /// A node's secret key.
 #[derive(Clone)]
@@ -73,7 +74,7 @@ impl Identity {
     /// may have signed messages that it no longer knows.
     pub fn use_up(path: &Path) -> io::Result<()> {
         match fs::remove_file(marker_of(path)) {
-            Ok(()) => File::open(folder_of(path))?.sync_all(),
+            Ok(()) => synod_files::sync(folder_of(path)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(error),
         }
@@ -139,31 +140,11 @@ fn marker_of(path: &Path) -> PathBuf {
     path.with_extension("unused")
 }
 
-fn folder_of(path: &Path) -> &Path {
-    match path.parent() {
-        Some(folder) if folder != Path::new("") => folder,
-        Some(_) | None => Path::new("."),
-    }
-}
-
 /// Writes a file that only its owner can read. It is written under a temporary name and renamed, so
 /// that a crash leaves the complete file or none.
 pub(crate) fn write_private_file(path: &Path, content: &[u8]) -> io::Result<()> {
-    let folder = folder_of(path);
-    fs::create_dir_all(folder)?;
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(format!(".{}.new", std::process::id()));
-    let new = path.with_file_name(name);
-    // If a crashed process with the same id has left this file, `create_new` would fail.
-    match fs::remove_file(&new) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        Ok(()) | Err(_) => {}
-    }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&new, path)?;
-    File::open(folder)?.sync_all()
+    fs::create_dir_all(folder_of(path))?;
+    synod_files::write(path, content, PRIVATE_MODE, Durability::FileAndFolder)
 }
 
 /// The ed25519 public key in a peer id, or `None` if it contains no such key.

@@ -7,6 +7,7 @@ use libp2p::core::Endpoint;
 use libp2p::kad::store::RecordStore as _;
 use libp2p::swarm::{ConnectionId, NetworkBehaviour as _};
 use libp2p::{PeerId, kad};
+use synod_collections::Collect as _;
 use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_machine::Bytes;
 use tokio::time::Instant;
@@ -94,7 +95,7 @@ impl Queries {
             // The publications that are under way may have passed the peer by.
             let open = self.publications.drain().map(|(_, key)| key);
             let times = (0..).map(|place| now + Duration::from_nanos(place));
-            self.due = times.zip(waiting.chain(open)).collect();
+            self.due = times.zip(waiting.chain(open)).collect_set();
         }
     }
 

@@ -135,9 +135,9 @@ mod tests {
     use synod_machine::Bytes;
 
     use super::*;
-    use crate::api::testing::{ALICE, BOB, address, chain};
     use crate::store::identity::{META, META_SCHEMA};
     use crate::store::{SCHEMA, StoreIdentity};
+    use crate::testing::{ALICE, BOB, address, chain};
 
     #[test]
     fn a_store_gets_its_coins_once_and_finds_those_of_an_address() {

@@ -135,11 +135,7 @@ pub(super) fn open_file(path: &Path) -> Result<FileBackend, StoreError> {
 
 /// Opens the folder that contains `path`, to lock or sync it.
 pub(super) fn open_folder(path: &Path) -> Result<File, StoreError> {
-    let folder = match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => folder,
-        Some(_) | None => Path::new("."),
-    };
-    File::open(folder).map_err(StoreError::from_io)
+    File::open(synod_files::folder_of(path)).map_err(StoreError::from_io)
 }
 
 /// Whether there is no file at `path`. An empty file is not absent: a store was there, and

@@ -20,6 +20,11 @@ impl Store {
         let bytes = self.tables.damage.catch(|| HotBytes::new(&self.tables.database))?;
         Ok(Hot { bytes: Some(bytes), record: PhantomData })
     }
+
+    /// The [hot](Self::hot) records of a node. They are decoded in this crate, which is optimised.
+    pub fn hot_of_peer(&self) -> Result<Vec<(Key, synod_peer::Record)>, StoreError> {
+        self.hot()?.collect()
+    }
 }
 
 /// An iterator over the records in hot keyspaces. It ends after an error of the file.

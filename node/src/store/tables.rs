@@ -2,13 +2,13 @@
 //!
 //! Quick repair is on, so that opening takes the same time after a crash as after a clean exit.
 
-use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable as _,
     ReadableTableMetadata as _, TableDefinition, WriteTransaction,
 };
+use synod_collections::Collect as _;
 use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::TxId;
 use synod_machine::{Bytes, Key};
@@ -157,7 +157,7 @@ impl Tables {
         // Commits would wait for the lookups.
         drop(layers);
         let mut count = records.len().map_err(storage)? + self.payments.len() as u64;
-        for (key, exists) in &BTreeMap::from_iter(changes) {
+        for (key, exists) in &changes.collect_map() {
             let is_stored = ReplicaRecord::is_payment_key(key)
                 && self.payments.contains(&key.name.0)
                 || records.get(&key.to_bytes()).map_err(storage)?.is_some();

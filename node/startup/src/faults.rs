@@ -2,12 +2,13 @@
 
 use std::{fs, io};
 
+use synod_node::api::types::{Faults, Shape};
+use synod_node::config::Config;
+use synod_node::fault_files::{self, FAULTS_FILE, RESTORED_FILE};
+use synod_node::net;
+use synod_node_http_routes::parse_faults;
+
 use super::StartError;
-use crate::api::parse_faults;
-use crate::api::types::{Faults, Shape};
-use crate::config::Config;
-use crate::fault_files::{self, FAULTS_FILE, RESTORED_FILE};
-use crate::net;
 
 /// The faults that hold from a node's first dial.
 #[derive(Default)]

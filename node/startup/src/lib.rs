@@ -18,20 +18,23 @@ use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, ChainError};
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{Bytes, Wire, wire};
+use synod_node::config::{
+    Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis,
+};
+use synod_node::driver::{self, DriverError, Records};
+use synod_node::handle::{NodeHandle, NodeInfo};
+use synod_node::metrics::ChainMetrics;
+use synod_node::miner::Miner;
+use synod_node::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
+use synod_node::store::{self, Store, StoreError, StoreIdentity, Write};
+use synod_node::{Emulation, api, damage_report};
+use synod_node_http_routes::routes;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use self::faults::FirstFaults;
 use self::params::{check_adversary, params};
-use crate::config::{Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis};
-use crate::driver::{self, DriverError, Records};
-use crate::handle::{NodeHandle, NodeInfo, Stopped};
-use crate::metrics::ChainMetrics;
-use crate::miner::Miner;
-use crate::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
-use crate::store::{self, Store, StoreError, StoreIdentity, Write};
-use crate::{api, damage_report};
 
 /// The maximum number of events that wait between the network and the driver. While so many wait,
 /// the network reads nothing from nodes.
@@ -39,17 +42,6 @@ const EVENTS_MAX: usize = 1_024;
 /// The number of threads for the network and the API. The driver and the miner, which do most of
 /// the work, have their own.
 const WORKERS: usize = 2;
-
-/// What makes a node a peer of a scenario, beyond its configuration. The default changes nothing.
-#[derive(Clone, Debug, Default)]
-pub struct Emulation {
-    /// Its links.
-    pub routes: net::Routes,
-    /// The parameters of the configured gossip.
-    pub gossip: Option<synod_peer::Gossip>,
-    /// The limits of its replica.
-    pub limits: Option<synod_consensus::Limits>,
-}
 
 /// Why a node could not start, or ended on its own.
 #[derive(Debug, thiserror::Error)]
@@ -231,7 +223,6 @@ impl StartError {
 
 /// Runs the node that the configuration describes until SIGTERM or Ctrl-C. Calls `on_ready` as soon
 /// as the node has read its chain from disk.
-// If this were generic, libp2p's swarm would be compiled in the caller's crate, for size.
 pub fn run(
     config: Config,
     emulation: Emulation,
@@ -311,11 +302,7 @@ async fn serve(
     let params = params(&config, &chain, &identity, &emulation)?;
     let net_config = net_config(&config, &chain, &identity, emulation.routes, &first.faults)?;
     let network = Arc::new(net::start(net_config, net_sender, &mut registry).await?);
-    let (request_sender, requests) = mpsc::unbounded_channel();
-    let handle = NodeHandle::new(
-        move |request| request_sender.send(request).map_err(|_| Stopped),
-        Arc::new(Records(Arc::clone(&store))),
-    );
+    let (handle, requests) = NodeHandle::channel(Arc::new(Records(Arc::clone(&store))));
     let (found_sender, found) = mpsc::unbounded_channel();
     let (ready_sender, ready) = oneshot::channel();
     let parts = driver::DriverParts {
@@ -351,9 +338,10 @@ async fn serve(
 
     let api_address = listener.local_addr().map_err(StartError::System)?;
     let mut api_stop = stop;
-    let server = tokio::spawn(api::serve(listener, handle, registry, access, async move {
+    let api_stop = Box::pin(async move {
         let _ = api_stop.wait_for(|&stop| stop).await;
-    }));
+    });
+    let server = tokio::spawn(api::serve(listener, routes(), handle, registry, access, api_stop));
     let run_file = run_file(&config, &chain, &network, api_address);
     let mut ready = Some(ready);
     let data_failure = data_failure(&config.data, &key_path, &identity, &store);
@@ -515,7 +503,7 @@ fn net_config(
         bootstrap: config.bootstrap.clone(),
         chain: name,
         genesis,
-        engine_version: crate::net::engine_version(chain.genesis()),
+        engine_version: net::engine_version(chain.genesis()),
         agent: concat!("synod/", env!("CARGO_PKG_VERSION")).into(),
         connections_max: config.network.connections_max,
         discover: config.network.discover,
@@ -541,7 +529,7 @@ fn net_config(
 fn miner(
     config: Option<&MiningConfig>,
     identity: &Identity,
-    on_found: impl Fn(crate::miner::Found) + Send + Sync + 'static,
+    on_found: impl Fn(synod_node::miner::Found) + Send + Sync + 'static,
 ) -> Miner {
     let (threads, hash_rate) = config.map_or((0, 0), |mining| (mining.threads, mining.hash_rate));
     let key = public_key(identity);

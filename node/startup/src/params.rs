@@ -10,11 +10,11 @@ use synod_dht::content_routing::Dht;
 use synod_dht::{Identity as PublicIdentity, broadcast, flood, mesh, neighbours, plumtree};
 use synod_ledger::{BLOCK_BYTES_MAX, SecretKey};
 use synod_machine::{Bytes, Rng};
+use synod_node::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
+use synod_node::net::Identity;
 use synod_peer::{ChainNodeParams, ChainParts, Gossip, GossipParams, Parts};
 
 use super::{Emulation, StartError, public_key, seed_of, unix_ms};
-use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
-use crate::net::Identity;
 
 /// The parts of the node but its overlays, which depend on the driver's table of nodes.
 pub(super) fn params(

@@ -6,11 +6,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::time::Instant;
 
 use synod_consensus::Chain;
+use synod_node::config::Config;
+use synod_node::driver::{Play, Turn};
+use synod_node::net::Multiaddr;
 
 use super::StartError;
-use crate::config::Config;
-use crate::driver::{Play, Turn};
-use crate::net::Multiaddr;
 
 /// Returns what the driver needs. `is_restored` says whether the node returns from a snapshot.
 pub(super) fn start(config: &Config, chain: &Chain, is_restored: bool) -> Play {

@@ -3,12 +3,11 @@
 use synod_dht::search::{Index, Item, Superpeer};
 use synod_dht::{Chord, Kademlia, Node};
 use synod_machine::MessageCount;
-
-use crate::api::types::{
+use synod_node::api::types::{
     BucketInfo, ChordInfo, IndexInfo, ItemInfo, KademliaInfo, NodeRef, OverlaysInfo, SuperpeerInfo,
     TrafficInfo,
 };
-use crate::handle::{PeerNames, View};
+use synod_node::handle::{PeerNames, View};
 
 /// Describes a node's overlays, or returns `None` if it takes part in none.
 pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use axum::http::Request;
 use prometheus_client::registry::Registry;
+use synod_node::api::client::Client;
+use synod_node::api::types::HEADER_TIME_MAX;
+use synod_node::api::{Access, Ends, serve_with_limit};
+use synod_node::config::Config;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
-use crate::api::access::{Access, Ends};
-use crate::api::client::Client;
-use crate::api::server::{HEADER_TIME_MAX, serve_with_limit};
-use crate::api::testing::{Node, code};
-use crate::config::Config;
+use crate::testing::{Node, code};
 
 const TOKEN: (&str, &str) = ("authorization", "Bearer secret");
 const PAGE: (&str, &str) = ("origin", "http://localhost:3000");
@@ -131,10 +131,11 @@ async fn serve(node: &Node, header_time_max: Duration) -> (SocketAddr, oneshot::
     let handle = node.handle.clone();
     tokio::spawn(serve_with_limit(
         listener,
+        crate::routes(),
         handle,
         Registry::default(),
         access(),
-        stop_signal,
+        Box::pin(stop_signal),
         header_time_max,
     ));
     (address, stop)

@@ -1,10 +1,10 @@
 //! The transactions of an address: pages, reorganisations and pruned blocks.
 
 use synod_ledger::{Height, STAKE_HISTORY_BLOCKS};
+use synod_node::api::types::{BlockSummary, HistoryPage};
 
 use super::history::block_by_bob;
-use crate::api::testing::{ALICE, BOB, Node, address, chain, coin, pay};
-use crate::api::types::{BlockSummary, HistoryPage};
+use crate::testing::{ALICE, BOB, Node, address, chain, coin, pay};
 
 async fn page(node: &Node, user: u8, query: &str) -> HistoryPage {
     node.read(&format!("/v1/addresses/{}/transactions?{query}", address(user))).await

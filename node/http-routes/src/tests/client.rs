@@ -4,19 +4,19 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
+use synod_ledger::{Amount, Height};
+use synod_node::api::Access;
+use synod_node::api::client::{Client, ClientError};
+use synod_node::api::types::{
+    AddressQuery, ApiEvent, BlockRef, ChainQuery, Faults, MempoolQuery, Shape, TransactionStatus,
+    TreeQuery,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::api::Access;
-use crate::api::client::{Client, ClientError};
-use crate::api::testing::{ALICE, BOB, NEIGHBOUR, Node, address, chain, coin, pay};
-use crate::api::types::{
-    AddressQuery, ApiEvent, BlockRef, ChainQuery, Faults, MempoolQuery, Shape, TransactionStatus,
-    TreeQuery,
-};
-use synod_ledger::{Amount, Height};
+use crate::testing::{ALICE, BOB, NEIGHBOUR, Node, address, chain, coin, pay};
 
 struct TestServer {
     node: Node,
@@ -35,8 +35,14 @@ async fn serve() -> TestServer {
     };
     let handle = node.handle.clone();
     let access = Access::default();
-    let server =
-        tokio::spawn(crate::api::serve(listener, handle, Registry::default(), access, stop_signal));
+    let server = tokio::spawn(synod_node::api::serve(
+        listener,
+        crate::routes(),
+        handle,
+        Registry::default(),
+        access,
+        Box::pin(stop_signal),
+    ));
     TestServer { node, client, stop, server }
 }
 

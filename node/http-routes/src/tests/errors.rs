@@ -1,9 +1,9 @@
 //! All errors have the same JSON format.
 
 use axum::body::Body;
+use synod_node::api::{BATCH_BYTES_MAX, BODY_BYTES_MAX};
 
-use crate::api::testing::{ALICE, Disk, Node, address, app, call, code, coin, pay, submit_body};
-use crate::api::{BATCH_BYTES_MAX, BODY_BYTES_MAX};
+use crate::testing::{ALICE, Disk, Node, address, app, call, code, coin, pay, submit_body};
 
 const JSON: (&str, &str) = ("content-type", "application/json");
 
@@ -87,7 +87,7 @@ async fn a_submission_without_an_answer_has_an_unknown_result() {
     let disk = std::sync::Arc::new(Disk::default());
     // The request is accepted but never answered, as if the driver stopped after writing the
     // transaction to disk.
-    let handle = crate::handle::NodeHandle::new(|_| Ok(()), disk);
+    let handle = synod_node::handle::NodeHandle::new(|_| Ok(()), disk);
     let (app, _stop) = app(handle);
     let body = submit_body(&pay(ALICE, coin(ALICE, 0), 10)).to_string();
     let (status, _, body) = call(&app, "POST", "/v1/transactions", Body::from(body), &[JSON]).await;

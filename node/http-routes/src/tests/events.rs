@@ -5,12 +5,12 @@ use std::time::Duration;
 use axum::body::Body;
 use futures::StreamExt;
 use synod_ledger::Height;
+use synod_node::api::types::{ApiEvent, ChainEvent};
+use synod_node::handle::{EVENTS_MAX, NodeHandle};
 use tokio::sync::watch;
 
 use super::history::block_by_bob;
-use crate::api::testing::{ALICE, BOB, NEIGHBOUR, Node, address, call, chain, code, coin, pay};
-use crate::api::types::{ApiEvent, ChainEvent};
-use crate::handle::{EVENTS_MAX, NodeHandle};
+use crate::testing::{ALICE, BOB, NEIGHBOUR, Node, address, call, chain, code, coin, pay};
 
 /// The next event's text, without the empty line that ends it, or `None` at the end of the stream.
 async fn next(
@@ -144,7 +144,12 @@ async fn a_stream_of_events_ends_when_the_node_stops() {
     let node = Node::start();
     let (stop, stopped) = watch::channel(false);
     let handle: NodeHandle = node.handle.clone();
-    let app = crate::api::router(handle, prometheus_client::registry::Registry::default(), stopped);
+    let app = synod_node::api::router(
+        crate::routes(),
+        handle,
+        prometheus_client::registry::Registry::default(),
+        stopped,
+    );
     let reading =
         tokio::spawn(async move { call(&app, "GET", "/v1/events", Body::empty(), &[]).await });
     stop.send_replace(true);

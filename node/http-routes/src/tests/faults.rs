@@ -1,9 +1,9 @@
 //! Fault injection through the API.
 
 use serde_json::json;
+use synod_node::handle::NodeInfo;
 
-use crate::api::testing::{NEIGHBOUR, Node, code, node_info};
-use crate::handle::NodeInfo;
+use crate::testing::{NEIGHBOUR, Node, code, node_info};
 
 #[tokio::test]
 async fn faults_are_replaced_shown_and_removed() {

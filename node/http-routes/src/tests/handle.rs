@@ -5,8 +5,11 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use crate::api::testing::{ALICE, Disk, coin, pay};
-use crate::handle::{Acknowledged, DriverRequest, NodeHandle, REQUESTS_MAX, Stopped, SubmitError};
+use synod_node::handle::{
+    Acknowledged, DriverRequest, NodeHandle, REQUESTS_MAX, Stopped, SubmitError,
+};
+
+use crate::testing::{ALICE, Disk, coin, pay};
 
 /// A handle, and the list in which it records its requests.
 fn recording_handle() -> (NodeHandle, Arc<Mutex<Vec<DriverRequest>>>) {
@@ -70,7 +73,7 @@ fn a_batch_is_sent_in_order_before_the_first_answer() {
 async fn a_handle_reports_that_the_driver_has_ended() {
     let handle = NodeHandle::new(|_| Err(Stopped), Arc::new(Disk::default()));
     assert_eq!(handle.query(|_| ()).await, Err(Stopped));
-    assert_eq!(handle.set_faults(crate::net::Faults::default(), false).await, Err(Stopped));
+    assert_eq!(handle.set_faults(synod_node::net::Faults::default(), false).await, Err(Stopped));
     assert_eq!(
         handle.submit(pay(ALICE, coin(ALICE, 0), 10)).await,
         Err(SubmitError::Stopped(Stopped))

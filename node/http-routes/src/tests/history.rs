@@ -10,15 +10,15 @@ use synod_ledger::{
     Output, Seal, Tx, TxId, U256,
 };
 use synod_machine::{Bytes, Counters, Time};
-
-use crate::api::testing::{
-    ALICE, BOB, Disk, MINER, Node, address, app, call, chain, code, coin, node_info, pay,
-};
-use crate::api::types::{
+use synod_node::api::types::{
     AbandonedBlock, ApiEvent, BlockIds, BlockInfo, BlockSummary, MatchingIds, NodeStatus, SealKind,
     Status, TransactionInfo, TransactionStatus, TreeNode,
 };
-use crate::handle::{ChainView, DriverRequest, FullChainView, NodeHandle, RecentBlocks, View};
+use synod_node::handle::{ChainView, DriverRequest, FullChainView, NodeHandle, RecentBlocks, View};
+
+use crate::testing::{
+    ALICE, BOB, Disk, MINER, Node, address, app, call, chain, code, coin, node_info, pay,
+};
 
 /// A block at `height` on `parent` that Bob has mined.
 pub(super) fn block_by_bob(parent: BlockId, height: u64, payments: Vec<Tx>) -> Block {

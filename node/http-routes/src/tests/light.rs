@@ -14,14 +14,14 @@ use synod_dht::search::Item;
 use synod_dht::{Contact, ContentRouting, Id, Identity, Node, content_routing};
 use synod_ledger::Block;
 use synod_machine::{Bytes, Counters, Host, Input, PeerId as Handle, Protocol, Time, wire};
+use synod_node::content_requests::{ContentRequest, FetchResult, FindHit, FindResult};
+use synod_node::driver::OverlayTraffic;
+use synod_node::handle::{DriverRequest, NodeHandle, OverlaysView, PeerNames, View};
+use synod_node::ledger_items::{SharedPayment, block_item, payment_item};
+use synod_node::net::PeerId;
 
 use super::history::block_by_bob;
-use crate::api::testing::{ALICE, Disk, NEIGHBOUR, app, call, chain, code, coin, node_info, pay};
-use crate::content_requests::{ContentRequest, FetchResult, FindHit, FindResult};
-use crate::driver::OverlayTraffic;
-use crate::handle::{DriverRequest, NodeHandle, OverlaysView, PeerNames, View};
-use crate::ledger_items::{SharedPayment, block_item, payment_item};
-use crate::net::PeerId;
+use crate::testing::{ALICE, Disk, NEIGHBOUR, app, call, chain, code, coin, node_info, pay};
 
 const OWN: Node = Node { id: Id::ZERO, peer: Handle(0) };
 
@@ -231,7 +231,7 @@ async fn a_light_peer_accepts_only_payments_with_a_valid_proof() {
 async fn a_light_peer_reports_what_it_cannot_answer() {
     let [first, second, _] = blocks();
     let chain = [first.clone(), second];
-    let address = crate::api::testing::address(ALICE);
+    let address = crate::testing::address(ALICE);
     let table: [(String, u16, &str); 6] = [
         (format!("/v1/addresses/{address}"), 409, "light"),
         ("/v1/mempool".into(), 409, "light"),

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::api::openapi::DOCUMENT;
-use crate::api::routes;
-use crate::api::testing::{Node, code};
+use crate::openapi::DOCUMENT;
+use crate::routes;
+use crate::testing::{Node, code};
 
 fn document() -> Value {
     serde_json::to_value(&*DOCUMENT).expect("the document is JSON")

@@ -4,14 +4,11 @@ use axum::http::StatusCode;
 use serde_json::json;
 use synod_ledger::{Amount, ChainId, OutPoint, Payment, PaymentBuilder, Tx};
 use synod_machine::Bytes;
+use synod_node::api::types::{
+    AddressInfo, BlockInfo, MempoolInfo, Status, TransactionInfo, TransactionStatus, hex,
+};
 
-use crate::api::hex;
-use crate::api::testing::{
-    ALICE, BOB, MINER, Node, address, chain, code, coin, key, pay, submit_body,
-};
-use crate::api::types::{
-    AddressInfo, BlockInfo, MempoolInfo, Status, TransactionInfo, TransactionStatus,
-};
+use crate::testing::{ALICE, BOB, MINER, Node, address, chain, code, coin, key, pay, submit_body};
 
 #[tokio::test]
 async fn a_payment_is_accepted_then_pending_then_confirmed_and_can_be_submitted_again() {

@@ -37,13 +37,13 @@ pub(super) struct IndexedBlock {
 }
 
 /// Confirmed transactions of an address.
-pub(in crate::api) struct Page {
+pub struct Page {
     /// The transactions, newest first.
-    pub(in crate::api) entries: Vec<HistoryEntry>,
+    pub entries: Vec<HistoryEntry>,
     /// Where the next page begins, if there is one.
-    pub(in crate::api) next: Option<TxPlace>,
+    pub next: Option<TxPlace>,
     /// The last block that was pruned before it could be indexed.
-    pub(in crate::api) pruned_up_to: Option<Height>,
+    pub pruned_up_to: Option<Height>,
 }
 
 impl Index {

@@ -11,7 +11,7 @@ use crate::handle::FullChainView;
 
 /// A transaction or a coinbase, without its UTXOs and signatures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::api) struct Transfer {
+pub(super) struct Transfer {
     id: TxId,
     /// The owners and amounts of the UTXOs that it spends. A coinbase has none.
     inputs: Vec<(Address, Amount)>,
@@ -38,7 +38,7 @@ impl Transfer {
     }
 
     /// A transaction in the mempool.
-    pub(in crate::api) fn pending(full: &FullChainView<'_>, tx: &Tx) -> Self {
+    pub(super) fn pending(full: &FullChainView<'_>, tx: &Tx) -> Self {
         // If the UTXOs are on disk only, their sum is still known. It counts for the first owner.
         let total = || {
             let outputs = tx.outputs.iter().map(|output| output.amount);
@@ -59,11 +59,7 @@ impl Transfer {
     }
 
     /// The transaction as `address` sees it, or `None` if it does not concern the address.
-    pub(in crate::api) fn entry(
-        &self,
-        address: Address,
-        height: Option<Height>,
-    ) -> Option<HistoryEntry> {
+    pub(super) fn entry(&self, address: Address, height: Option<Height>) -> Option<HistoryEntry> {
         let sum = |side: &[(Address, Amount)]| {
             let own = side.iter().filter(|(owner, _)| *owner == address);
             own.map(|(_, amount)| i64::try_from(amount.0).unwrap_or(i64::MAX))

@@ -6,7 +6,7 @@ use super::schema::{Format, Types, description, entries, list};
 use super::text::{Markdown, escape};
 
 pub(super) fn page() -> String {
-    let document = synod_node::api::openapi_document();
+    let document = synod_node_http_routes::openapi_document();
     let mut types = Types::new(&document["components"]["schemas"], Format::Json);
     let mut page = Markdown::default();
     page.heading(2, "Routes");

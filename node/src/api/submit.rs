@@ -1,0 +1,123 @@
+//! Submits transactions, from the body of the request to the JSON of the answer.
+
+use axum::Json;
+use axum::extract::{DefaultBodyLimit, State};
+use axum::http::StatusCode;
+use axum::routing::{MethodRouter, post};
+use futures::future::join_all;
+use synod_ledger::{Tx, TxError, TxId};
+
+use super::error::Failure;
+use super::extract::Body;
+use super::types::{BatchOutcome, BatchRequest, SubmitRequest, Submitted, hex};
+use super::{Api, BATCH_BYTES_MAX, lookup};
+use crate::handle::{Acknowledged, SubmitError};
+
+/// The handler of `POST /v1/transactions`.
+pub fn post_one() -> MethodRouter<Api> {
+    post(submit)
+}
+
+/// The handler of `POST /v1/transactions/batch`.
+pub fn post_batch() -> MethodRouter<Api> {
+    post(submit_batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX))
+}
+
+/// Decodes a transaction from hexadecimal text.
+pub fn decode(text: &str) -> Result<Tx, Failure> {
+    let bytes = hex::decode(text).ok_or_else(|| {
+        let message = "`transaction` is not valid hexadecimal";
+        Failure::new(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            synod_machine::Reject::Malformed.name(),
+            message,
+        )
+    })?;
+    Ok(synod_peer::codec::decode_payment(&bytes)?)
+}
+
+async fn submit(
+    State(api): State<Api>,
+    Body(request): Body<SubmitRequest>,
+) -> Result<(StatusCode, Json<Submitted>), Failure> {
+    let result = async {
+        let tx = decode(&request.transaction)?;
+        let id = tx.id();
+        let result = api.handle.submit(tx).await;
+        accept_if_confirmed(&api, id, result).await
+    };
+    let result = result.await;
+    count_result(&api, &result);
+    Ok((StatusCode::ACCEPTED, Json(result?)))
+}
+
+async fn submit_batch(
+    State(api): State<Api>,
+    Body(request): Body<BatchRequest>,
+) -> Result<Json<Vec<BatchOutcome>>, Failure> {
+    let got = request.transactions.len();
+    if got > BATCH_MAX {
+        let message = format!("expected up to {BATCH_MAX} transactions, got {got}");
+        return Err(Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "batch_too_large", message));
+    }
+    let decoded = api
+        .read(move || Ok(request.transactions.iter().map(|text| decode(text)).collect::<Vec<_>>()));
+    let decoded = decoded.await?;
+    let txs = decoded.iter().filter_map(|tx| tx.as_ref().ok()).cloned().collect();
+    let mut results = api.handle.submit_all(txs).await.into_iter();
+    // At once, because each look-up takes up to a second while the node reorganises.
+    let outcomes = join_all(decoded.into_iter().map(|tx| {
+        let submitted =
+            tx.map(|tx| (tx.id(), results.next().expect("each transaction has one result")));
+        async {
+            let result = match submitted {
+                Ok((id, result)) => accept_if_confirmed(&api, id, result).await,
+                Err(failure) => Err(failure),
+            };
+            count_result(&api, &result);
+            match result {
+                Ok(submitted) => BatchOutcome::Accepted(submitted),
+                Err(failure) => BatchOutcome::Refused(failure.into_body()),
+            }
+        }
+    }));
+    Ok(Json(outcomes.await))
+}
+
+/// Turns the refusal of a transaction that is already confirmed into success. The mempool refuses
+/// such a transaction because its UTXOs are spent, but the transaction itself has spent them.
+async fn accept_if_confirmed(
+    api: &Api,
+    id: TxId,
+    result: Result<Acknowledged, SubmitError>,
+) -> Result<Submitted, Failure> {
+    let coin_is_spent = |error: &SubmitError| {
+        use synod_consensus::SubmitError as Refusal;
+        matches!(
+            error,
+            SubmitError::Refused(Refusal::Tx(
+                TxError::Conflict { .. } | TxError::MissingCoin { .. }
+            ))
+        )
+    };
+    match result {
+        Err(error) if coin_is_spent(&error) => {
+            // Boxed, because a batch has a thousand of these futures, and few get here.
+            if Box::pin(lookup::is_confirmed(api, id)).await? {
+                Ok(Submitted { id, known: true })
+            } else {
+                Err(error.into())
+            }
+        }
+        Ok(Acknowledged { id, is_known }) => Ok(Submitted { id, known: is_known }),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn count_result(api: &Api, result: &Result<Submitted, Failure>) {
+    let result = result.as_ref().map_or_else(Failure::code, |_| "accepted");
+    api.submits.get_or_create(&[("result", result.to_owned())]).inc();
+}
+
+/// The maximum number of transactions in a batch.
+const BATCH_MAX: usize = 1_000;
