@@ -1,5 +1,6 @@
 //! One attempt of the attacker, and the simpler ones that shrinking tries in its place.
 
+use synod_collections::SharedSort;
 use synod_machine::PeerId;
 use synod_scenario::Scenario;
 use synod_scenario::config::{AdversaryConfig, Move, MoveKind, PeerSelection, ValidatorBehaviour};
@@ -85,7 +86,7 @@ impl Attempt {
             for plainer in plainer_moves(step).into_iter().filter(|it| it != step) {
                 let mut attempt = self.clone();
                 attempt.moves[index] = plainer;
-                attempt.moves.sort_by_key(|step| step.round);
+                attempt.moves.shared_sort_by_key(|step| step.round);
                 all.push(attempt);
             }
         }

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_machine::Rng;
 use synod_scenario::config::MoveKind::{Crash, Deafen, Delay, Misbehave, Mute, Restart, Split};
 use synod_scenario::config::{Move, MoveKind};
@@ -96,7 +97,7 @@ impl<'a> Draw<'a> {
             step.rounds = last + 1 - step.round;
             self.attempt.moves.push(step);
         }
-        self.attempt.moves.sort_by_key(|step| step.round);
+        self.attempt.moves.shared_sort_by_key(|step| step.round);
         self.attempt
     }
 
@@ -179,7 +180,7 @@ impl<'a> Draw<'a> {
         let spare = self.target.chain.about().faulty_max(self.target.validators as usize).max(1);
         let count = if self.chance(50) { 1 } else { 1 + self.rng.below(spare as u64) as usize };
         nodes.truncate(count);
-        nodes.sort_unstable();
+        nodes.shared_sort();
         nodes
     }
 
@@ -188,7 +189,7 @@ impl<'a> Draw<'a> {
         let mut nodes = self.validators();
         self.rng.shuffle(&mut nodes);
         nodes.truncate(1 + self.rng.below(nodes.len() as u64) as usize);
-        nodes.sort_unstable();
+        nodes.shared_sort();
         nodes
     }
 
@@ -219,7 +220,7 @@ impl<'a> Draw<'a> {
             others.retain(|node| step.peers != [*node]);
             self.rng.shuffle(&mut others);
             others.truncate(1 + self.rng.below(others.len().max(2) as u64 - 1) as usize);
-            others.sort_unstable();
+            others.shared_sort();
             step.others = others;
         }
         if matches!(step.kind, Deafen | Mute) && self.chance(with_messages) {

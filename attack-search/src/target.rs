@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::{EngineType, Faults, ValidatorId};
 use synod_machine::Rng;
@@ -102,7 +103,7 @@ impl Target {
             None if self.goal == Goal::Safety && !self.is_byzantine => Vec::new(),
             None => order.filter(fits).collect(),
         };
-        faulty.sort_unstable();
+        faulty.shared_sort();
         faulty
     }
 

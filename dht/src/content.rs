@@ -16,6 +16,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use sha2::{Digest, Sha256};
+use synod_collections::SharedSort;
 use synod_machine::{Bytes, Input, Key, Out, PeerId, Protocol, Time};
 
 use self::fetch::Request;
@@ -214,7 +215,7 @@ impl Protocol for ContentExchange {
             Record::Piece(_) => None,
         });
         let mut shared: Vec<SharedItem> = items.collect();
-        shared.sort_by_key(|shared| shared.item.hash);
+        shared.shared_sort_by_key(|shared| shared.item.hash);
         Self {
             own,
             shared,

@@ -33,6 +33,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_machine::{
     CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
 };
@@ -205,7 +206,7 @@ impl Kademlia {
                 .take(CANDIDATES_MAX)
                 .filter(|node| node.id != own.id && node.peer != own.peer),
         );
-        nodes.sort_by_key(|node| node.id.xor(own.id));
+        nodes.shared_sort_by_key(|node| node.id.xor(own.id));
         nodes.dedup_by_key(|node| node.id);
         self.start_lookup(now, own.id, LookupPurpose::Join, &nodes, out);
     }
@@ -437,7 +438,7 @@ impl Protocol for Kademlia {
             due: Time::ZERO,
         };
         let mut publications: Vec<Publication> = disk.map(publication).collect();
-        publications.sort_by_key(|publication| publication.key);
+        publications.shared_sort_by_key(|publication| publication.key);
         let Params { alpha, expire, failures_max, k, node, probe, .. } = params;
         let Params { publish, refresh, republish, request_time, rng, spares_max, .. } = params;
         Self {

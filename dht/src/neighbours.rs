@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_collections::Collect;
 use synod_machine::{Bytes, Input, Key, Out, Protocol, Rng, Time, Wire};
 
 use crate::overlay::Id;
@@ -350,7 +351,7 @@ impl Protocol for Neighbours {
                     KnownPeer { addresses: contact.addresses, failures: 0, state, stored: true },
                 )
             })
-            .collect();
+            .collect_map();
         Self { params, known }
     }
 

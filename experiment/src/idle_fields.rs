@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use synod_collections::Collect;
 use synod_consensus::engine::Makers;
 use synod_scenario::Scenario;
 use synod_scenario::energy::EnergyModel;
@@ -20,7 +21,7 @@ use crate::summary::Platform;
 pub fn warnings(experiment: &Experiment, cells: &[GridCell], platform: Platform) -> Vec<String> {
     let mut warnings = of_experiment(experiment, cells, platform);
     warnings.extend(of_workload(experiment, cells));
-    warnings.extend(BTreeSet::from_iter(cells.iter().filter_map(of_degree)));
+    warnings.extend(cells.iter().filter_map(of_degree).collect_set());
     warnings
 }
 
@@ -79,7 +80,7 @@ fn of_workload(experiment: &Experiment, cells: &[GridCell]) -> Vec<String> {
         let kinds = Vec::from_iter(kinds).join(" or ");
         Some(format!("`{section}.{field}` has no effect on {kinds} here; remove it"))
     };
-    let fields = BTreeSet::from_iter(cells.iter().flat_map(|cell| cell.given.keys()));
+    let fields = cells.iter().flat_map(|cell| cell.given.keys()).collect_set();
     fields.into_iter().filter_map(warning).collect()
 }
 

@@ -12,6 +12,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use synod_collections::Collect;
 use synod_scenario::metrics::{MetricId, Unit};
 use synod_scenario::stats::{self, Counts, Interval};
 
@@ -43,7 +44,7 @@ impl Sample {
             let counts = id.and_then(|id| shares::counts(record, id, value));
             Some((record.seed, Observation { value, counts }))
         };
-        let by_seed: BTreeMap<_, _> = records.into_iter().filter_map(observe).collect();
+        let by_seed = records.into_iter().filter_map(observe).collect_map();
         let is_share = id.is_some_and(|id| matches!(id.spec().unit, Unit::Fraction | Unit::Share))
             && by_seed.values().all(|run| (0.0..=1.0).contains(&run.value));
         Self { by_seed, is_share }

@@ -4,6 +4,8 @@ mod growth;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_collections::{Collect, SharedSort};
+
 use crate::answer::{self, Answer};
 use crate::config::AxisConfig;
 use crate::folder::Results;
@@ -46,7 +48,7 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
     let position = |metric: &Metric| {
         experiment.show.iter().position(|name| *name == metric.name).unwrap_or(usize::MAX)
     };
-    metrics.sort_by_key(position);
+    metrics.shared_sort_by_key(position);
     let summary = Summary {
         name: experiment.name.clone(),
         about: experiment.about.clone(),
@@ -77,7 +79,7 @@ fn estimates(
     Results { experiment, manifest, .. }: &Results,
 ) -> BTreeMap<String, Estimate> {
     let metrics: BTreeSet<&String> =
-        records.iter().flat_map(|record| record.figures.keys()).collect();
+        records.iter().flat_map(|record| record.figures.keys()).collect_set();
     let staged = experiment
         .precision
         .map(|_| answer::headline(experiment, &manifest.metrics))
@@ -92,7 +94,7 @@ fn estimates(
             two_stage_estimate(&sample.values(), experiment.first_stage() as usize, doubt);
         (metric.clone(), sample.bounded(of_runs, doubt))
     };
-    metrics.into_iter().map(estimate_of).collect()
+    metrics.into_iter().map(estimate_of).collect_map()
 }
 
 /// The reasons of the runs for each metric that none of them has.

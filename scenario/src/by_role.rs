@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_machine::PeerId;
@@ -114,7 +115,8 @@ fn by_rank(plan: &ScenarioPlan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
         _ => {
             let count = plan.chain.genesis().engine.validators().len();
             let validators = || online().filter(|(peer, _)| (peer.0 as usize) < count);
-            let mut votes: BTreeMap<PeerId, u64> = validators().map(|(it, _)| (it, 1)).collect();
+            let mut votes: BTreeMap<PeerId, u64> =
+                validators().map(|(it, _)| (it, 1)).collect_map();
             for leader in validators().filter_map(|(_, standing)| standing.leader) {
                 votes.entry(leader).and_modify(|votes| *votes += 1);
             }
@@ -123,6 +125,6 @@ fn by_rank(plan: &ScenarioPlan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
     };
     weights.retain(|_, weight| *weight > 0);
     let mut peers: Vec<PeerId> = weights.keys().copied().collect();
-    peers.sort_by_key(|peer| Reverse(weights[peer]));
+    peers.shared_sort_by_key(|peer| Reverse(weights[peer]));
     peers
 }

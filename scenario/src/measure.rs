@@ -25,6 +25,7 @@ pub mod waits;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use synod_collections::Collect;
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
@@ -281,7 +282,7 @@ pub const VOTES: [&str; 3] = ["commit", "pre_prepare", "prepare"];
 type SentByKind = BTreeMap<&'static str, MessageCount>;
 
 fn sent_so_far(world: &World<Trial>) -> SentByKind {
-    sent_by_kind(world).filter(|(_, sent)| sent.messages > 0).collect()
+    sent_by_kind(world).filter(|(_, sent)| sent.messages > 0).collect_map()
 }
 
 /// What all peers have sent since the start of the run, as single transactions would count it.
@@ -304,7 +305,7 @@ fn sent_between(first: &SentByKind, second: &SentByKind) -> SentByKind {
         let messages = count.messages - before.messages;
         (*kind, MessageCount { messages, bytes: count.bytes - before.bytes })
     };
-    second.iter().map(difference).filter(|(_, count)| count.messages > 0).collect()
+    second.iter().map(difference).filter(|(_, count)| count.messages > 0).collect_map()
 }
 
 impl MeasureParams {

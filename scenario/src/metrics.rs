@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
+use synod_collections::Collect;
 
 pub use self::attack::AttackMetric;
 pub use self::chain::ChainMetric;
@@ -179,12 +180,12 @@ impl Figures {
 
     /// The values by the names of their metrics.
     pub fn values(&self) -> BTreeMap<&'static str, f64> {
-        self.0.iter().filter_map(|(id, figure)| Some((id.spec().name, figure.ok()?))).collect()
+        self.0.iter().filter_map(|(id, figure)| Some((id.spec().name, figure.ok()?))).collect_map()
     }
 
     /// The reasons by the names of the metrics that were not measured.
     pub fn unmeasured(&self) -> BTreeMap<&'static str, &'static str> {
-        self.0.iter().filter_map(|(id, figure)| Some((id.spec().name, figure.err()?))).collect()
+        self.0.iter().filter_map(|(id, figure)| Some((id.spec().name, figure.err()?))).collect_map()
     }
 }
 

@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
+use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_ledger::{BlockId, BlockStatus, IdMap, IdSet, PublicKey, State, TxId};
 use synod_machine::{PeerId, Time};
@@ -410,7 +411,7 @@ impl Oracles {
     /// and heights that the others reach only later. The same holds if half of all disks were
     /// wiped: while so many are silent, the chain hardly grows.
     fn check_slashing(&self, world: &World<Trial>) -> CheckResult {
-        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
+        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect_set();
         let silence = self.plan.chain.block_time() * SILENT_BLOCK_TIMES;
         let has_long_error = self.plan.actions.iter().any(|action| {
             matches!(
@@ -522,7 +523,7 @@ const SCHEDULED_MORE: usize = 256;
 fn check_rejects(world: &World<Trial>) -> CheckResult {
     let trial = world.experiment();
     let peer_count = world.net().len() as u32;
-    let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
+    let dishonest: BTreeSet<PeerId> = trial.dishonest().collect_set();
     let is_honest = |peer: PeerId| peer.0 < peer_count && !dishonest.contains(&peer);
     let faults = trial
         .rejects()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_collections::Collect;
 use synod_ledger::{Block, BlockId};
 use synod_machine::{MessageCount, PeerId};
 use synod_peer::Record;
@@ -285,7 +286,7 @@ fn spread(trial: &Trial) -> Spread {
             .iter()
             .enumerate()
             .map(|(index, share)| (share.to_string(), mean_time(index)))
-            .collect(),
+            .collect_map(),
     }
 }
 
@@ -293,7 +294,11 @@ fn payments(trial: &Trial, log: &RunLog) -> Payments {
     Payments {
         acknowledged: log.accepted_count() as u64,
         confirmed: log.committed_count() as u64,
-        refused: trial.refused.iter().map(|(reason, count)| (reason.to_string(), *count)).collect(),
+        refused: trial
+            .refused
+            .iter()
+            .map(|(reason, count)| (reason.to_string(), *count))
+            .collect_map(),
         conflicts_seen: trial.observed().conflicts * u64::from(log.bundling.size()),
         confirmed_per_second: log.throughput_by(Throughput::UnderLoad),
     }

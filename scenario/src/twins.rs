@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_collections::Collect;
 use synod_consensus::adversary::Behaviour;
 use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Graph, ModelError};
@@ -29,7 +30,8 @@ pub(crate) fn add_copies(
     adversaries: &mut BTreeMap<PeerId, Behaviour>,
 ) -> Result<Graph, ModelError> {
     let count = graph.peer_count();
-    let copies: BTreeMap<u32, u32> = twins_in(adversaries).map(|it| it.0).zip(count..).collect();
+    let copies: BTreeMap<u32, u32> =
+        twins_in(adversaries).map(|it| it.0).zip(count..).collect_map();
     if copies.is_empty() {
         return Ok(graph);
     }
@@ -75,7 +77,7 @@ impl Twins {
         let (originals, copies): (Vec<PeerId>, Vec<PeerId>) =
             twins_in(&plan.adversaries).partition(|peer| (peer.0 as usize) < validators);
         Self {
-            originals: copies.into_iter().zip(originals).collect(),
+            originals: copies.into_iter().zip(originals).collect_map(),
             rng: Rng::new(plan.seed, 0, "twins"),
             is_stopped: false,
         }

@@ -1,8 +1,7 @@
 //! What the page can ask of a network, and how it is said in words and in a scenario.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
+use synod_collections::Collect;
 use synod_localnet::control::faults::selection;
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::Span;
@@ -197,7 +196,9 @@ impl Command {
 
 /// Actions as a scenario file has them, if there are any.
 pub(crate) fn actions_text(actions: &[Action]) -> Option<String> {
-    toml::to_string(&BTreeMap::from([("actions", actions)])).ok().filter(|_| !actions.is_empty())
+    synod_formats::to_toml(&[("actions", actions)].collect_map())
+        .ok()
+        .filter(|_| !actions.is_empty())
 }
 
 /// The name of a behaviour in scenarios.

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
+use synod_collections::SharedSort;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::pay::wallets::{Wallets, is_test};
 use synod_node::api::types::FindMode;
@@ -176,7 +177,7 @@ fn header(network: &Network) -> Header {
     let mut payers = wallets.names().unwrap_or_default();
     payers.retain(|name| wallets.load(name).is_ok_and(|file| is_test(&file)));
     // Those that were funded come first.
-    payers.sort_by_key(|name| settings.wallets.iter().all(|wallet| wallet.name != *name));
+    payers.shared_sort_by_key(|name| settings.wallets.iter().all(|wallet| wallet.name != *name));
     let block_time_ms = settings.block_time.as_millis() as u64;
     let about = settings.consensus.about();
     Header {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use synod_collections::SharedSort;
 use synod_ledger::Address;
 use synod_localnet::attack::AttackStep;
 use synod_peer::observation::ShortId;
@@ -163,7 +164,7 @@ pub(crate) fn strategies(target: &Target) -> Vec<(&'static str, &'static str)> {
     let params = Params::of(&target.chain);
     let mut all = Strategy::ALL.to_vec();
     all.retain(|strategy| Attack::new(strategy, target.clone(), params).is_ok());
-    all.sort_by_key(|strategy| strategy.name != Strategy::default_for(&target.chain).name);
+    all.shared_sort_by_key(|strategy| strategy.name != Strategy::default_for(&target.chain).name);
     all.iter().map(|strategy| (strategy.name, strategy.about)).collect()
 }
 

@@ -1,6 +1,8 @@
 //! What the two algorithms of the Byzantine generals share: orders, rounds, the lies that a user
 //! has chosen, and the conditions IC1 and IC2.
 
+use synod_collections::SharedSort;
+
 use crate::prelude::*;
 
 /// The usual fields of the two.
@@ -28,7 +30,7 @@ pub(super) const LIES: Param = Param {
             let liars: Vec<Id> = lies(setup)?.iter().map(|lie| lie.from).collect();
             let traitors = &mut setup.faults.traitors;
             traitors.extend(liars);
-            traitors.sort_unstable();
+            traitors.shared_sort();
             traitors.dedup();
             Ok(())
         },

@@ -5,6 +5,8 @@
 //! promises show for a slot. Every node is an acceptor, and any may try to lead when it has heard
 //! no leader for a while. Two leaders at once cost time, but never safety.
 
+use synod_collections::Collect;
+
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -97,7 +99,7 @@ impl Process for Node {
         cx.say(format!("hears no leader, and begins ballot {ballot}"));
         self.promise(ballot, cx);
         self.ballot = Some(ballot);
-        self.promises = BTreeMap::from([(cx.me, self.stable.log.clone())]);
+        self.promises = [(cx.me, self.stable.log.clone())].collect_map();
         self.slot = 0;
         cx.broadcast(Message::Prepare(ballot));
     }
@@ -194,7 +196,7 @@ impl Node {
         if slot < SLOTS {
             let earlier = self.promises.values().filter_map(|log| log.get(&slot)).max();
             let decree = earlier.map_or_else(|| 100 + cx.below(900), |(_, decree)| *decree);
-            self.accepted_by = BTreeSet::from([cx.me]);
+            self.accepted_by = [cx.me].collect_set();
             self.accept(ballot, slot, decree, cx);
             cx.broadcast(Message::Accept { ballot, slot, decree });
         }

@@ -6,6 +6,7 @@
 //! no defence against Byzantine nodes.
 
 use statrs::distribution::{Binomial, DiscreteCDF};
+use synod_collections::Collect;
 
 use super::sampling::{Colour, Poll};
 use crate::prelude::*;
@@ -104,7 +105,7 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let colours: BTreeSet<Colour> = run.correct().map(|(_, node)| node.colour).collect();
+        let colours: BTreeSet<Colour> = run.correct().map(|(_, node)| node.colour).collect_set();
         if colours.len() > 1 {
             return Ok(Seen::stuck("both colours are left at the end"));
         }

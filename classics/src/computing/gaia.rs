@@ -16,6 +16,7 @@
 use std::collections::VecDeque;
 use std::fmt::{self, Debug};
 
+use synod_collections::Collect;
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -117,7 +118,7 @@ impl Process for Node {
     type Fact = usize;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
-        let mirror_clocks = cx.others().map(|other| (other, 0)).collect();
+        let mirror_clocks = cx.others().map(|other| (other, 0)).collect_map();
         let mut node = Self { samples: samples(cx.setup, cx.me), mirror_clocks, ..Self::default() };
         node.try_iteration(cx);
         node

@@ -10,6 +10,8 @@
 //! commands: the *actuation policy*. Otherwise it fails, and the state stays as it was, although
 //! some fans may have switched. One app runs here, so the paper's isolation of apps is left out.
 
+use synod_collections::Collect;
+
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -193,7 +195,8 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let mut physical: BTreeMap<Id, Power> = fans(run.n).map(|fan| (fan, Power::Off)).collect();
+        let mut physical: BTreeMap<Id, Power> =
+            fans(run.n).map(|fan| (fan, Power::Off)).collect_map();
         let mut fresh = 0;
         let mut commits = 0;
         let mut failures = 0;

@@ -9,6 +9,8 @@
 //! Unlike in figure 2, a call of an old term gets no answer, and any news of a later term restarts
 //! the election timer.
 
+use synod_collections::Collect;
+
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -74,7 +76,7 @@ impl Process for Server {
         }
         let term = self.stable.term + 1;
         cx.say(format!("hears no leader, and stands for term {term}"));
-        self.votes = BTreeSet::from([cx.me]);
+        self.votes = [cx.me].collect_set();
         self.save_and_wait(Stable { term, voted_for: Some(cx.me) }, cx);
         cx.broadcast(Message::RequestVote { term });
     }

@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use synod_collections::Collect;
+
 use super::{DELAY_MAX, DELAY_MIN, DRIFT_MAX, Failures, Links, Model, Timing};
 use crate::faults::{Episode, Faults};
 use crate::process::{Id, ms};
@@ -26,7 +28,7 @@ impl Model {
             return Some("lost disks");
         }
         let crashed: BTreeSet<Id> =
-            crashes.iter().flat_map(|crash| &crash.nodes).copied().collect();
+            crashes.iter().flat_map(|crash| &crash.nodes).copied().collect_set();
         if crashed.iter().chain(traitors).any(|&node| node < self.spared) {
             return Some("a fault of this node");
         }

@@ -12,6 +12,7 @@
 
 use std::ops::Range;
 
+use synod_collections::Collect;
 use synod_dht::chord::{self, Chord, Command, Event, LookupStyle, Message, Params};
 use synod_dht::overlay::{self, QueryId};
 use synod_machine::{Bytes, Effect, Input, Out, PeerId, Protocol, Rng};
@@ -208,7 +209,7 @@ impl Process for Node {
         let ring = Ring::of(&run.setup).expect("the ids were checked");
         let lookups = ring.lookups(&run.setup).expect("the list was checked");
         let mut begun = vec![Time::ZERO; lookups.len()];
-        let mut open: BTreeSet<usize> = (0..lookups.len()).collect();
+        let mut open: BTreeSet<usize> = (0..lookups.len()).collect_set();
         let mut found = Vec::new();
         let mut hops_sum = 0;
         let mut stuck = None;

@@ -6,6 +6,7 @@
 //! one and a half times the space, where copies would need three times. The code comes from a
 //! library.
 
+use synod_collections::Collect;
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -105,7 +106,7 @@ impl Process for Node {
                 count(computed.len(), "missing piece")
             ));
             let all: BTreeMap<usize, &Vec<u8>> =
-                pieces().chain(computed.iter().map(|(index, piece)| (*index, piece))).collect();
+                pieces().chain(computed.iter().map(|(index, piece)| (*index, piece))).collect_map();
             cx.report(Restored {
                 block: all.into_values().flatten().copied().collect(),
                 used: self.0.keys().map(|index| index + 1).collect(),

@@ -11,6 +11,7 @@
 
 use std::fmt::{self, Debug};
 
+use synod_collections::Collect;
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -315,7 +316,7 @@ impl Debug for Symbol {
         if self.neighbours.len() > NAMED_MAX {
             return write!(f, "xor of {} blocks = {}", self.neighbours.len(), self.value);
         }
-        let sorted: BTreeSet<usize> = self.neighbours.iter().copied().collect();
+        let sorted: BTreeSet<usize> = self.neighbours.iter().copied().collect_set();
         let names: Vec<String> = sorted.iter().map(|block| format!("b{}", block + 1)).collect();
         write!(f, "{} = {}", names.join(" ⊕ "), self.value)
     }

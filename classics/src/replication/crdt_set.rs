@@ -6,6 +6,7 @@
 //! in a merge, whether the other replica lacks a tag because it has removed it, or because it has
 //! not seen it yet.
 
+use synod_collections::Collect;
 use synod_machine::Rng;
 
 use super::crdt::{CRDT, Crdt, Dot, Replica, VersionVector};
@@ -55,7 +56,7 @@ impl Crdt for Set {
     }
 
     fn value(&self) -> BTreeSet<u8> {
-        self.tags.iter().map(|(element, _)| *element).collect()
+        self.tags.iter().map(|(element, _)| *element).collect_set()
     }
 
     fn defined(updates: &[(Update, Vec<Update>)]) -> BTreeSet<u8> {
@@ -63,6 +64,6 @@ impl Crdt for Set {
             Update::Add(element) if !later.contains(&Update::Remove(element)) => Some(element),
             Update::Add(_) | Update::Remove(_) => None,
         };
-        updates.iter().filter_map(survivor).collect()
+        updates.iter().filter_map(survivor).collect_set()
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_machine::Decimal;
 use synod_sim::model::Span;
 
@@ -229,7 +230,7 @@ impl Setup {
     fn node_list(&self, text: &str) -> Result<Vec<Id>, String> {
         let nodes = text.split(',').map(|name| self.node(name.trim())).collect::<Result<_, _>>();
         let mut nodes: Vec<Id> = nodes.map_err(|expected| expected + ", separated by commas")?;
-        nodes.sort_unstable();
+        nodes.shared_sort();
         nodes.dedup();
         Ok(nodes)
     }

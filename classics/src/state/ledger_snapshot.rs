@@ -8,6 +8,7 @@
 
 use std::fmt;
 
+use synod_collections::Collect;
 use synod_ledger::{
     Amount, Balance, Coin, CompactTarget, Engine, Genesis, Height, LedgerParams, Mempool,
     MempoolLimits, OutPoint, PaymentBuilder, PowParams, Retarget, SecretKey, State, Tx,
@@ -90,7 +91,7 @@ impl Money for Wallet {
             .chain(ledger.iter().flat_map(coins_of))
             .map(|(outpoint, _)| outpoint);
         let unspent: BTreeSet<OutPoint> =
-            made.filter(|coin| ledger.spender(coin).is_none()).collect();
+            made.filter(|coin| ledger.spender(coin).is_none()).collect_set();
         let moving = under_way
             .iter()
             .flat_map(|Payment(tx)| coins_of(tx).take(1))

@@ -10,6 +10,8 @@
 
 use std::fmt::Debug;
 
+use synod_collections::Collect;
+
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -150,7 +152,7 @@ impl<M: Money> Process for Bank<M> {
         Self {
             money: M::new(cx.me, cx.setup),
             recorded: None,
-            open: cx.others().collect(),
+            open: cx.others().collect_set(),
             under_way: Vec::new(),
         }
     }

@@ -12,6 +12,8 @@
 
 use std::fmt::{self, Debug};
 
+use synod_collections::Collect;
+
 use super::script::{self, SCRIPT};
 use crate::history::{Answer, History, Operation};
 use crate::prelude::*;
@@ -172,7 +174,7 @@ impl Process for Node {
                 cx.moment("after-put");
             }
             Message::Put(version) => {
-                self.context = BTreeSet::from([version]);
+                self.context = [version].collect_set();
                 cx.set(Timer::Next, THINKING_TIME);
             }
             Message::Replicate(mut write) => {
@@ -240,7 +242,7 @@ impl Process for Node {
         }
         for (key, name) in KEYS.iter().enumerate() {
             let owners = run.correct().filter(|(node, _)| *node == owner(key, site(*node), run.n));
-            let values: BTreeSet<_> = owners.map(|(_, node)| node.latest(key)).collect();
+            let values = owners.map(|(_, node)| node.latest(key)).collect_set();
             if values.len() > 1 {
                 return Ok(Seen::stuck(format!("the data centres never agree on the {name}")));
             }

@@ -15,6 +15,8 @@
 
 use std::fmt::{self, Debug};
 
+use synod_collections::Collect;
+
 use super::script::{self, SCRIPT, Step};
 use crate::prelude::*;
 
@@ -159,7 +161,7 @@ impl Process for Node {
             Message::Read(post, _) => cx.send(from, Message::Posts(post, self.posts(), own)),
             Message::Write(post, _) => {
                 let clock = own.iter().max().map_or(1, |latest| latest + 1);
-                self.store(Board::from([((clock, cx.me), post)]), "takes", cx);
+                self.store([((clock, cx.me), post)].collect_map(), "takes", cx);
                 let mut written = vec![0; own.len()];
                 written[cx.me - CLIENTS] = clock;
                 cx.send(from, Message::Written(post, written));

@@ -8,6 +8,7 @@ use alloc::format;
 use alloc::string::String;
 
 use serde::Serialize;
+use synod_collections::Collect;
 use synod_ledger::{Engine, EngineFields, VersionedGenesis};
 
 use super::{About, EngineError, EngineType, Makers, Parameters};
@@ -65,7 +66,7 @@ pub(crate) fn read<P: Parameters>(
 fn fields_in<P: Parameters>(closed: &impl Serialize) -> EngineFields {
     let table = serde_json::to_value(closed).expect("a genesis can be written as JSON");
     let names = fields_of(&P::default()).into_keys();
-    names.filter_map(|name| table.get(&name).map(|value| (name, value.clone()))).collect()
+    names.filter_map(|name| table.get(&name).map(|value| (name, value.clone()))).collect_map()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::panic::{RefUnwindSafe, UnwindSafe};
 
+use synod_collections::{Collect, SharedSort};
 use synod_machine::registry::{Tag, tag_of};
 use synod_machine::{Bytes, Input, Key, Out, PeerId, Protocol, Reject, Rng, Time, wire};
 
@@ -164,7 +165,7 @@ impl Peer {
         if self.nodes.len() >= KNOWN_MAX {
             let mut by_use: Vec<(Time, Id)> =
                 self.nodes.iter().map(|(id, (_, used_at))| (*used_at, *id)).collect();
-            by_use.sort_unstable();
+            by_use.shared_sort();
             by_use[..KNOWN_MAX / 2].iter().for_each(|(_, id)| _ = self.nodes.remove(id));
         }
         if node.id != self.params.own.id {
@@ -225,7 +226,7 @@ impl AddedSearch {
 
     /// The nodes in the overlay's routing table, if it tells them.
     pub fn neighbours(&self) -> Vec<Node> {
-        let ids = BTreeSet::from_iter(self.overlay.neighbours());
+        let ids = self.overlay.neighbours().collect_set();
         ids.iter().filter_map(|id| Some(self.peer.nodes.get(id)?.0)).collect()
     }
 

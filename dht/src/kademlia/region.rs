@@ -8,6 +8,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use synod_collections::SharedSort;
 use synod_machine::{Out, Time};
 
 use super::Kademlia;
@@ -139,7 +140,7 @@ impl Kademlia {
             new.iter().for_each(|&node| self.replicate(now, node, key, entry, out));
             region.first.add_messages(new.iter().filter(|it| **it != self.node).count() as u32);
         } else if !new.is_empty() {
-            new.sort_by_key(|node| node.id.xor(key));
+            new.shared_sort_by_key(|node| node.id.xor(key));
             return self.start_operation(now, purpose, Lookup::among(key, &new), Some(region), out);
         }
         let Some(Subtree { target, .. }) = region.next_subtree() else {
@@ -147,7 +148,7 @@ impl Kademlia {
         };
         let mut nodes = self.starting_nodes(target);
         nodes.extend(region.first.answered());
-        nodes.sort_by_key(|node| node.id.xor(target));
+        nodes.shared_sort_by_key(|node| node.id.xor(target));
         nodes.dedup_by_key(|node| node.id);
         let lookup = Lookup::new(target, &nodes, self.config.alpha, self.bucket_params.k);
         self.start_operation(now, purpose, lookup, Some(region), out);

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use synod_collections::Collect;
 use synod_consensus::engine::{EngineFields, Variant};
 use synod_ordering::{About, Family, Parameters, Profile, Rng, SwarmSetting, TimeoutParams, about};
 
@@ -107,7 +108,7 @@ impl Variant<Params> for Loaded {
 
     fn params_for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> Params {
         let timeout_ms = Params::for_swarm(setting, rng).timeout.timeout_ms;
-        let mut given = EngineFields::from([(TIMEOUT.to_owned(), timeout_ms.into())]);
+        let mut given = [(TIMEOUT.to_owned(), timeout_ms.into())].collect_map();
         for (name, values) in &self.0.description.swarm_values {
             given.extend(rng.pick(values).map(|value| (name.clone(), value.clone())));
         }
@@ -135,7 +136,7 @@ impl Description {
                 return Err(format!("`swarm_values` has `{name}`, which is not its own parameter"));
             }
             for value in values {
-                self.params(&EngineFields::from([(name.clone(), value.clone())]))?;
+                self.params(&[(name.clone(), value.clone())].collect_map())?;
             }
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! The cells of the reference setting, which are the rows of an answer's tables.
 
+use synod_collections::SharedSort;
+
 use super::engines::{self, EngineFacts};
 use super::table::{Column, Entry, Row, Table};
 use crate::grid::GridCell;
@@ -46,7 +48,7 @@ impl<'a> Lineup<'a> {
             engine: facts.next(),
         };
         let mut members: Vec<Member<'a>> = indices.into_iter().zip(cells).map(member).collect();
-        members.sort_by_key(|member| member.engine.as_ref().map(|engine| engine.family));
+        members.shared_sort_by_key(|member| member.engine.as_ref().map(|engine| engine.family));
         Self { summary, compared, members }
     }
 

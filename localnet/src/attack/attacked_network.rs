@@ -8,6 +8,7 @@ use std::fs::{File, TryLockError};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use synod_collections::Collect;
 use synod_ledger::{Address, BlockId, U256, VersionedGenesis};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressQuery, Faults, StakeInfo, Status};
@@ -240,7 +241,7 @@ impl AttackedNetwork {
                 clients.chain(others.iter().map(|client| (*client).clone())).collect();
             let statuses = join_all(all.iter().map(Client::status)).await;
             let tips: BTreeSet<Option<BlockId>> =
-                statuses.into_iter().map(|status| Some(status.ok()?.tip)).collect();
+                statuses.into_iter().map(|status| Some(status.ok()?.tip)).collect_set();
             common = tips.first().copied().flatten().filter(|_| tips.len() == 1);
             Ok(common.is_some())
         })
@@ -303,10 +304,11 @@ impl AttackedNetwork {
         node: &Client,
     ) -> Result<(), LocalnetError> {
         let expected: BTreeSet<String> =
-            self.full_peers.iter().map(|&index| self.peer_id(index)).collect();
+            self.full_peers.iter().map(|&index| self.peer_id(index)).collect_set();
         wait_until("the attacker's node to join", JOIN_TIMEOUT, async || {
             let peers = node.peers().await.map_err(|error| LocalnetError::api(name, error))?;
-            let connected: BTreeSet<String> = peers.into_iter().map(|peer| peer.peer_id).collect();
+            let connected: BTreeSet<String> =
+                peers.into_iter().map(|peer| peer.peer_id).collect_set();
             Ok(expected.is_subset(&connected))
         })
         .await

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
+use synod_collections::Collect;
 use synod_ledger::{Address, Amount};
 use synod_machine::MessageCount;
 use synod_node::api::client::{Client, ClientError};
@@ -85,7 +86,7 @@ impl Attacker {
     pub(super) fn with_work(target: &AttackedNetwork, node: AttackerNode) -> Self {
         Self {
             nodes: Vec::from_iter(node.is_running().then(|| ControlledNode::additional(&node))),
-            payees: BTreeSet::from([target.attacker()]),
+            payees: [target.attacker()].collect_set(),
             additional_node: Some(node),
             used_earlier: AttackerResources::default(),
         }
@@ -98,7 +99,7 @@ impl Attacker {
             client: target.client(index),
             peer_index: Some(index),
         };
-        let payees = indices.iter().map(|&index| target.network.peers()[index].miner).collect();
+        let payees = indices.iter().map(|&index| target.network.peers()[index].miner).collect_set();
         Self {
             nodes: indices.iter().map(controlled).collect(),
             payees,

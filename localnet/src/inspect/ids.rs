@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use synod_collections::SharedSort;
 use synod_ledger::{BlockId, TxId};
 use synod_machine::Bytes;
 use synod_node::api::client::{ApiError, ClientError};
@@ -108,7 +109,7 @@ async fn known_ids(
         known.transactions.extend(transactions);
     }
     fn unique<T: Ord>(ids: &mut Vec<T>) {
-        ids.sort_unstable();
+        ids.shared_sort();
         ids.dedup();
     }
     unique(&mut known.blocks);

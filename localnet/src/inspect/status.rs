@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::{join, join_all};
 use serde::Serialize;
+use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Status, ViolationInfo};
 
@@ -136,7 +137,8 @@ impl Network {
     pub async fn joined(&self, asked: &[usize]) -> Vec<JoinedNode> {
         let lists =
             asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).peers().await);
-        let own: BTreeSet<&str> = self.peers().iter().map(|peer| peer.peer_id.as_str()).collect();
+        let own: BTreeSet<&str> =
+            self.peers().iter().map(|peer| peer.peer_id.as_str()).collect_set();
         let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
         for other in join_all(lists).await.into_iter().flatten().flatten() {
             let ConnectedPeer { peer_id, address, agent, height, .. } = other;

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use synod_collections::Collect;
+
 use crate::nodes::network::Network;
 
 /// Reads how long the nodes have waited for a core, at the start and the end of a load's schedule.
@@ -47,7 +49,7 @@ impl CoreWatch {
     fn read(&self) -> Reading {
         let usages = self.network.usage_of(&self.network.indices()).into_iter();
         let waits = usages.filter_map(|(index, usage)| Some((index, usage.core_wait_seconds?)));
-        Reading { at: Instant::now(), wait_seconds: waits.collect() }
+        Reading { at: Instant::now(), wait_seconds: waits.collect_map() }
     }
 }
 

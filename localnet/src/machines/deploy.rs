@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_experiment::slurm::SlurmCluster;
 use synod_node::api::TOKEN_FILE;
 
@@ -300,7 +301,7 @@ fn launch_hosts(
         return error.map(|_| Vec::new());
     }
     let mut started: Vec<Started> = results.into_iter().flatten().collect();
-    started.sort_by_key(|it| hosts.iter().position(|host| host.name == it.session.machine));
+    started.shared_sort_by_key(|it| hosts.iter().position(|host| host.name == it.session.machine));
     Ok(started)
 }
 

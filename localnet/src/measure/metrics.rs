@@ -1,5 +1,6 @@
 //! The columns of experiments with real nodes.
 
+use synod_collections::SharedSort;
 use synod_experiment::Experiment;
 use synod_experiment::record::chain_metrics;
 use synod_experiment::summary::Metric;
@@ -8,7 +9,9 @@ use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
 /// The metrics of chains: the [`LEADING`] ones, and then the others.
 pub(super) fn of_chains(experiment: &Experiment) -> Vec<Metric> {
     let mut metrics: Vec<_> = chain_metrics(experiment).filter(|it| it.is_real()).collect();
-    metrics.sort_by_key(|metric| LEADING.iter().position(|it| it == metric).unwrap_or(usize::MAX));
+    metrics.shared_sort_by_key(|metric| {
+        LEADING.iter().position(|it| it == metric).unwrap_or(usize::MAX)
+    });
     metrics.into_iter().map(Metric::of).collect()
 }
 

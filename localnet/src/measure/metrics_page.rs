@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_collections::Collect;
 use synod_machine::MessageCount;
 use synod_scenario::measure::RunLog;
 
@@ -74,7 +75,7 @@ fn parse_counter(line: &str) -> Option<Counter<'_>> {
     let (name, labels) = head.split_once('{').unwrap_or((head, ""));
     // The labels used here contain no commas or quotation marks.
     let labels = labels.trim_end_matches('}').split(',').filter_map(|label| label.split_once('='));
-    let labels = labels.map(|(key, value)| (key, value.trim_matches('"'))).collect();
+    let labels = labels.map(|(key, value)| (key, value.trim_matches('"'))).collect_map();
     Some(Counter { name, labels, value })
 }
 

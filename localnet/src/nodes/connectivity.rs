@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Faults, Status};
 
@@ -135,7 +136,7 @@ impl Network {
             faults.cut.extend(strangers.map(|other| self.peers()[*other].peer_id.clone()));
             (index, faults)
         });
-        join_all(cuts).await.into_iter().collect()
+        join_all(cuts).await.collect_map()
     }
 
     async fn connections(&self, index: usize) -> Connections {
@@ -194,7 +195,7 @@ fn is_one_network(peers: &[&Connections]) -> bool {
         }
     }
     let Some(first) = peers.first() else { return true };
-    let mut reached = BTreeSet::from([first.peer_id.as_str()]);
+    let mut reached = [first.peer_id.as_str()].collect_set();
     let mut to_visit = vec![first.peer_id.as_str()];
     while let Some(peer) = to_visit.pop() {
         for &other in links.get(peer).into_iter().flatten() {

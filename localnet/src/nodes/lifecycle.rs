@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
+use synod_collections::SharedSort;
 use synod_node::config::RunFile;
 
 use crate::error::LocalnetError;
@@ -64,7 +65,7 @@ impl StoppedPeers {
         for (names, more) in [(&mut self.stopped, other.stopped), (&mut self.killed, other.killed)]
         {
             names.extend(more);
-            names.sort_by_key(|name| (name.len(), name.clone()));
+            names.shared_sort_by_key(|name| (name.len(), name.clone()));
         }
     }
 }

@@ -17,6 +17,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
 use serde::{Deserialize, Serialize};
+use synod_collections::SharedSort;
 use synod_experiment::protocols;
 use sysinfo::{ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
@@ -177,7 +178,7 @@ pub fn find_peers(dir: &Path) -> Vec<PeerProcess> {
             found.push(PeerProcess { pid: pid.as_u32(), config: config.to_owned() });
         }
     }
-    found.sort_by(|left, right| left.config.cmp(&right.config));
+    found.shared_sort_by(|left, right| left.config.cmp(&right.config));
     found
 }
 

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use synod_collections::Collect;
 use synod_ledger::{Address, Amount, Height, TxId};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{AddressQuery, MempoolQuery, TransactionStatus};
@@ -53,7 +54,7 @@ impl Merchant {
             away_at: None,
             book: DeliveryBook::new(confirmations),
         };
-        merchant.ignored = merchant.paid().await?.into_keys().collect();
+        merchant.ignored = merchant.paid().await?.into_keys().collect_set();
         Ok(merchant)
     }
 

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use serde::Serialize;
+use synod_collections::SharedSort;
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 
@@ -141,6 +142,6 @@ pub fn edges(
             OverlayEdge { overlay, role, from: from.clone(), to }
         }));
     }
-    edges.sort();
+    edges.shared_sort();
     edges
 }

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
+use synod_collections::SharedSort;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::BlockRef;
 use synod_node::store::log_paths;
@@ -159,7 +160,7 @@ impl Network {
                 names.push(name);
             }
         }
-        names.sort_unstable();
+        names.shared_sort();
         Ok(names)
     }
 

@@ -7,6 +7,7 @@ use std::fmt;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use synod_collections::Collect;
 use synod_machine::{PeerId, Rng};
 
 use super::ScenarioError;
@@ -66,7 +67,7 @@ impl PeerSelection {
 
     /// The given nodes.
     pub fn of(peers: impl IntoIterator<Item = PeerId>) -> Self {
-        let peers: BTreeSet<u32> = peers.into_iter().map(|peer| peer.0).collect();
+        let peers: BTreeSet<u32> = peers.into_iter().map(|peer| peer.0).collect_set();
         let mut ranges: Vec<PeerRange> = Vec::new();
         for peer in peers {
             match ranges.last_mut() {
@@ -141,7 +142,7 @@ impl PeerSelection {
             return Err(ScenarioError::field(field, expected, count));
         }
         let order = order(peers, seed, group).into_iter().filter(|peer| peer.0 < validators);
-        Ok(Vec::from_iter(BTreeSet::from_iter(order.take(count as usize))))
+        Ok(Vec::from_iter(order.take(count as usize).collect_set()))
     }
 
     /// Like [`Self::draw`]. Roles become the ids that [stand for them](by_role).
@@ -173,7 +174,7 @@ impl PeerSelection {
                     return Err(ScenarioError::field(field, "one number of followers", second));
                 }
                 let all: BTreeSet<u32> =
-                    ranges.iter().flat_map(|range| range.first..=range.last).collect();
+                    ranges.iter().flat_map(|range| range.first..=range.last).collect_set();
                 Ok(all.into_iter().map(PeerId).collect())
             }
             Self::Share { share, group } => {

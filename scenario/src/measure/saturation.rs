@@ -7,6 +7,7 @@ mod tests;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use synod_collections::SharedSort;
 use synod_sim::Resource;
 
 pub(crate) use self::simulated::LoadSamples;
@@ -153,7 +154,7 @@ impl Saturation {
     /// The saturated resources in the order of their kinds, and full blocks.
     fn saturated(&self) -> Vec<Finding> {
         let mut busy = Vec::from_iter(self.busy.iter().filter(|it| it.share > BUSY_SHARE_MAX));
-        busy.sort_by_key(|it| it.resource);
+        busy.shared_sort_by_key(|it| it.resource);
         let busy = busy.iter().map(|it| Finding::new(format!("{}, ", it.place), it.share, " busy"));
         let blocks = [
             (self.full_blocks, " of them full (`chain.block-bytes-max`, a protocol parameter)"),

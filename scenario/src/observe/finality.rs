@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use synod_collections::Collect;
 use synod_consensus::Replica;
 use synod_ledger::{Block, BlockId, Height, SharedHeader};
 use synod_machine::{PeerId, Time};
@@ -56,7 +57,7 @@ impl Finality {
         Self {
             peers: vec![PeerFinality::default(); count as usize],
             full: plan.full_count() as usize,
-            faulty: plan.adversaries.keys().copied().collect(),
+            faulty: plan.adversaries.keys().copied().collect_set(),
             chain: Vec::new(),
             times: plan.blocks_above().is_none().then(HashMap::new),
             committed: Vec::new(),

@@ -8,6 +8,7 @@
 //! the definition, and not by a division.
 
 use sha2::{Digest, Sha256};
+use synod_collections::SharedSort;
 use synod_ledger::{
     BlockId, Header, Lottery, PosParams, PowParams, Retarget, RulesVersion, Seal, digest,
 };
@@ -246,7 +247,7 @@ pub(super) fn work(target: u32) -> Wide {
 /// two middle times.
 pub(crate) fn median(chain: &[HeaderSummary]) -> Time {
     let mut times: Vec<Time> = chain.iter().take(MEDIAN_OF).map(|summary| summary.time).collect();
-    times.sort();
+    times.shared_sort();
     times[times.len() / 2]
 }
 

@@ -11,6 +11,7 @@ mod results;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use synod_collections::Collect;
 use synod_dht::Id;
 use synod_dht::content_routing::{Dht, search_key};
 pub use synod_dht::kademlia::Defences;
@@ -179,7 +180,7 @@ impl Sybils {
         };
         // All nodes know the servers of an index by their ids.
         let is_server = |peer: &PeerId| plan.wiring.index.is_some() && plan.servers.contains(peer);
-        Self { ground: plan.sybils().filter(|peer| !is_server(peer)).map(grind).collect() }
+        Self { ground: plan.sybils().filter(|peer| !is_server(peer)).map(grind).collect_map() }
     }
 
     /// The nonce of a node's identity.

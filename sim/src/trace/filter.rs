@@ -1,5 +1,6 @@
 //! [`TraceFilter`]: which events of a run are recorded.
 
+use synod_collections::SharedSort;
 use synod_machine::{PeerId, Time};
 
 use crate::model::ModelError;
@@ -72,7 +73,7 @@ impl TraceFilter {
         if traced.is_empty() {
             traced.extend((0..peers as u32).map(PeerId));
         }
-        traced.sort_unstable();
+        traced.shared_sort();
         traced.dedup();
         traced
     }

@@ -7,6 +7,8 @@ mod times;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_collections::{Collect, SharedSort};
+
 use self::status::{Status, StatusColumn};
 use crate::columns::Columns;
 use crate::header::{normalised, words};
@@ -176,7 +178,7 @@ fn columns(table: &Table<'_>, taken: &mut Columns<'_>) -> Result<[usize; 6], Tab
     };
     // Jepsen has the operation in `f`, and the status in `type`.
     if let Some(first) = first {
-        found[OPERATION].sort_by_key(|column| is_write(first.cell(*column)).is_none());
+        found[OPERATION].shared_sort_by_key(|column| is_write(first.cell(*column)).is_none());
     }
     let mut columns = [0; 6];
     for (index, role) in COLUMNS.into_iter().enumerate() {
@@ -322,7 +324,7 @@ fn empty_warning(calls: &[Call], column: &str, is_empty: fn(&Call) -> bool) -> O
 
 /// Warns of a process such as `#alice` beside `alice`, whose line may be meant as a comment.
 fn hash_warning(calls: &[Call]) -> Option<String> {
-    let processes: BTreeSet<&str> = calls.iter().map(|call| call.process.as_str()).collect();
+    let processes: BTreeSet<&str> = calls.iter().map(|call| call.process.as_str()).collect_set();
     let is_unclear =
         |call: &&Call| call.process.strip_prefix('#').is_some_and(|name| processes.contains(name));
     let Call { line, process, .. } = calls.iter().find(is_unclear)?;

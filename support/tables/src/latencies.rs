@@ -8,6 +8,8 @@ mod square;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_collections::Collect;
+
 use self::layout::Layout;
 use crate::header::{ends, has_word, normalised, words};
 use crate::number::{Numbers, Unit, is_gap, is_number};
@@ -41,7 +43,7 @@ pub struct Latencies {
 /// Reads a file. If it has more than [`PLACES_MAX`] places, `wanted` must choose among them.
 pub fn read(text: &str, choices: Choices<'_>, wanted: &[String]) -> Result<Latencies, TableError> {
     choices.check(&pairs::ROLES)?;
-    let wanted = wanted.iter().map(|name| folded(name)).collect();
+    let wanted = wanted.iter().map(|name| folded(name)).collect_set();
     let mut all = Latencies { wanted, ..Latencies::default() };
     // JSON has no comments and no fences of Markdown, but its parser says so best.
     let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['/', '`']);

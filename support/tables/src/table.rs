@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use synod_collections::Collect;
+
 use crate::header::{Header, words};
 use crate::number::{Unit, is_number};
 use crate::rows::{Row, Rows, Separator};
@@ -160,7 +162,8 @@ impl<'a> Table<'a> {
         let mut rows = self.body.clone();
         let Some(first) = rows.next().transpose()? else { return Ok(()) };
         let columns = 0..first.filled().len();
-        let mut empty: BTreeSet<usize> = columns.filter(|it| first.cell(*it).is_empty()).collect();
+        let mut empty: BTreeSet<usize> =
+            columns.filter(|it| first.cell(*it).is_empty()).collect_set();
         while !empty.is_empty()
             && let Some(row) = rows.next().transpose()?
         {

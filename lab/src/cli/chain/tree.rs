@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_collections::SharedSort;
 use synod_ledger::BlockId;
 use synod_localnet::inspect::block_tree::{BlockTree, TreeBlock};
 use synod_node::api::types::{NodeStatus, TreeNode};
@@ -27,7 +28,7 @@ pub(super) fn draw(tree: &BlockTree) -> String {
         }
     }
     for siblings in children.values_mut() {
-        siblings.sort_by_key(|id| (branch_weights.get(id).cloned(), *id));
+        siblings.shared_sort_by_key(|id| (branch_weights.get(id).cloned(), *id));
     }
     let mut drawing = Drawing { tree, children, lines: Vec::new() };
     for root in tree.roots() {

@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use synod_collections::SharedSort;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols;
 use synod_localnet::scenario::RealScenario;
@@ -175,7 +176,7 @@ impl ScenarioFile {
         });
         let mut paths = paths.collect::<Result<Vec<_>, _>>()?;
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "toml"));
-        paths.sort_unstable();
+        paths.shared_sort();
         paths.iter().map(|path| Self::read(path, &Overrides::default())).collect()
     }
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use synod_collections::Collect;
 use synod_node::config::Config;
 
 use super::{AttackedNetwork, POLL};
@@ -19,7 +20,7 @@ impl AttackedNetwork {
     /// Refuses a network in which a node listens on or bootstraps from an address that is neither
     /// loopback nor one of its machines.
     pub(super) fn check_addresses(&self) -> Result<(), LocalnetError> {
-        let machines: BTreeSet<_> = self.network.peers().iter().map(|it| Some(it.ip())).collect();
+        let machines = self.network.peers().iter().map(|it| Some(it.ip())).collect_set();
         let is_foreign =
             |address: &&_| !is_loopback(address) && !machines.contains(&ip_of(address));
         for index in 0..self.network.peers().len() {
@@ -128,7 +129,7 @@ impl AttackedNetwork {
                 peers.into_iter().map(|peer| peer.peer_id).collect::<Vec<String>>(),
             );
         }
-        let mut reached: BTreeSet<&String> = links.keys().take(1).collect();
+        let mut reached: BTreeSet<&String> = links.keys().take(1).collect_set();
         let mut queue: Vec<&String> = reached.iter().copied().collect();
         while let Some(peer) = queue.pop() {
             let neighbours = links[peer]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use synod_collections::Collect;
 use synod_node::api::types::{Faults, Shape};
 use synod_node::fault_files::FaultChange;
 use synod_scenario::config::{Action, PeerBehaviour};
@@ -63,7 +64,7 @@ pub(super) fn actions(peers: &[PeerEntry], index: usize, change: &FaultChange) -
 }
 
 fn cut_ids(faults: &Faults) -> BTreeSet<&String> {
-    faults.cut.iter().chain(&faults.lost_to).chain(&faults.lost_from).collect()
+    faults.cut.iter().chain(&faults.lost_to).chain(&faults.lost_from).collect_set()
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use synod_collections::SharedSort;
+
 /// Why a list of nodes or a partition is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerListError {
@@ -50,7 +52,7 @@ pub(super) fn parse_peers(text: &str, names: &[&str]) -> Result<Vec<usize>, Peer
         }
         indices.push(index);
     }
-    indices.sort_unstable();
+    indices.shared_sort();
     Ok(indices)
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
+use synod_collections::Collect;
 use synod_consensus::engine::ValidatorId;
 use synod_ledger::{BlockId, Tx, TxId};
 use synod_node::api::client::{ClientError, ErrorCode};
@@ -51,7 +52,7 @@ impl Network {
             let faults = peer.client.faults().await.map_err(|error| peer.error(error))?;
             Ok::<_, LocalnetError>((*index, faults))
         }));
-        let faults: BTreeMap<usize, Faults> = faults.await?.into_iter().collect();
+        let faults: BTreeMap<usize, Faults> = faults.await?.collect_map();
         let side = |members: Vec<usize>| {
             let peers: Vec<ReachablePeer> =
                 members.iter().filter_map(|index| answers[*index].clone().ok()).collect();
@@ -143,7 +144,7 @@ impl Side {
     pub(crate) async fn gather(&self, target: &ReachablePeer) -> Result<(), LocalnetError> {
         let own = mempool(target).await?;
         let mut known: BTreeSet<TxId> = own.entries.iter().map(|entry| entry.id).collect();
-        let mut seen_blocks = BTreeSet::from([target.status_now().await?.tip]);
+        let mut seen_blocks = [target.status_now().await?.tip].collect_set();
         let mut missing = Vec::new();
         let mut count_max = 0;
         for peer in self.peers.iter().filter(|peer| peer.name != target.name) {

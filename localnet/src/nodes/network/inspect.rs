@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
+use synod_collections::Collect;
 use synod_node::damage_report;
 
 use super::{LOG_TAIL_LINES, Network};
@@ -91,7 +92,7 @@ impl Network {
         let usage = |index| Some((index, ResourceUsage::of(self.state(index).pid()?)?));
         let others = self.ask_each::<BTreeMap<_, _>>(&self.within_reach(indices), Request::Usage);
         let others = others.unwrap_or_default().into_iter().flatten();
-        self.own(indices).into_iter().filter_map(usage).chain(others).collect()
+        self.own(indices).into_iter().filter_map(usage).chain(others).collect_map()
     }
 }
 

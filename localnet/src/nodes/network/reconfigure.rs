@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::{Duration, Instant};
 
+use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
@@ -75,7 +76,7 @@ impl Network {
     /// the nodes with new ports. No node may be running.
     pub(crate) fn replace_used_ports(&mut self) -> Result<Vec<String>, LocalnetError> {
         let mut manifest = self.manifest.clone();
-        let mut reserved: BTreeSet<u16> = manifest.ports().collect();
+        let mut reserved: BTreeSet<u16> = manifest.ports().collect_set();
         let transport = manifest.settings.transport;
         let mut changed = Vec::new();
         for entry in manifest.peers.iter_mut().filter(|entry| entry.place.is_none()) {
@@ -128,7 +129,7 @@ impl Network {
             .peers()
             .iter()
             .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
-            .collect();
+            .collect_map();
         for (index, entry) in self.peers().iter().enumerate() {
             let path = self.config_path(index);
             let mut config = read_config(&path)?;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use synod_collections::{Collect, SharedSort};
 use synod_node::api::types::{FindMode, FindQuestion, FindRequest, ItemInfo, OverlaysInfo};
 
 use super::{POLL, table_entries};
@@ -119,7 +120,7 @@ fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<FindMode> {
 fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bool) -> bool {
     match mode {
         FindMode::Chord => {
-            members.sort_by_key(|member| member.own.id);
+            members.shared_sort_by_key(|member| member.own.id);
             let mut pairs = members.iter().zip(members.iter().cycle().skip(1));
             pairs.all(|(member, next)| {
                 member.chord.as_ref().is_some_and(|chord| {
@@ -174,7 +175,7 @@ fn is_connected(mode: FindMode, members: &[&OverlaysInfo]) -> bool {
         mode == FindMode::Superpeer && member.superpeer.as_ref().is_some_and(|it| !it.superpeer)
     };
     let routers = Vec::from_iter(members.iter().filter(|member| !is_leaf(member)));
-    let indices: BTreeMap<_, usize> = routers.iter().map(|it| it.own.id).zip(0..).collect();
+    let indices: BTreeMap<_, usize> = routers.iter().map(|it| it.own.id).zip(0..).collect_map();
     let mut links = BTreeSet::new();
     for (index, router) in routers.iter().enumerate() {
         let entries = table_entries(router).into_iter().filter(|entry| entry.overlay == mode);

@@ -1,5 +1,6 @@
 //! The settings that `net.toml` records for a network that was made from a scenario file.
 
+use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_ledger::EngineFields;
 use synod_machine::PeerId;
@@ -45,7 +46,7 @@ impl Settings {
             payments: chain.payments.map(Into::into),
             adversaries: adversaries
                 .map(|(peer, behaviour)| (peer_name(peer.0 as usize), behaviour.name().to_owned()))
-                .collect(),
+                .collect_map(),
             ledger: LedgerSettings {
                 subsidy: chain.subsidy.0,
                 halving_interval: chain.halving_interval,

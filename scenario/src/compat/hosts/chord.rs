@@ -5,6 +5,7 @@ use std::borrow::Borrow;
 use std::marker::PhantomData;
 use std::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_dht::chord::{Chord, Command, Event, LookupStyle, Params};
 use synod_dht::overlay::{Cost, Entry, Failure, Id, Node, QueryId, Quorum};
 use synod_machine::{PeerId, Protocol, Reject, Rng, Time};
@@ -354,7 +355,7 @@ impl<P: ChordProtocol> Ring<P> {
             |peer: &PeerId| net.protocol(*peer).is_some_and(|node| node.borrow().is_member());
         let mut live: Vec<Node> =
             net.peers().filter(is_member).map(|peer| self.experiment().node(peer)).collect();
-        live.sort();
+        live.shared_sort();
         live
     }
 

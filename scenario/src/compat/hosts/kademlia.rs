@@ -8,6 +8,7 @@ use std::borrow::Borrow;
 use std::marker::PhantomData;
 use std::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_dht::kademlia::{Command, Event, Kademlia, Params};
 use synod_dht::overlay::{Cost, Entry, Failure, Id, Node, QueryId, Quorum};
 use synod_machine::{PeerId, Protocol, Rng, Time};
@@ -383,7 +384,7 @@ impl<P: KademliaProtocol> Network<P> {
             nodes.select_nth_unstable_by_key(count - 1, |node| node.id.xor(key));
         }
         nodes.truncate(count);
-        nodes.sort_by_key(|node| node.id.xor(key));
+        nodes.shared_sort_by_key(|node| node.id.xor(key));
         nodes
     }
 

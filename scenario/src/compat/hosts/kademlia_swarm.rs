@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_collections::SharedSort;
 use synod_machine::{PeerId, Time};
 use synod_sim::model::{Links, Span, Topology};
 
@@ -94,7 +95,7 @@ pub fn generate(seed: u64) -> RandomNetwork {
     let secs = plan.stop.time.as_secs();
     let request = |at| (at, if at % 2 == 0 { NetworkAction::Lookup } else { NetworkAction::Put });
     deeds.extend((0..secs).step_by((secs / u64::from(searches.count)) as usize).map(request));
-    deeds.sort_by_key(|(at, _)| *at);
+    deeds.shared_sort_by_key(|(at, _)| *at);
     let Scenario { peers, links, codec, .. } = scenario;
     let bounds = (overlays.tables.k, overlays.tables.alpha, 1);
     RandomNetwork { seed, peers, bounds, links, omitted, codec, deeds, secs }

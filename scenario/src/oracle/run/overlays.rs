@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use synod_collections::{Collect, SharedSort};
 use synod_dht::content_routing::Dht;
 use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_dht::search::flood::Strategy;
@@ -177,7 +178,7 @@ fn check_ended(world: &World<Trial>) -> CheckResult {
 /// Checks the predecessor and all successors of each node.
 fn check_ring(host: &OverlayHost, net: &NetOf<Trial>) -> CheckResult {
     let mut ring: Vec<Node> = net.peers().map(|peer| host.node(peer)).collect();
-    ring.sort_unstable();
+    ring.shared_sort();
     for (index, node) in ring.iter().enumerate() {
         let Some(chord) = routing(net, node.peer).and_then(|it| it.chord()) else { continue };
         let others = || ring[index + 1..].iter().chain(&ring[..index]).copied();
@@ -227,12 +228,12 @@ fn must_reach(
         Overlay::Other(name) => added::find(name).is_some_and(|it| it.about().is_exhaustive),
         Overlay::Superpeer => u32::from(ttl) >= host.superpeers(net).count,
     };
-    net.peers().filter(|_| is_exhaustive).collect()
+    net.peers().filter(|_| is_exhaustive).collect_set()
 }
 
 /// The nodes within so many hops of one.
 fn within(hops: usize, from: PeerId, next: &BTreeMap<PeerId, Vec<PeerId>>) -> BTreeSet<PeerId> {
-    let mut reached = BTreeSet::from([from]);
+    let mut reached = [from].collect_set();
     let mut queue = VecDeque::from([(from, 0)]);
     while let Some((peer, distance)) = queue.pop_front().filter(|(_, distance)| *distance < hops) {
         let new = next.get(&peer).into_iter().flatten().filter(|other| reached.insert(**other));

@@ -6,6 +6,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use synod_collections::Collect;
+
 use super::{FORMAT, LATENCY_WORDS, folded, is_name};
 use crate::header::{SOURCES, has_word, words};
 use crate::number::{Number, is_gap, is_number};
@@ -144,7 +146,7 @@ impl Shape<'_> {
             return Ok(Some((Layout::Pairs, true)));
         }
         let may_be_pairs = self.columns == 3 && !top[0].is_empty() && body.iter().all(is_pair);
-        let labels: BTreeSet<_> = top.iter().filter(|cell| is_whole(cell)).collect();
+        let labels = top.iter().filter(|cell| is_whole(cell)).collect_set();
         if self.columns > 1 && labels.len() == self.columns && self.rows == self.columns + 1 {
             return match (has_low_diagonal(rest), has_low_diagonal(&self.sample)) {
                 (true, false) => Ok(Some((square(false, false), true))),
@@ -172,7 +174,7 @@ fn has_named_pairs(sample: &[Row<'_>]) -> bool {
 
 /// Whether a header has the name with which one of the rows begins.
 fn names_a_row(header: &Row<'_>, rows: &[Row<'_>]) -> bool {
-    let names: BTreeSet<String> = header.cells[1..].iter().map(|name| folded(name)).collect();
+    let names: BTreeSet<String> = header.cells[1..].iter().map(|name| folded(name)).collect_set();
     rows.iter().any(|row| is_name(row.cell(0)) && names.contains(&folded(row.cell(0))))
 }
 
