@@ -34,6 +34,7 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, adversary};
 use synod_machine::{PeerId, Rng, Time};
@@ -171,7 +172,7 @@ impl Scenario {
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
         input::check_nesting(text)?;
         let scenario: Self =
-            toml::from_str(text).map_err(|error| ScenarioError::syntax(text, &error))?;
+            synod_formats::from_toml(text).map_err(|error| ScenarioError::syntax(text, &error))?;
         scenario.check().map_err(|error| error.located(text))?;
         Ok(scenario)
     }
@@ -179,7 +180,7 @@ impl Scenario {
     /// Returns the scenario as TOML. Defaults are included, so that the run stays the same when
     /// they change.
     pub fn to_toml(&self) -> String {
-        toml::to_string(self).expect("a scenario is a table of values and tables")
+        synod_formats::to_toml(self).expect("a scenario is a table of values and tables")
     }
 
     /// Checks everything that depends neither on the seed nor on other files.
@@ -240,10 +241,19 @@ impl Scenario {
         seed: u64,
         read: impl Fn(&str) -> io::Result<String>,
     ) -> Result<PlanDraft, ScenarioError> {
+        self.draft_with(seed, &read)
+    }
+
+    /// Like [`draft`](Self::draft), but compiled once, in this crate.
+    fn draft_with(
+        &self,
+        seed: u64,
+        read: &dyn Fn(&str) -> io::Result<String>,
+    ) -> Result<PlanDraft, ScenarioError> {
         self.check()?;
         let mut drawn = self.draw_peers(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
-        let graph = self.topology.build_with_warnings(self.peers, &mut rng, &read);
+        let graph = self.topology.build_with_warnings(self.peers, &mut rng, read);
         let (graph, mut warnings) =
             graph.map_err(|error| ScenarioError::model("topology", error))?;
         let graph = twins::add_copies(graph, &mut drawn.adversaries)
@@ -257,10 +267,8 @@ impl Scenario {
             *selection = PeerSelection::of(peers);
         }
         drawn.power.resize(graph.peer_count() as usize, 0);
-        let links = self
-            .links
-            .compile(seed, &read)
-            .map_err(|error| ScenarioError::model("links", error))?;
+        let links =
+            self.links.compile(seed, read).map_err(|error| ScenarioError::model("links", error))?;
         warnings.extend_from_slice(links.warnings());
         let (graph, links) = self.place_peers(seed, graph, links)?;
         let gaps = links.check_gaps(graph.peer_count(), seed);
@@ -270,10 +278,10 @@ impl Scenario {
             overlays.searches = Some(searches.plan(graph.peer_count(), &self.stop, seed));
         }
         let mut with_stakes = self.clone();
-        warnings.extend(with_stakes.read_stakes(&read)?);
+        warnings.extend(with_stakes.read_stakes(read)?);
         warnings.extend(self.validators_warning());
         let workload = match &self.load {
-            Some(load) => load.workload(&mut drawn.load, &read, &mut warnings)?,
+            Some(load) => load.workload(&mut drawn.load, read, &mut warnings)?,
             None => Workload::PLAIN,
         };
         let coins = self.coins_for(&drawn.load, &workload, &mut warnings);
@@ -350,7 +358,7 @@ impl Scenario {
             actions.push(drawn.map_err(|error| error.within(&format!("actions[{index}]")))?);
         }
         // Actions at the same time are executed in the order of the file.
-        actions.sort_by_key(Action::at);
+        actions.shared_sort_by_key(Action::at);
         let churn = self.churn.as_ref().map(|churn| churn.schedules(self.peers, seed)).transpose();
         let load = self.load.as_ref().map(|load| load.load(&self.stop)).transpose();
         let load = load.map_err(|error| error.within("load"))?.unwrap_or(Load::NONE);
@@ -395,7 +403,7 @@ impl Scenario {
     }
 
     fn draw_light(&self, chain: &Chain, seed: u64) -> Result<BTreeSet<PeerId>, ScenarioError> {
-        let light = BTreeSet::from_iter(self.light.draw(self.peers, seed, "light")?);
+        let light = self.light.draw(self.peers, seed, "light")?.collect_set();
         let Some(first) = light.first() else { return Ok(light) };
         let validators = chain.genesis().engine.validators().len();
         if chain.about().makers() == Makers::Stakers {

@@ -52,7 +52,7 @@ pub(crate) fn write_config(
     options: NodeOptions,
 ) -> Result<PathBuf, LocalnetError> {
     fs::create_dir_all(folder.join("data")).map_err(|error| LocalnetError::io(folder, error))?;
-    let genesis = toml::to_string(genesis).expect("a genesis can be written as TOML");
+    let genesis = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
     crate::setup::files::write(&folder.join("genesis.toml"), genesis.as_bytes())?;
     let defaults = NetworkConfig::default();
     let config = Config {

@@ -252,12 +252,12 @@ const CONNECTIONS_MAX: usize = 256;
 
 /// Reads a configuration without resolving its paths, so that it can be written again.
 pub(crate) fn read_config(path: &Path) -> Result<Config, LocalnetError> {
-    toml::from_str(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
+    synod_formats::from_toml(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
 }
 
 /// Writes a node's configuration to `path`. The node's data folder must be in the same directory.
 pub fn save_config(path: &Path, config: &Config) -> Result<(), LocalnetError> {
-    let text = toml::to_string(config).expect("a configuration can be written as TOML");
+    let text = synod_formats::to_toml(config).expect("a configuration can be written as TOML");
     files::write(path, text.as_bytes())
 }
 
@@ -313,7 +313,7 @@ impl<'a> Founded<'a> {
             genesis.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
         genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
         check_route(&genesis, scenario.chain.payments.map(Into::into))?;
-        let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
+        let text = synod_formats::to_toml(&genesis).expect("the genesis is valid TOML");
         files::write(&dir.join(GENESIS), text.as_bytes())?;
         let peers = peers.into_iter().map(|(entry, _)| entry).collect();
         Ok(Self { dir, chain_id: genesis.chain_id(), peers })

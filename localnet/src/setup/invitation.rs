@@ -56,7 +56,7 @@ impl Invitation {
         target.check()?;
         let JoinTarget { genesis, bootstrap, gossip, payments, overlays, .. } = target;
         let chain_id = genesis.chain_id().to_string();
-        let genesis = toml::to_string(&genesis).expect("a genesis can be written as TOML");
+        let genesis = synod_formats::to_toml(&genesis).expect("a genesis can be written as TOML");
         let protocol = Manifest::load(dir)?.and_then(|manifest| manifest.protocol);
         Ok(Self { chain_id, bootstrap, gossip, payments, protocol, genesis, overlays })
     }
@@ -68,7 +68,7 @@ impl Invitation {
 
     /// The text of the file.
     pub fn to_toml(&self) -> String {
-        let text = toml::to_string(self).expect("an invitation can be written as TOML");
+        let text = synod_formats::to_toml(self).expect("an invitation can be written as TOML");
         format!("# An invitation to a network. `synod join THIS-FILE` runs a node in it.\n{text}")
     }
 
@@ -93,7 +93,7 @@ impl Invitation {
             return Err(invalid(reason.to_owned()));
         }
         check_addresses(&bootstrap, &overlays).map_err(invalid)?;
-        let written = toml::to_string(&overlays).expect("overlays can be written as TOML");
+        let written = synod_formats::to_toml(&overlays).expect("overlays can be written as TOML");
         if let Some(mistake) = mistake_in(&format!("{LEAST_CONFIG}[overlays]\n{written}")) {
             return Err(invalid(mistake));
         }
@@ -114,9 +114,9 @@ const LEAST_CONFIG: &str = "name = 'guest'\ngenesis = 'genesis.toml'\n";
 /// Parses what `synod invite` prints, with or without `--json`.
 fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     if text.trim_start().starts_with('{') {
-        serde_json::from_str(text).map_err(|error| error.to_string())
+        synod_formats::from_json(text).map_err(|error| error.to_string())
     } else {
-        toml::from_str(text).map_err(|error| error.to_string())
+        synod_formats::from_toml(text).map_err(|error| error.to_string())
     }
 }
 

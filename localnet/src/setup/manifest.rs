@@ -114,7 +114,7 @@ impl Manifest {
         }
         // Check the version first: the fields of another version may differ.
         let version: Version =
-            toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
+            synod_formats::from_toml(&text).map_err(|error| LocalnetError::toml(path, &error))?;
         if version.schema != SCHEMA {
             return Err(LocalnetError::Schema {
                 path: path.to_owned(),
@@ -127,7 +127,7 @@ impl Manifest {
             protocol.check_loaded(SUBJECT)?;
         }
         let manifest: Self =
-            toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
+            synod_formats::from_toml(&text).map_err(|error| LocalnetError::toml(path, &error))?;
         if manifest.layout.as_ref().is_some_and(|layout| !layout.fits(manifest.peers.len())) {
             let reason = "`layout` does not fit the nodes".to_owned();
             return Err(LocalnetError::Toml { path: path.to_owned(), reason });
@@ -153,7 +153,7 @@ impl Manifest {
 
     /// Writes the manifest to the file `path` atomically.
     pub(crate) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
-        let text = toml::to_string(self).expect("a manifest can be written as TOML");
+        let text = synod_formats::to_toml(self).expect("a manifest can be written as TOML");
         let header =
             "# Written by `synod up`, which takes the ports from here when it starts the nodes.\n";
         crate::setup::files::write(path, format!("{header}{text}").as_bytes())

@@ -10,7 +10,8 @@ pub(super) mod selfish;
 pub(super) mod stake;
 pub(super) mod strategy;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 use synod_ledger::Lottery;
 
 use self::depth::PartitionGrid;
@@ -70,11 +71,11 @@ pub(super) fn released_report(grid: &Grid, findings: &Findings) -> Option<Value>
         "vector76" => Strategy::Vector76,
         "eyal-sirer" => {
             let grid = SelfishMiningGrid { alphas: shares, gammas, runs, blocks, seed };
-            return Some(json!(grid.report(findings)));
+            return Some(as_json(&grid.report(findings)));
         }
         "grinding" => {
             let grid = GrindingGrid { shares, lotteries, variants, runs, blocks, seed };
-            return Some(json!(grid.report(findings)));
+            return Some(as_json(&grid.report(findings)));
         }
         "majority" => {
             let grid = DoubleSpendGrid {
@@ -88,10 +89,10 @@ pub(super) fn released_report(grid: &Grid, findings: &Findings) -> Option<Value>
                 runs_max,
                 seed,
             };
-            return Some(json!(grid.report(findings)));
+            return Some(as_json(&grid.report(findings)));
         }
         "partition" => {
-            return Some(json!(PartitionGrid { shares, spans, runs, seed }.report(findings)));
+            return Some(as_json(&PartitionGrid { shares, spans, runs, seed }.report(findings)));
         }
         "stake" => {
             let grid = StakeAttackGrid {
@@ -104,7 +105,7 @@ pub(super) fn released_report(grid: &Grid, findings: &Findings) -> Option<Value>
                 runs_max,
                 seed,
             };
-            return Some(json!(grid.report(findings)));
+            return Some(as_json(&grid.report(findings)));
         }
         _ => return None,
     };
@@ -119,7 +120,11 @@ pub(super) fn released_report(grid: &Grid, findings: &Findings) -> Option<Value>
         runs_max,
         seed,
     };
-    Some(json!(grid.report(findings)))
+    Some(as_json(&grid.report(findings)))
+}
+
+fn as_json(report: &impl Serialize) -> Value {
+    synod_formats::to_json_value(report).expect("all keys are strings")
 }
 
 /// A grid's axes, as the released grids list them.
@@ -162,6 +167,8 @@ impl Lists {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::Watch;
     use crate::attack::Model;

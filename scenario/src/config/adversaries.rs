@@ -76,7 +76,7 @@ impl ValidatorBehaviour {
 
     fn name(self) -> String {
         let Self::Other(name) = self else {
-            return toml::Value::try_from(self)
+            return synod_formats::to_json_value(&self)
                 .ok()
                 .and_then(|name| Some(name.as_str()?.to_owned()))
                 .unwrap_or_default();

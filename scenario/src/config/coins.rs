@@ -21,7 +21,7 @@ impl Scenario {
         let for_load = self.load.as_ref().and_then(|config| {
             let mut load = config.load(&self.stop).ok()?;
             let no_file = |_: &str| Err(io::ErrorKind::NotFound.into());
-            let workload = config.workload(&mut load, no_file, &mut Vec::new()).ok()?;
+            let workload = config.workload(&mut load, &no_file, &mut Vec::new()).ok()?;
             Some(self.coins_for(&load, &workload, &mut Vec::new()))
         });
         for_load.unwrap_or_else(|| self.usual_coins())

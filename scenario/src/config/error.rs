@@ -93,6 +93,8 @@ impl From<TextError> for TextPosition {
 }
 
 impl ScenarioError {
+    #[cold]
+    #[inline(never)]
     pub(crate) fn field(
         field: impl Into<String>,
         expected: impl Into<String>,
@@ -128,6 +130,7 @@ impl ScenarioError {
     }
 
     /// Adds `part` to the field's path.
+    #[cold]
     pub(super) fn within(self, part: &str) -> Self {
         match self {
             Self::Field { field, expected, got, place: position } => {

@@ -180,7 +180,7 @@ impl GossipConfig {
 
     /// The gossip with this name, and the default parameters.
     pub fn named(kind: &str) -> Option<Self> {
-        toml::Table::from_iter([("kind".to_owned(), kind.into())]).try_into().ok()
+        synod_formats::from_json_value(&serde_json::json!({ "kind": kind })).ok()
     }
 
     /// The overlay whose routing table the gossip needs, if any.

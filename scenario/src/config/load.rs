@@ -145,7 +145,7 @@ impl LoadConfig {
     pub(super) fn workload(
         &self,
         load: &mut Load,
-        read: impl Fn(&str) -> io::Result<String>,
+        read: &dyn Fn(&str) -> io::Result<String>,
         warnings: &mut Vec<String>,
     ) -> Result<Workload, ScenarioError> {
         let pace = self.pace(load, read, warnings)?;

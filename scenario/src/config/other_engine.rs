@@ -74,7 +74,7 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(
         .filter(|kind| !Engine::BUILT_IN.contains(kind))
     else {
         let table = FieldValue::Object(fields.clone().into_iter().collect());
-        let config = EngineConfig::deserialize(table).map_err(de::Error::custom)?;
+        let config = synod_formats::from_json_value(&table).map_err(de::Error::custom)?;
         fields.remove("kind");
         return kinds::check_known("chain.engine", fields.keys()).map(|()| config);
     };

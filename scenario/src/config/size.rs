@@ -86,7 +86,7 @@ mod tests {
     }
 
     fn unchecked(fields: &str) -> Scenario {
-        toml::from_str(&text(fields)).expect("the fields exist")
+        synod_formats::from_toml(&text(fields)).expect("the fields exist")
     }
 
     fn refusal(scenario: &Scenario) -> String {

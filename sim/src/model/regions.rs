@@ -5,6 +5,7 @@ mod atlas;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_collections::SharedSort;
 use synod_machine::Rng;
 use synod_tables::latencies::{LATENCY_MS_MAX, PLACES_MAX as REGIONS_MAX};
 
@@ -77,7 +78,7 @@ impl Regions {
 
     /// Parses and checks a data file.
     pub fn parse(text: &str) -> Result<Self, ModelError> {
-        let regions: Self = toml::from_str(text).map_err(|error| ModelError::Form {
+        let regions: Self = synod_formats::from_toml(text).map_err(|error| ModelError::Form {
             expected: "a data file with regions",
             got: error.to_string(),
         })?;
@@ -168,12 +169,12 @@ impl Regions {
             .collect();
         let assigned: u32 = counts.iter().map(|&(_, _, count)| count).sum();
         // Of regions with equal remainders, the first one gets the additional node.
-        counts.sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(&other.1)));
+        counts.shared_sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(&other.1)));
         // Rounding down leaves fewer nodes unassigned than there are regions, so no region gets
         // more than one of them.
         let unassigned = peers.saturating_sub(assigned) as usize;
         counts.iter_mut().take(unassigned).for_each(|(_, _, count)| *count += 1);
-        counts.sort_by_key(|&(_, region, _)| region);
+        counts.shared_sort_by_key(|&(_, region, _)| region);
         let mut regions: Vec<u8> = counts
             .iter()
             .flat_map(|&(_, region, count)| {

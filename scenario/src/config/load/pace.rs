@@ -84,7 +84,7 @@ impl LoadConfig {
     pub(super) fn pace(
         &self,
         load: &mut Load,
-        read: impl Fn(&str) -> io::Result<String>,
+        read: &dyn Fn(&str) -> io::Result<String>,
         warnings: &mut Vec<String>,
     ) -> Result<Pace, ScenarioError> {
         if let Some(name) = &self.times {
