@@ -184,12 +184,14 @@ impl Client {
 
     /// `GET /v1/blocks/{block}`.
     pub fn block(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockInfo, ClientError>> {
-        Box::pin(async move { self.read(&format!("/v1/blocks/{block}"), &()).await })
+        let url = self.url(&format!("/v1/blocks/{block}"));
+        Box::pin(self.call_fast(Method::GET, url, Payload::None))
     }
 
     /// `GET /v1/blocks/{block}/ids`.
     pub fn block_ids(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockIds, ClientError>> {
-        Box::pin(async move { self.read(&format!("/v1/blocks/{block}/ids"), &()).await })
+        let url = self.url(&format!("/v1/blocks/{block}/ids"));
+        Box::pin(self.call_fast(Method::GET, url, Payload::None))
     }
 
     /// `GET /v1/ids/{beginning}`: the ids of blocks, transactions and shared items that begin so.
@@ -218,19 +220,22 @@ impl Client {
         address: Address,
         page: CoinPage,
     ) -> BoxFuture<'_, Result<AddressInfo, ClientError>> {
-        Box::pin(async move { self.read(&format!("/v1/addresses/{address}"), &page).await })
+        let url = self.url_with_query(&format!("/v1/addresses/{address}"), &page);
+        Box::pin(self.call_fast(Method::GET, url, Payload::None))
     }
 
     /// `GET /v1/mempool`.
     pub fn mempool(&self, query: MempoolQuery) -> BoxFuture<'_, Result<MempoolInfo, ClientError>> {
-        Box::pin(async move { self.read("/v1/mempool", &query).await })
+        let url = self.url_with_query("/v1/mempool", &query);
+        Box::pin(self.call_fast(Method::GET, url, Payload::None))
     }
 
     /// `POST /v1/transactions`. `Ok` means that the transaction is on the node's disk.
     pub fn submit<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<Submitted, ClientError>> {
         Box::pin(async move {
             let request = SubmitRequest::new(tx);
-            self.write(Method::POST, "/v1/transactions", &request).await
+            self.call_fast(Method::POST, self.url("/v1/transactions"), Payload::json(&request))
+                .await
         })
     }
 
@@ -246,7 +251,8 @@ impl Client {
                 transactions: txs.iter().map(|tx| hex::encode(&wire::encode(tx))).collect(),
             };
             let path = "/v1/transactions/batch";
-            let outcomes: Vec<BatchOutcome> = self.write(Method::POST, path, &request).await?;
+            let outcomes: Vec<BatchOutcome> =
+                self.call_fast(Method::POST, self.url(path), Payload::json(&request)).await?;
             if outcomes.len() != txs.len() {
                 let reason = format!("{} results for {} transactions", outcomes.len(), txs.len());
                 return Err(ClientError::Protocol { url: self.url(path), reason });
@@ -363,6 +369,19 @@ impl Client {
         let url = self.url(path);
         let (_, content) = self.call(method, &url, Payload::json(body)).await?;
         parse(url, &content)
+    }
+
+    /// Sends a request whose answer is long or frequent, and parses it with `serde_json` itself.
+    /// That is faster than `synod_formats`, but takes more code for each type.
+    async fn call_fast<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        url: String,
+        payload: Payload,
+    ) -> Result<T, ClientError> {
+        let (_, content) = self.call(method, &url, payload).await?;
+        serde_json::from_slice(&content)
+            .map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
     }
 
     /// Sends a request and returns the headers and the whole body of the answer.
