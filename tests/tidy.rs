@@ -8,20 +8,14 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
-const EDGES: [(&str, &[&str]); 28] = [
+/// Every crate may depend on `collections`.
+const EDGES: [(&str, &[&str]); 41] = [
     ("engines/subprocess", &["consensus", "ordering"]),
     (
         "classics",
         &[
-            "dht",
-            "experiment",
-            "ledger",
-            "machine",
-            "ordering",
-            "parallel",
-            "sim",
-            "snowman",
-            "tables",
+            "dht", "ledger", "machine", "ordering", "parallel", "scenario", "sim", "snowman",
+            "tables", "text",
         ],
     ),
     ("consensus", &["ledger", "machine"]),
@@ -55,36 +49,49 @@ const EDGES: [(&str, &[&str]); 28] = [
     (
         "experiment",
         &[
-            "subprocess",
             "consensus",
             "dht",
+            "files",
+            "formats",
             "ledger",
             "machine",
             "parallel",
             "peer",
+            "records",
             "scenario",
             "sim",
+            "subprocess",
+            "text",
         ],
     ),
+    ("experiment/plots", &["consensus", "text"]),
+    ("experiment/records", &["formats", "machine", "plots", "scenario", "text"]),
+    ("experiment/report", &["experiment", "plots", "records", "scenario", "text"]),
     (
         "lab",
         &[
-            "subprocess",
+            "attack-search",
             "classics",
             "consensus",
             "dht",
             "engines",
             "experiment",
+            "formats",
             "ledger",
             "localnet",
             "machine",
             "node",
+            "node-http-routes",
+            "node-startup",
             "ordering",
             "parallel",
             "peer",
+            "plots",
+            "report",
             "scenario",
-            "attack-search",
             "sim",
+            "subprocess",
+            "text",
             "view",
         ],
     ),
@@ -95,41 +102,92 @@ const EDGES: [(&str, &[&str]); 28] = [
             "consensus",
             "dht",
             "experiment",
+            "files",
+            "formats",
             "ledger",
+            "load",
             "machine",
             "node",
             "parallel",
             "peer",
             "scenario",
             "sim",
+            "text",
         ],
     ),
+    ("localnet/load", &["consensus", "experiment", "ledger", "machine", "node", "scenario"]),
     ("machine", &[]),
-    ("node", &["consensus", "dht", "ledger", "machine", "peer"]),
+    (
+        "node",
+        &[
+            "consensus",
+            "dht",
+            "files",
+            "ledger",
+            "machine",
+            "node-api-types",
+            "node-config",
+            "node-http-client",
+            "peer",
+        ],
+    ),
+    (
+        "node/api-types",
+        &["consensus", "dht", "files", "formats", "ledger", "machine", "node-config"],
+    ),
+    ("node/config", &["consensus", "dht", "files", "formats", "ledger", "machine", "text"]),
+    ("node/http-client", &["formats", "ledger", "machine", "node-api-types", "peer"]),
+    ("node/http-routes", &["consensus", "dht", "ledger", "machine", "node", "peer"]),
+    (
+        "node/startup",
+        &["consensus", "dht", "ledger", "machine", "node", "node-http-routes", "peer"],
+    ),
+    ("support/collections", &[]),
+    ("support/formats", &[]),
     ("support/parallel", &[]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),
-    ("scenario", &["consensus", "dht", "ledger", "machine", "parallel", "peer", "sim", "tables"]),
-    ("attack-search", &["consensus", "machine", "parallel", "scenario", "sim"]),
-    ("sim", &["machine", "tables"]),
-    ("support/tables", &[]),
+    (
+        "scenario",
+        &[
+            "consensus",
+            "dht",
+            "formats",
+            "ledger",
+            "machine",
+            "parallel",
+            "peer",
+            "sim",
+            "tables",
+            "text",
+        ],
+    ),
+    ("attack-search", &["consensus", "machine", "parallel", "scenario", "sim", "text"]),
+    ("sim", &["formats", "machine", "tables"]),
+    ("support/text", &[]),
+    ("support/files", &[]),
+    ("support/tables", &["text"]),
     (
         "view",
         &[
             "consensus",
             "dht",
             "experiment",
+            "formats",
             "ledger",
             "localnet",
             "machine",
             "node",
             "peer",
+            "plots",
             "scenario",
             "sim",
+            "text",
         ],
     ),
 ];
 
 /// The protocol crates. They are `no_std`, so that they cannot use clocks, threads or files.
+/// `engines/subprocess` is none of them, because it starts processes.
 const PROTOCOLS: [&str; 16] = [
     "consensus",
     "dht",
@@ -216,7 +274,7 @@ fn crates_depend_only_on_lower_layers() {
             };
             for dependency in dependencies.keys().filter_map(|name| name.strip_prefix("synod-")) {
                 assert!(
-                    allowed_dependencies.contains(dependency),
+                    dependency == "collections" || allowed_dependencies.contains(dependency),
                     "{krate} must not depend on {dependency}"
                 );
             }
@@ -226,7 +284,7 @@ fn crates_depend_only_on_lower_layers() {
 
 #[test]
 fn protocol_crates_are_no_std() {
-    for krate in PROTOCOLS {
+    for krate in PROTOCOLS.into_iter().chain(["support/collections"]) {
         let lib = fs::read_to_string(root().join(krate).join("src/lib.rs"))
             .expect("the file can be read");
         assert!(lib.contains("#![no_std]"), "{krate} must be no_std");
@@ -393,7 +451,7 @@ const MAY_NAME_ENGINES: [&str; 21] = [
     "localnet/src/bench",
     "localnet/src/setup/settings.rs",
     "localnet/src/setup/settings",
-    "node/src/api/testing.rs",
+    "node/src/testing.rs",
     "peer/benches",
     "scenario/src/attack",
     "scenario/src/chain_experiment.rs",

@@ -1,13 +1,15 @@
 //! Tells an attack in sentences. They say only what its runs show, whatever the protocol.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
+use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::BlockRoute;
 use synod_machine::Time;
 use synod_scenario::config::{Move, MoveKind};
 use synod_scenario::history::{Decision, RoundStart};
+use synod_text::{capitalised, list};
 
 use crate::Goal;
 use crate::attempt::Attempt;
@@ -90,7 +92,7 @@ fn leading(step: &Move, run: &Run) -> Option<String> {
 /// The validator that leads after this one, if it is always the same.
 fn next_leader(run: &Run, leader: u32) -> Option<u32> {
     let turns = run.rounds.windows(2).filter(|pair| pair[0].leader == Some(leader));
-    let mut next = BTreeSet::from_iter(turns.filter_map(|pair| pair[1].leader));
+    let mut next = turns.filter_map(|pair| pair[1].leader).collect_set();
     next.remove(&leader);
     next.first().copied().filter(|_| next.len() == 1)
 }
@@ -148,7 +150,7 @@ fn decision(decision: Decision, run: &Run) -> String {
 /// How a run under an attack differs from the `usual` one.
 pub(crate) fn damage(target: &Target, attempt: &Attempt, usual: &Run, run: &Run) -> Vec<String> {
     let mut all = slow_rounds(target, usual, run);
-    let leaders = BTreeSet::from_iter(run.rounds.iter().filter_map(|round| round.leader));
+    let leaders = run.rounds.iter().filter_map(|round| round.leader).collect_set();
     let is_stalled = !run.has_blocks();
     if is_stalled {
         all.push("No block is committed any more.".to_owned());
@@ -198,9 +200,9 @@ fn slow_rounds(target: &Target, usual: &Run, run: &Run) -> Vec<String> {
     }
     let mut slow = Vec::from_iter(by_leader.iter().map(|(leader, it)| (mean(it), *leader)));
     slow.retain(|(length, _)| *length > 1.5 * before);
-    slow.sort_by(|one, other| other.0.total_cmp(&one.0));
+    slow.shared_sort_by(|one, other| other.0.total_cmp(&one.0));
     let tell = |group: &[(f64, u32)]| {
-        let leaders = BTreeSet::from_iter(group.iter().map(|(_, leader)| *leader));
+        let leaders = group.iter().map(|(_, leader)| *leader).collect_set();
         let verb = if leaders.len() == 1 { "leads" } else { "lead" };
         let length = seconds(mean(&Vec::from_iter(group.iter().map(|(length, _)| *length))));
         let leaders = nodes(leaders.into_iter());
@@ -225,7 +227,7 @@ fn timeout_parameters(target: &Target) -> Option<String> {
     }
     let mut found = Vec::new();
     collect(&serde_json::to_value(&target.chain.genesis().engine).ok()?, &mut found);
-    (!found.is_empty()).then(|| format!("The engine runs with {}.", list(found)))
+    (!found.is_empty()).then(|| format!("The engine runs with {}.", list(&found, "and")))
 }
 
 /// Says what a round is, if the moves count rounds and these are not the engine's own.
@@ -250,7 +252,7 @@ fn lengths(run: &Run) -> impl Iterator<Item = (RoundStart, f64)> {
 }
 
 fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
+    values.shared_sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied().unwrap_or(0.0)
 }
 
@@ -267,19 +269,9 @@ fn round_list(numbers: &[u64]) -> String {
             _ => parts.extend(row.iter().map(u64::to_string)),
         }
     }
-    format!("{} {}", if numbers.len() == 1 { "round" } else { "rounds" }, list(parts))
+    format!("{} {}", if numbers.len() == 1 { "round" } else { "rounds" }, list(&parts, "and"))
 }
 
 fn nodes(numbers: impl Iterator<Item = u32>) -> String {
-    list(numbers.map(|number| format!("p{number}")).collect())
-}
-
-/// Joins words as in "a, b and c".
-fn list(mut words: Vec<String>) -> String {
-    let last = words.pop().unwrap_or_default();
-    if words.is_empty() { last } else { format!("{} and {last}", words.join(", ")) }
-}
-
-fn capitalised(text: &str) -> String {
-    text[..1].to_uppercase() + &text[1..]
+    list(&Vec::from_iter(numbers.map(|number| format!("p{number}"))), "and")
 }

@@ -12,7 +12,6 @@ use synod_sim::trace::LossCause;
 use synod_sim::{TraceEvent, TraceEventKind};
 
 pub(crate) use self::recording::{CardChange, ZoneChange};
-pub use self::terminal::wrap;
 use crate::words;
 
 /// The number of nodes that have a line in a diagram. Messages to and from the others are left out.

@@ -1,11 +1,7 @@
 //! Times, counts and messages as the stories tell them.
 
-pub(crate) use synod_experiment::duration::format_duration as span;
-
-/// A number with a noun whose plural ends in s.
-pub(crate) fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
+pub(crate) use synod_text::counted as count;
+pub(crate) use synod_text::duration::format_duration as span;
 
 /// The `Debug` text of a message without Rust's punctuation: `PreCommit { round: 2 }` is
 /// `pre-commit(round 2)`.

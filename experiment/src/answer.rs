@@ -18,8 +18,10 @@ mod unmeasured;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use synod_collections::{Collect, SharedSort};
 use synod_scenario::metrics::ChainMetric;
 use synod_scenario::real::approximations;
+use synod_text::{capitalised, number};
 
 use self::assumptions::Topic;
 pub use self::conditions::describe_network;
@@ -39,7 +41,7 @@ use crate::precision::RUNS_MAX;
 use crate::record::CORE_WAIT_SHARE_MAX;
 use crate::summarise::Runs;
 use crate::summary::{Better, Estimate, Metric, Platform, Summary};
-use crate::words::{self, capitalised, title};
+use crate::words::{self, title};
 
 /// What an experiment has shown.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -125,7 +127,7 @@ impl<'a> Lookup<'a> {
 }
 
 /// The labels of a cell with another label on one axis.
-pub(crate) fn with_label(labels: &[String], axis: usize, label: &str) -> Vec<String> {
+pub fn with_label(labels: &[String], axis: usize, label: &str) -> Vec<String> {
     let mut labels = labels.to_vec();
     label.clone_into(&mut labels[axis]);
     labels
@@ -135,7 +137,7 @@ pub(crate) fn with_label(labels: &[String], axis: usize, label: &str) -> Vec<Str
 pub(crate) fn ascending(summary: &Summary, axis: usize) -> Option<Vec<(&String, f64)>> {
     let mut labels: Vec<_> =
         summary.axes[axis].values.iter().zip(summary.axes[axis].numbers()?).collect();
-    labels.sort_by(|one, other| one.1.total_cmp(&other.1));
+    labels.shared_sort_by(|one, other| one.1.total_cmp(&other.1));
     Some(labels)
 }
 
@@ -275,7 +277,7 @@ fn reference(summary: &Summary, compared: Option<usize>, headline: &[String]) ->
             .into_iter()
             .enumerate()
             .map(|(index, (label, _))| (label, index.abs_diff(best)))
-            .collect()
+            .collect_map()
     };
     let ranks: Vec<_> = (0..summary.axes.len()).map(ranks).collect();
     let best = summary.cells.iter().min_by_key(|cell| {
@@ -339,7 +341,7 @@ fn capacity_caution(summary: &Summary, experiment: &Experiment, runs: &Runs<'_>)
     Some(format!(
         "The capacity is a lower bound{place}: at rates of up to {} a second, the wait neither \
          settled nor reached its limit. That bound is the search's, not the protocol's.",
-        words::number(highest)
+        number(highest)
     ))
 }
 
@@ -369,8 +371,10 @@ fn cautions(
         && headline.iter().any(|metric| is_energy(metric));
     let starved = place_of(&|at| exceeds(at, ChainMetric::CoreWaitShare, CORE_WAIT_SHARE_MAX));
     let scenarios = cells.iter().filter_map(GridCell::scenario);
-    let approximations: BTreeSet<&str> =
-        scenarios.filter(|_| summary.place == Platform::Real).flat_map(approximations).collect();
+    let approximations: BTreeSet<&str> = scenarios
+        .filter(|_| summary.place == Platform::Real)
+        .flat_map(approximations)
+        .collect_set();
     let notes = [
         starved.map(|place| {
             format!(

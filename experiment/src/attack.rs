@@ -11,9 +11,9 @@ use synod_scenario::config::Lottery;
 use synod_scenario::metrics::{AttackMetric, Figures};
 use synod_scenario::private_mining::Wait;
 use synod_scenario::{ScenarioError, Watch};
+use synod_text::{counted, percent};
 
 use crate::grid::field_error;
-use crate::words::percent;
 
 /// The section `[attack]`. The fields mean what the options of `synod attack` mean. A field that
 /// the kind has no use for gets a warning.
@@ -214,7 +214,7 @@ impl AttackConfig {
     /// The number of tries with their unit.
     pub(crate) fn tries_text(&self) -> String {
         let unit = if self.counts_blocks() { "block" } else { "attempt" };
-        format!("{} {unit}{}", self.tries, if self.tries == 1 { "" } else { "s" })
+        counted(self.tries, unit)
     }
 
     fn study(&self, seed: u64) -> Study {

@@ -11,17 +11,17 @@
 mod runs;
 
 use std::fs;
-use std::io::Write as _;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use synod_files::{DEFAULT_MODE, Durability};
 use synod_machine::text;
+use synod_records::digest;
 use sysinfo::{CpuRefreshKind, System};
 
-use crate::definition::digest;
 use crate::grid::GridCell;
 use crate::protocols::Fingerprint;
 use crate::record::{RunCost, RunOutcome, RunRecord};
@@ -307,11 +307,8 @@ impl ExperimentFolder {
     /// Writes a file atomically.
     pub fn write(&self, name: &str, bytes: &[u8]) -> Result<(), ExperimentError> {
         let path = self.path.join(name);
-        let draft = path.with_extension(format!("{}.part", std::process::id()));
-        let written = fs::File::create(&draft)
-            .and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
-            .and_then(|()| fs::rename(&draft, &path));
-        written.map_err(|error| ExperimentError::file(path, "writing", error))
+        synod_files::write(&path, bytes, DEFAULT_MODE, Durability::File)
+            .map_err(|error| ExperimentError::file(path, "writing", error))
     }
 
     /// Creates a subdirectory if it does not exist.
@@ -347,18 +344,21 @@ fn read(path: &Path) -> Result<String, ExperimentError> {
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, ExperimentError> {
-    serde_json::from_str(&read(path)?)
+    synod_formats::from_json(&read(path)?)
         .map_err(|error| ExperimentError::file(path, "reading", error))
 }
 
-pub(crate) fn to_json<T: Serialize>(value: &T) -> String {
-    serde_json::to_string_pretty(value).expect("the value can be written as JSON")
+/// A value as indented JSON.
+pub fn to_json<T: Serialize>(value: &T) -> String {
+    synod_formats::to_json_pretty(value).expect("the value can be written as JSON")
 }
 
 const RUNS_DIR: &str = "cells";
 /// The processes that run the experiment lock this file.
 const LOCK_FILE: &str = ".lock";
-pub(crate) const EXPERIMENT_FILE: &str = "experiment.toml";
-pub(crate) const MANIFEST_FILE: &str = "manifest.json";
+/// The file name of the experiment's definition.
+pub const EXPERIMENT_FILE: &str = "experiment.toml";
+/// The file name of the manifest.
+pub const MANIFEST_FILE: &str = "manifest.json";
 /// The file name of the summary.
 pub const SUMMARY_FILE: &str = "summary.json";

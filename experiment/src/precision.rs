@@ -82,7 +82,7 @@ impl FromStr for Precision {
 
 impl fmt::Display for Precision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&crate::words::percent(self.0))
+        f.write_str(&synod_text::percent(self.0))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::{self, About, EngineType, Makers};
 use synod_dht::added;
 use synod_scenario::Scenario;
@@ -40,7 +41,7 @@ pub fn thin_out_large_sizes(experiment: &mut Experiment) -> Option<String> {
     let mut loads = axis("load")?.labels();
     // The answer is about the load in the middle.
     let rate = |label: &String| label.parse().unwrap_or(f64::INFINITY);
-    loads.sort_by(|one, other| rate(one).total_cmp(&rate(other)));
+    loads.shared_sort_by(|one, other| rate(one).total_cmp(&rate(other)));
     let load = loads.remove(loads.len().checked_sub(1)? / 2);
     let large = format!("> {SMALL_PEERS_MAX}");
     let rules_before = experiment.skip.len();
@@ -51,7 +52,7 @@ pub fn thin_out_large_sizes(experiment: &mut Experiment) -> Option<String> {
             experiment.skip.push([("peers".to_owned(), peers), (name.to_owned(), labels)].into());
         }
     }
-    let kept = crate::words::list(&ENGINES_AT_LARGE_SIZES, "and");
+    let kept = synod_text::list(&ENGINES_AT_LARGE_SIZES, "and");
     (experiment.skip.len() > rules_before)
         .then(|| format!("above {SMALL_PEERS_MAX} nodes, all but {kept} at load {load}"))
 }
@@ -324,7 +325,7 @@ fn add_adversaries(experiment: &mut Experiment) {
         Err(_) => about.adversaries().to_vec(),
     };
     let engines = || engine::all().filter(|about| about.makers() == Makers::Validators);
-    let mut names: BTreeSet<&str> = engines().flat_map(tolerated).collect();
+    let mut names: BTreeSet<&str> = engines().flat_map(tolerated).collect_set();
     // Twins bring partitions with them, which no validator can make.
     names.retain(|name| !["honest", "twins"].contains(name));
     for name in names {

@@ -3,13 +3,13 @@
 //! People pass networks and results around, so a file holds only a [`Fingerprint`]. No command that
 //! starts a protocol is ever read from a file.
 
-use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
+use synod_collections::Collect;
 use synod_subprocess::{LoadError, Protocol};
+use synod_text::escape;
 
-use crate::escape;
 use crate::grid::{GridCell, Workload};
 
 /// Identifies a protocol's code without saying how to run it.
@@ -68,7 +68,7 @@ impl Fingerprint {
             Workload::Chain(scenario) => Some(scenario.chain.engine.about().name),
             Workload::Search(_) => None,
         });
-        BTreeSet::from_iter(engines).into_iter().filter_map(Self::of).collect()
+        engines.collect_set().into_iter().filter_map(Self::of).collect()
     }
 
     /// Checks that a protocol of this name is loaded. That is enough to read what it has made.
@@ -108,7 +108,7 @@ pub fn pass_to(process: &mut Command) -> &mut Command {
 /// The commands that this process has got through [`pass_to`]. It must then ignore `--protocol`,
 /// because its arguments may come from a file or a web page.
 pub fn inherited() -> Option<Vec<String>> {
-    serde_json::from_str(&std::env::var(INHERITED).ok()?).ok()
+    synod_formats::from_json(&std::env::var(INHERITED).ok()?).ok()
 }
 
 /// Holds a list in JSON, so that no character of a path can begin another command.

@@ -9,8 +9,7 @@ use synod_scenario::Scenario;
 use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings, Mode};
 use synod_sim::model::{Churn, ModelError, Span};
-
-use crate::words;
+use synod_text::list;
 
 /// The section `[search]`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -135,7 +134,7 @@ pub(crate) fn describe(scenario: &Scenario) -> Option<String> {
     let overlays = match scenario.overlays.as_ref().map_or(&[][..], |it| &it.kinds) {
         [] => String::new(),
         [only] => format!(" in {only}"),
-        several => format!(" in {} by turns, measured together", words::list(several, "and")),
+        several => format!(" in {} by turns, measured together", list(several, "and")),
     };
     let item = match &searches.censorship {
         Some(_) => " for one item, whose Sybils have joined before it is published",

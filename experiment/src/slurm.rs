@@ -18,12 +18,13 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use synod_text::escape;
 
 use crate::folder::ExperimentFolder;
 use crate::pool::{PlannedRun, Progress};
 use crate::record::RunOutcome;
 use crate::summary::{Platform, RunFailure};
-use crate::{ExperimentError, escape, protocols};
+use crate::{ExperimentError, protocols};
 
 /// Access to a cluster with Slurm.
 #[derive(Clone, Debug, Default)]
@@ -91,7 +92,7 @@ impl SlurmJob {
     /// if [`SlurmCluster::follow`] has seen its end.
     pub fn load(folder: &ExperimentFolder) -> Result<Option<Self>, ExperimentError> {
         match fs::read_to_string(folder.path().join(JOB)) {
-            Ok(text) => serde_json::from_str(&text)
+            Ok(text) => synod_formats::from_json(&text)
                 .map(Some)
                 .map_err(|error| ExperimentError::file(folder.path().join(JOB), "reading", error)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
+use synod_text::duration::format_duration;
+use synod_text::{WITHOUT_EXPONENT, decimals_for_three_digits, list, number, wrap_words};
 
-use crate::duration::format_duration;
 use crate::summary::{Axis, Estimate, Metric, number_with_unit};
 
 /// What people call a metric. If it follows from an assumption, the title says so.
@@ -28,27 +30,19 @@ pub(crate) fn assumption(metric: &Metric) -> Option<&'static str> {
 
 /// Breaks the heading of a column into short lines.
 pub fn heading_lines(heading: &str) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in heading.split(' ') {
-        let fits = |line: &&mut String| line.len() + word.len() < HEADING_WIDTH;
-        match lines.last_mut().filter(fits) {
-            Some(line) => *line += &format!(" {word}"),
-            None => lines.push(word.to_owned()),
-        }
-    }
-    lines
+    wrap_words(&mut heading.split(' '), HEADING_WIDTH, str::len)
 }
 
 /// About the width of a mean with its unit.
 const HEADING_WIDTH: usize = 11;
 
 /// Whether a metric is a share, which is shown in per cent.
-pub(crate) fn is_share(metric: &Metric) -> bool {
+pub fn is_share(metric: &Metric) -> bool {
     metric.id.is_some_and(|id| id.spec().unit == Unit::Share)
 }
 
 /// Whether a metric counts transactions in a second.
-pub(crate) fn is_throughput(metric: &Metric) -> bool {
+pub fn is_throughput(metric: &Metric) -> bool {
     use ChainMetric::{Knee, OfferedPerSecond, PaymentsPerSecond};
     matches!(metric.id, Some(MetricId::Chain(Knee | OfferedPerSecond | PaymentsPerSecond)))
 }
@@ -58,10 +52,13 @@ pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
     let (factor, unit) = unit_for(metric, estimate.mean);
     let mean = estimate.mean * factor;
     let half = (estimate.high - estimate.low) / 2.0 * factor;
-    if half.is_nan() || half <= mean.abs() * 1e-9 || !PLAIN.contains(&mean.abs().max(half)) {
+    if half.is_nan()
+        || half <= mean.abs() * 1e-9
+        || !WITHOUT_EXPONENT.contains(&mean.abs().max(half))
+    {
         return format!("{}{unit}", number(mean));
     }
-    let decimals = (2.0 - mean.abs().max(half).log10().floor()).max(0.0) as usize;
+    let decimals = decimals_for_three_digits(mean.abs().max(half));
     // The interval of a share near 100 % needs more digits to show that it has one.
     let decimals = match is_share(metric) {
         true => decimals.max((-half.log10()).ceil().clamp(0.0, 3.0) as usize),
@@ -124,56 +121,13 @@ pub(crate) fn amount(value: f64, unit: &str) -> String {
     format!("{}{unit}", number(value * factor))
 }
 
-/// A share in per cent.
-pub(crate) fn percent(share: f64) -> String {
-    format!("{} %", number(share * 100.0))
-}
-
-/// A number with at most three significant digits, or all digits of a longer integer part.
-pub(crate) fn number(value: f64) -> String {
-    if value == 0.0 || !value.is_finite() {
-        return value.abs().to_string();
-    }
-    if !PLAIN.contains(&value.abs()) {
-        let text = format!("{value:.2e}");
-        return text.replace(".00e", "e").replace("0e", "e");
-    }
-    let decimals = (2.0 - value.abs().log10().floor()).max(0.0) as usize;
-    let text = format!("{value:.decimals$}");
-    if decimals == 0 { text } else { text.trim_end_matches('0').trim_end_matches('.').to_owned() }
-}
-
-/// Other numbers have an exponent.
-const PLAIN: std::ops::Range<f64> = 1e-4..1e7;
-
-/// A list with a conjunction: `a, b and c`.
-pub(crate) fn list<T: AsRef<str>>(items: &[T], conjunction: &str) -> String {
-    let items: Vec<&str> = items.iter().map(AsRef::as_ref).collect();
-    match items.split_last() {
-        Some((last, others)) if !others.is_empty() => {
-            format!("{} {conjunction} {last}", others.join(", "))
-        }
-        Some(_) | None => items.concat(),
-    }
-}
-
-/// A text with a capital first letter.
-pub fn capitalised(text: &str) -> String {
-    // A Greek letter is a symbol, and δ is not Δ.
-    if text.starts_with(|letter| matches!(letter, 'α'..='ω' | 'µ')) {
-        return text.to_owned();
-    }
-    let mut letters = text.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
-}
-
 /// What people call an axis.
-pub(crate) fn axis_title(name: &str) -> String {
+pub fn axis_title(name: &str) -> String {
     if name == "peers" { "nodes".to_owned() } else { name.replace('-', " ") }
 }
 
 /// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.
-pub(crate) fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
+pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
     let labels = list(&labels.iter().map(|it| plain(it.as_ref())).collect::<Vec<_>>(), "or");
     match (axis.name.as_str(), axis.unit.as_str()) {
         (_, PAYMENTS_PER_SECOND) => payments_per_second(&labels),
@@ -191,7 +145,7 @@ pub(crate) fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
 pub(crate) fn span(axis: &Axis) -> String {
     let numbers = axis.numbers().unwrap_or_default();
     let mut labels: Vec<(&String, f64)> = axis.values.iter().zip(numbers).collect();
-    labels.sort_by(|one, other| one.1.total_cmp(&other.1));
+    labels.shared_sort_by(|one, other| one.1.total_cmp(&other.1));
     match &labels[..] {
         [(least, _), .., (most, _)] => setting(axis, &[format!("{} to {most}", plain(least))]),
         _ if axis.values.len() <= LABELS_NAMED_MAX => setting(axis, &axis.values),
@@ -232,10 +186,10 @@ fn plain(label: &str) -> &str {
 }
 
 /// The unit of an axis of loads, as `summary.json` spells it.
-pub(crate) const PAYMENTS_PER_SECOND: &str = "payments/s";
+pub const PAYMENTS_PER_SECOND: &str = "payments/s";
 
 /// The labels of a cell on some of the axes: `16 nodes and 5 tx/s`.
-pub(crate) fn place(axes: &[Axis], labels: &[String], shown: &[usize]) -> String {
+pub fn place(axes: &[Axis], labels: &[String], shown: &[usize]) -> String {
     let settings =
         shown.iter().filter_map(|&index| Some(setting(&axes[index], &[labels.get(index)?])));
     list(&settings.collect::<Vec<_>>(), "and")
@@ -245,7 +199,7 @@ pub(crate) fn place(axes: &[Axis], labels: &[String], shown: &[usize]) -> String
 pub(crate) struct Group<T> {
     pub(crate) value: T,
     /// Which cells these are, in words. Empty if they are all cells.
-    pub(crate) place: String,
+    pub place: String,
 }
 
 /// Groups cells that have the same value. The largest group comes last.
@@ -272,7 +226,7 @@ pub(crate) fn group<T: Clone + PartialEq>(
         .iter()
         .map(|(value, members)| (*value, members, product(axes, &all, members)))
         .collect();
-    described.sort_by_key(|(_, members, place)| {
+    described.shared_sort_by_key(|(_, members, place)| {
         (place.is_none(), place.is_none().then_some(members.len()))
     });
     let last = described.len().saturating_sub(1);
@@ -356,12 +310,6 @@ mod tests {
         assert_eq!(show("stale_rate", "", 0.0195, 0.0, 0.0418), "1.95 (0.00 to 4.18) %");
         assert_eq!(show("success", "", 1.0, 0.9977, 1.0), "100.0 (down to 99.8) %");
         assert_eq!(show("votes", "", 8_064.0, 8_064.0, 8_064.0), "8064");
-    }
-
-    #[test]
-    fn numbers_are_short() {
-        let numbers = [1e-4, 9.999_999_999e-5, 0.1 + 0.2, 1_234.5, 2.5e9, 100.0].map(number);
-        assert_eq!(numbers, ["0.0001", "1e-4", "0.3", "1234", "2.5e9", "100"]);
     }
 
     #[test]

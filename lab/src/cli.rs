@@ -49,7 +49,7 @@ use std::path::PathBuf;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use synod_experiment::escape;
+use synod_text::escape;
 
 use crate::error::CommandError;
 use crate::exit::Exit;

@@ -3,7 +3,7 @@
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-pub(crate) use synod_experiment::escape::shell as quote;
+pub(crate) use synod_text::escape::shell as quote;
 
 /// Quotes a path. One that begins with a hyphen would be taken for an option.
 pub(crate) fn quote_path(path: impl AsRef<Path>) -> String {

@@ -14,11 +14,10 @@ use comfy_table::{Cell, CellAlignment, ContentArrangement, Row, Table, presets};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde::{Serialize, Serializer};
 use serde_json::json;
-use synod_experiment::escape;
+use synod_text::{counted, escape};
 
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::units::counted;
 
 /// When to use colours.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -289,12 +288,12 @@ pub(crate) fn format_number(value: f64) -> String {
 }
 
 fn compact<T: Serialize>(value: &T) -> String {
-    serde_json::to_string(value).expect("the value can be serialised")
+    synod_formats::to_json(value).expect("the value can be serialised")
 }
 
 /// Serialises a value as indented JSON.
 pub(crate) fn pretty<T: Serialize>(value: &T) -> String {
-    serde_json::to_string_pretty(value).expect("the value can be serialised")
+    synod_formats::to_json_pretty(value).expect("the value can be serialised")
 }
 
 #[cfg(test)]

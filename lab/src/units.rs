@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-pub(crate) use synod_experiment::duration::format_duration;
 use synod_ledger::{Amount, ParseAmountError};
 use synod_machine::Decimal;
 use synod_scenario::input;
 use synod_sim::model::{ModelError, Rate, Span};
+pub(crate) use synod_text::duration::format_duration;
 
 /// The highest accepted rate, in transactions per second.
 const RATE_MAX: f64 = 100_000.0;
@@ -100,14 +100,21 @@ pub(crate) fn toml_value(text: &str) -> toml::Value {
     text.parse().unwrap_or_else(|_| text.into())
 }
 
-/// Formats a number with a noun whose plural ends in s: `1 block`, `2 blocks`.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 #[cfg(test)]
 mod tests {
+    use synod_text::duration::DurationForm::{Argument, Millis, Rounded};
+
     use super::*;
+
+    #[test]
+    fn every_form_can_be_typed_as_it_is_written() {
+        for form in [Argument, Millis, Rounded] {
+            for span in [0, 12, 2_350, 150_000, 3_720_000].map(Duration::from_millis) {
+                let text = form.format(span);
+                assert_eq!(text.parse().ok().map(Span::duration), Some(span), "{text}");
+            }
+        }
+    }
 
     #[test]
     fn a_duration_needs_a_number_and_a_unit() {
@@ -153,11 +160,6 @@ mod tests {
         for text in ["0", "9e-10", "100001", "inf"] {
             assert!(rate(text).is_err(), "{text:?}");
         }
-    }
-
-    #[test]
-    fn only_one_thing_is_in_the_singular() {
-        assert_eq!([0, 1, 2].map(|count| counted(count, "peer")), ["0 peers", "1 peer", "2 peers"]);
     }
 
     #[test]

@@ -4,11 +4,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use synod_experiment::duration::format_duration;
 use synod_experiment::protocols::ProtocolError;
 use synod_ledger::{Amount, KeyFileError, PaymentError, TxId};
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
+use synod_text::duration::format_duration;
 
 use crate::control::faults::PeerListError;
 

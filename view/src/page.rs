@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 
 use maud::{Markup, PreEscaped, html};
-use synod_experiment::{escape, uplot};
+use synod_plots::uplot;
+use synod_text::escape;
 
 use crate::Feed;
 

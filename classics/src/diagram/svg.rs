@@ -1,7 +1,7 @@
 //! A diagram as SVG. Time runs down in the order of the steps, not to scale, and a message goes
 //! from its sending to its arrival.
 
-use synod_experiment::escape;
+use synod_text::escape;
 
 use super::{Diagram, StepKind};
 

@@ -1,5 +1,7 @@
 //! A diagram as text. Time runs down, and a message is drawn in the row in which it arrives.
 
+use synod_text::wrap;
+
 use super::{Diagram, Step, StepKind};
 
 /// The minimum width of the column of times.
@@ -57,25 +59,6 @@ impl Diagram {
         rows.push(row);
         rows
     }
-}
-
-/// The lines of a text, broken between words. There is at least one.
-pub fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    let mut line = String::new();
-    for word in text.split(' ') {
-        if line.is_empty() {
-            line.push_str(word);
-        } else if line.chars().count() + 1 + word.chars().count() <= width {
-            line.push(' ');
-            line.push_str(word);
-        } else {
-            lines.push(line);
-            line = word.to_owned();
-        }
-    }
-    lines.push(line);
-    lines
 }
 
 /// A row in which nothing happens: a vertical line for each node that is up.

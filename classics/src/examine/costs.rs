@@ -1,9 +1,7 @@
 //! Measures a figure over several sizes, and compares it with the formula of its claim.
 
 use serde::Serialize;
-use synod_experiment::estimate;
-use synod_experiment::plot::{Plot, Point, Series};
-use synod_experiment::summary::Estimate;
+use synod_scenario::stats::{self, Interval};
 
 use super::{MustStop, run_all};
 use crate::classic::{Axis, Bound, Classic, Cost};
@@ -43,26 +41,6 @@ pub struct CostRow {
 }
 
 impl CostTable {
-    /// The measured points, and the formula as a line.
-    pub fn plot(&self) -> Plot {
-        let x = |row: &CostRow| row.against.unwrap_or(row.at as f64);
-        let point = |row: &CostRow| Point {
-            x: x(row),
-            y: row.mean,
-            low: row.mean - row.error,
-            high: row.mean + row.error,
-        };
-        let points = self.rows.iter().map(point).collect();
-        let line = self.rows.iter().map(|row| (x(row), row.theory)).collect();
-        let series = vec![Series { name: self.formula.to_owned(), points, line }];
-        Plot {
-            x: self.against.unwrap_or(self.axis).to_owned(),
-            y: self.figure.to_owned(),
-            series,
-            ..Plot::default()
-        }
-    }
-
     /// Whether all rows agree with the formula.
     pub(super) fn holds(&self) -> bool {
         self.rows.iter().all(|row| row.holds)
@@ -99,7 +77,7 @@ pub(super) fn measure_all(
 
 /// Compares the runs at one value of the axis with the formula.
 fn row(cost: &Cost, at: usize, findings: &[Finding]) -> CostRow {
-    let Estimate { mean, low, high, .. } = estimate_figure(cost.figure, findings);
+    let (mean, Interval { low, high }) = estimate_figure(cost.figure, findings);
     let error = (high - low) / 2.0;
     let theory = (cost.theory)(at as f64);
     let holds = match cost.bound {
@@ -108,16 +86,22 @@ fn row(cost: &Cost, at: usize, findings: &[Finding]) -> CostRow {
         Bound::AtMost => mean <= theory,
         Bound::Exactly => (mean - theory).abs() + error < 1e-6,
     };
-    let against = cost.against.map(|figure| estimate_figure(figure, findings).mean);
+    let against = cost.against.map(|figure| estimate_figure(figure, findings).0);
     CostRow { at, against, mean, error, theory, holds }
 }
 
-/// The mean of a figure over the runs. A run that lacks it counts as NaN.
-fn estimate_figure(figure: &str, findings: &[Finding]) -> Estimate {
+/// The mean of a figure over the runs, and its interval. A run that lacks it counts as NaN.
+fn estimate_figure(figure: &str, findings: &[Finding]) -> (f64, Interval) {
     let value = |finding: &Finding| finding.as_ref().ok()?.figure(figure);
     let values: Vec<f64> =
         findings.iter().map(|finding| value(finding).unwrap_or(f64::NAN)).collect();
-    estimate(&values, SIGNIFICANCE_LEVEL)
+    // A sum of equal values would miss their mean by rounding.
+    let first = values[0];
+    if values.iter().all(|value| *value == first) {
+        return (first, Interval { low: first, high: first });
+    }
+    let mean = values.iter().sum::<f64>() / values.len() as f64;
+    (mean, stats::mean(&values, SIGNIFICANCE_LEVEL))
 }
 
 /// It gives intervals of 95 %.

@@ -107,7 +107,7 @@ impl Process for Node {
         if causes.is_empty() {
             return Ok(Seen::idle("nobody has broadcast"));
         }
-        let held = count(run.correct().map(|(_, node)| node.ever_held).sum(), "arrival");
+        let held = count(run.correct().map(|(_, node)| node.ever_held).sum::<usize>(), "arrival");
         let seen = Seen::new(format!(
             "all deliver {} in causal order; {held} had to wait",
             count(causes.len(), "message")

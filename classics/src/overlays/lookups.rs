@@ -135,7 +135,7 @@ impl<R: Configured> Node<R> {
             match output {
                 Output::End(_) => {}
                 Output::Found(.., hops) => {
-                    cx.say(format!("has found it, in {}", count(hops.into(), "hop")));
+                    cx.say(format!("has found it, in {}", count(hops, "hop")));
                     cx.report(Fact::Found { hops });
                 }
                 Output::Send(to, message) => {

@@ -1,6 +1,6 @@
 //! Writes a run as the options that repeat it.
 
-use synod_experiment::duration::DurationForm::Argument;
+use synod_text::duration::DurationForm::Argument;
 
 use super::Setup;
 use crate::faults::{Arrival, Delay, Episode, When};

@@ -9,6 +9,7 @@ use synod_scenario::Scenario;
 use synod_scenario::config::{Arrivals, Certificates, GossipConfig, PeerSelection, Relay};
 use synod_scenario::metrics::ChainMetric;
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
+use synod_text::{capitalised, number, percent};
 
 use super::{conditions, engines, leaders};
 use crate::Experiment;
@@ -16,7 +17,7 @@ use crate::attack::{AttackConfig, AttackKind};
 use crate::grid::{GridCell, Window, Workload};
 use crate::search::SearchConfig;
 use crate::summary::{Platform, Summary};
-use crate::words::{self, Group, amount, capitalised, number, percent};
+use crate::words::{self, Group, amount};
 
 /// What an assumption is about. Reports and `summary.json` show the names of the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -247,7 +248,7 @@ pub(super) fn when_payments_count(scenario: &Scenario) -> String {
 /// The parameters of the engine in words.
 fn parameters(scenario: &Scenario) -> Vec<String> {
     let Ok(chain) = scenario.chain.with_params_in_place() else { return Vec::new() };
-    let Ok(Value::Object(mut fields)) = serde_json::to_value(&chain.engine) else {
+    let Ok(Value::Object(mut fields)) = synod_formats::to_json_value(&chain.engine) else {
         return Vec::new();
     };
     fields.extend(chain.params);
@@ -432,9 +433,10 @@ fn load(scenario: &Scenario, experiment: &Experiment) -> String {
 /// The scenario's faults in words, if it has any.
 pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     let action = |action| {
-        let table = toml::Table::try_from(action).unwrap_or_default();
+        let table = synod_formats::to_toml_table(action).unwrap_or_default();
         let field = |name: &str| table.get(name).map(crate::config::label);
-        let peers = table.get("peers").cloned().and_then(|peers| peers.try_into().ok());
+        let peers =
+            table.get("peers").and_then(|it| synod_formats::from_toml_value(it.clone()).ok());
         let peers = peers.map(|peers| format!(" of {}", selection(&peers, "nodes")));
         format!(
             "{}{} at {}",
@@ -450,7 +452,7 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     }
     parts.extend(scenario.churn.as_ref().map(|churn| churn_text(&churn.sessions, &churn.gaps)));
     for adversary in &scenario.adversaries {
-        let table = toml::Table::try_from(adversary).unwrap_or_default();
+        let table = synod_formats::to_toml_table(adversary).unwrap_or_default();
         let behaviour = table.get("behaviour").map(crate::config::label).unwrap_or_default();
         parts.push(format!("{behaviour}: {}", selection(&adversary.peers, "validators")));
     }

@@ -1,15 +1,15 @@
 //! The conditions under which some cells were measured, short enough for a sentence or a caption.
 
-use std::collections::BTreeSet;
-
+use synod_collections::Collect;
 use synod_scenario::Scenario;
 use synod_sim::model::Distribution;
+use synod_text::{capitalised, list, number, percent};
 
 use super::assumptions::{bandwidth, time};
 use crate::Experiment;
 use crate::grid::{GridCell, Workload};
 use crate::summary::{Platform, Summary};
-use crate::words::{self, amount, capitalised, number, percent};
+use crate::words::{self, amount};
 
 /// Sentences on a scenario's size, links and load, and on the leaders of its engine.
 pub fn describe_network(scenario: &Scenario) -> Vec<String> {
@@ -47,7 +47,7 @@ pub(super) fn in_short(
 ) -> String {
     let mut axes = summary.varied_axes();
     axes.retain(|axis| *axis != compared);
-    words::list(&common(summary, experiment, cells, &axes), "and")
+    list(&common(summary, experiment, cells, &axes), "and")
 }
 
 /// All that these cells have in common, and what sets the rivals on the axis `compared` apart.
@@ -169,7 +169,7 @@ fn link_facts(scenario: &Scenario) -> Vec<String> {
 
 /// The number of runs behind each figure, and what ± means.
 fn runs(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
-    let labels: BTreeSet<_> = cells.iter().map(|cell| &cell.values).collect();
+    let labels = cells.iter().map(|cell| &cell.values).collect_set();
     let summaries = summary.cells.iter().filter(|cell| labels.contains(&cell.values));
     let counts: Vec<u32> = summaries.map(|cell| cell.runs).filter(|runs| *runs > 0).collect();
     let count = match (*counts.iter().min()?, *counts.iter().max()?) {

@@ -1,8 +1,10 @@
 //! Energy is what a run has counted, times assumed prices. A report shows both, and names no winner
 //! by it.
 
+use synod_collections::SharedSort;
 use synod_scenario::energy::{EnergyModel, Usage};
 use synod_scenario::metrics::ChainMetric;
+use synod_text::list;
 
 use super::engines::Finality;
 use super::lineup::{Lineup, Member};
@@ -59,7 +61,7 @@ pub(super) fn examples(lineup: &Lineup<'_>) -> Option<String> {
     let mut joules = Vec::from_iter(members.filter_map(|it| Some((it, mean(lineup, it, id)?))));
     let makers = |member: &Member<'_>| member.engine.as_ref().map(|engine| engine.makers);
     // Of those with validators, an engine whose blocks are final at once is the most typical.
-    joules.sort_by_key(|(it, _)| {
+    joules.shared_sort_by_key(|(it, _)| {
         it.engine.as_ref().map(|it| it.promise.finality == Finality::Delayed)
     });
     let mut shown: Vec<(&Member<'_>, f64)> = Vec::new();
@@ -69,7 +71,7 @@ pub(super) fn examples(lineup: &Lineup<'_>) -> Option<String> {
         }
     }
     if shown.len() < 2 {
-        joules.sort_by(|one, other| one.1.total_cmp(&other.1));
+        joules.shared_sort_by(|one, other| one.1.total_cmp(&other.1));
         let [least, .., most] = joules[..] else { return None };
         shown = vec![least, most];
     }
@@ -79,7 +81,7 @@ pub(super) fn examples(lineup: &Lineup<'_>) -> Option<String> {
     Some(format!(
         "Energy is not measured. At assumed prices of hashes, processors and traffic, a \
          transaction takes {}.",
-        words::list(&Vec::from_iter(shown.iter().map(example)), "and")
+        list(&Vec::from_iter(shown.iter().map(example)), "and")
     ))
 }
 

@@ -3,6 +3,7 @@
 
 use synod_consensus::engine::EngineType;
 use synod_scenario::Scenario;
+use synod_text::counted;
 
 use crate::grid::GridCell;
 use crate::summary::Summary;
@@ -43,10 +44,7 @@ pub(super) fn settings(scenario: &Scenario) -> Option<String> {
         params.iter().find(|(known, _)| known.replace('-', "_") == name).map(|(_, value)| value)
     };
     let is_random = given("leaders").is_some_and(|leaders| leaders == "random");
-    let rounds = match effective.get("leader_rounds")?.as_u64()? {
-        1 => "1 round".to_owned(),
-        rounds => format!("{rounds} rounds"),
-    };
+    let rounds = counted(effective.get("leader_rounds")?.as_u64()?, "round");
     let order = match (is_random, given("leader_seed")) {
         (true, _) => "drawn at random",
         (false, Some(_)) => "in a shuffled order",

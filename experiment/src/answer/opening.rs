@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
 use synod_scenario::metrics::ChainMetric::MessagesPerPayment;
+use synod_text::list;
 
 use super::contest::{Contest, Ranked};
 use super::engines::Promise;
@@ -76,7 +77,7 @@ pub(super) fn of_findings(
             Some(format!("There are results for only {measured} of the {all} cells."))
         }
         _ if covered.is_empty() => None,
-        _ => Some(format!("This was measured with {}.", words::list(&covered, "and"))),
+        _ => Some(format!("This was measured with {}.", list(&covered, "and"))),
     };
     Opening {
         sentences: findings.iter().take(2).cloned().chain(scope).collect(),
@@ -157,7 +158,7 @@ impl<'a> ContestOpening<'a> {
         let clause = |(open, who): (Makers, &str)| {
             let engines = members.iter().filter(|member| makers(member) == Some(open));
             let names = Vec::from_iter(engines.map(|member| member.label));
-            (!names.is_empty()).then(|| format!("with {}, {who}", words::list(&names, "and")))
+            (!names.is_empty()).then(|| format!("with {}, {who}", list(&names, "and")))
         };
         let open = [
             (Makers::Miners, "anybody, without permission or coins"),

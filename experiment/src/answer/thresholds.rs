@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_text::{capitalised, list, number};
+
 use super::table::{Column, Entry, Row, Table};
 use super::{Lookup, ascending, with_label};
 use crate::summary::{Estimate, Metric, Summary};
-use crate::words::{self, capitalised, number, title};
+use crate::words::{self, title};
 
 /// For each threshold, a sentence about the line through the reference cell, and a table if there
 /// are several lines.
@@ -107,7 +109,7 @@ fn undecided<'a>(
     let runs = about_runs(figures.iter().map(needed).max()?);
     let place = match labels[..] {
         [first, _, .., last] => format!("{} values from {first} to {last}", labels.len()),
-        _ => words::list(&labels, "and"),
+        _ => list(&labels, "and"),
     };
     Some(format!("{place} ({runs} would decide)"))
 }

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use synod_collections::Collect;
+use synod_text::list;
+
 use super::place_of;
 use crate::summary::{Metric, Summary};
-use crate::words::{self, title};
+use crate::words::title;
 
 /// Metrics that the same cells lack for the same reason.
 struct Gap<'a> {
@@ -21,7 +24,8 @@ pub(super) fn notes<'a>(
     let mut gaps: Vec<Gap<'_>> = Vec::new();
     for metric in metrics {
         let reason_in = |cell: usize| summary.cells[cell].unmeasured.get(&metric.name);
-        let reasons: BTreeSet<&String> = (0..summary.cells.len()).filter_map(reason_in).collect();
+        let reasons: BTreeSet<&String> =
+            (0..summary.cells.len()).filter_map(reason_in).collect_set();
         for reason in reasons {
             let place = place_of(summary, &|cell| reason_in(cell) == Some(reason));
             let place = place.unwrap_or_default();
@@ -32,7 +36,7 @@ pub(super) fn notes<'a>(
         }
     }
     let sentence = |Gap { titles, place, reason }| {
-        format!("Not measured{place}, because {reason}: {}.", words::list(&titles, "and"))
+        format!("Not measured{place}, because {reason}: {}.", list(&titles, "and"))
     };
     gaps.into_iter().map(sentence).collect()
 }

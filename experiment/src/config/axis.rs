@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_collections::Collect;
+use synod_text::escape;
 use toml::{Table, Value};
 
 use super::size::{CELLS_MAX, check_count};
 use super::{Experiment, check_path, invalid};
 use crate::ExperimentError;
-use crate::escape;
 use crate::overrides::put;
 
 /// An axis of the grid: a factor that is varied.
@@ -111,7 +112,7 @@ impl AxisConfig {
 }
 
 /// A value as it appears in tables.
-pub(crate) fn label(value: &Value) -> String {
+pub fn label(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -256,7 +257,7 @@ impl Experiment {
 
     pub(super) fn check_skips(&self) -> Result<(), ExperimentError> {
         let known: BTreeMap<&String, BTreeSet<String>> =
-            self.axes.iter().map(|axis| (&axis.name, BTreeSet::from_iter(axis.labels()))).collect();
+            self.axes.iter().map(|axis| (&axis.name, axis.labels().collect_set())).collect_map();
         for (index, rule) in self.skip.iter().enumerate() {
             for (name, values) in rule {
                 let field = format!("skip[{index}].{name}");

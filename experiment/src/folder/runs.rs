@@ -8,10 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use serde::{Deserialize, Serialize};
+use synod_collections::Collect;
+use synod_files::{DEFAULT_MODE, Durability};
+use synod_records::{RunDefinition, SavedRun};
 
-use super::{EXPERIMENT_FILE, ExperimentFolder, RUNS_DIR, read_json};
-use crate::definition::{FieldChange, RunDefinition};
+use super::{EXPERIMENT_FILE, ExperimentFolder, RUNS_DIR, read};
+use crate::definition::{self, FieldChange, changes};
 use crate::grid::{self, GridCell};
 use crate::record::RunOutcome;
 use crate::{ExperimentError, inputs, precision};
@@ -25,14 +27,14 @@ impl ExperimentFolder {
         let mut cells = grid::cells(&self.experiment, &self.text)?;
         inputs::load(&mut cells, &self.path)?;
         let by_labels: BTreeMap<&[String], usize> =
-            cells.iter().enumerate().map(|(index, cell)| (&cell.values[..], index)).collect();
+            cells.iter().enumerate().map(|(index, cell)| (&cell.values[..], index)).collect_map();
         let mut numbers = BTreeMap::new();
         for (number, seeds) in self.saved_seeds()? {
             // The seeds between these two are checked when they are loaded.
-            let ends = BTreeSet::from_iter([seeds.first(), seeds.last()].into_iter().flatten());
+            let ends = [seeds.first(), seeds.last()].into_iter().flatten().collect_set();
             for &seed in ends {
                 let name = run_file(number, seed);
-                let saved: SavedRun = read_json(&self.path.join(&name))?;
+                let saved = self.read_run(&name)?;
                 let index = by_labels.get(saved.labels()).copied().or_else(|| {
                     cells.iter().position(|cell| self.has_new_axes(cell, seed, &saved))
                 });
@@ -53,7 +55,7 @@ impl ExperimentFolder {
         }
         // New cells take the free numbers in order. Processes that share the runs therefore agree
         // on them, whichever of these cells already have runs.
-        let taken: BTreeSet<usize> = numbers.values().copied().collect();
+        let taken: BTreeSet<usize> = numbers.values().copied().collect_set();
         let mut free = (0..usize::MAX).filter(|number| !taken.contains(number));
         for (index, cell) in cells.iter_mut().enumerate() {
             let number = numbers.get(&index).copied().or_else(|| free.next());
@@ -80,11 +82,8 @@ impl ExperimentFolder {
         outcome: &RunOutcome,
     ) -> Result<bool, ExperimentError> {
         let path = self.path.join(run_file(cell.number, seed));
-        let draft = path.with_extension(format!("{}.draft", std::process::id()));
-        let written = fs::write(&draft, self.encode(cell, seed, outcome))
-            .and_then(|()| fs::hard_link(&draft, &path));
-        let _ = fs::remove_file(&draft);
-        match written {
+        let bytes = self.encode(cell, seed, outcome);
+        match synod_files::write_new(&path, &bytes, DEFAULT_MODE, Durability::Unsynced) {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(false),
             Err(error) => Err(ExperimentError::file(path, "writing", error)),
@@ -94,12 +93,8 @@ impl ExperimentFolder {
     /// Removes the outcome of a run.
     pub fn remove(&self, cell: &GridCell, seed: u64) -> Result<(), ExperimentError> {
         let path = self.path.join(run_file(cell.number, seed));
-        match fs::remove_file(&path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                Err(ExperimentError::file(path, "removing", error))
-            }
-            Ok(()) | Err(_) => Ok(()),
-        }
+        synod_files::remove_file(&path)
+            .map_err(|error| ExperimentError::file(path, "removing", error))
     }
 
     /// Makes files visible that other computers wrote. Over NFS, a new file may otherwise seem to
@@ -124,7 +119,7 @@ impl ExperimentFolder {
             return Ok(None);
         }
         let name = run_file(cell.number, seed);
-        let saved: SavedRun = read_json(&self.path.join(&name))?;
+        let saved = self.read_run(&name)?;
         self.check(&name, &saved, cell, seed)?;
         let SavedRun { mut outcome, digest, .. } = saved;
         // The saved labels lack the axes that were added since.
@@ -139,19 +134,17 @@ impl ExperimentFolder {
     }
 
     fn definition(&self, cell: &GridCell, seed: u64) -> RunDefinition {
-        RunDefinition::new(&self.experiment, &self.manifest, cell, seed)
+        definition::of_run(&self.experiment, &self.manifest, cell, seed)
     }
 
-    /// The content of a run's file. It is one line, because the times of the transactions would
-    /// take four lines each.
     fn encode(&self, cell: &GridCell, seed: u64, outcome: &RunOutcome) -> Vec<u8> {
-        let definition = self.definition(cell, seed);
-        let saved = SavedRun {
-            digest: Some(definition.digest()),
-            definition: Some(definition),
-            outcome: outcome.clone(),
-        };
-        serde_json::to_vec(&saved).expect("the outcome can be written as JSON")
+        SavedRun::encode(self.definition(cell, seed), outcome)
+    }
+
+    fn read_run(&self, name: &str) -> Result<SavedRun, ExperimentError> {
+        let path = self.path.join(name);
+        SavedRun::decode(&read(&path)?)
+            .map_err(|error| ExperimentError::file(path, "reading", error))
     }
 
     /// The seeds of the saved runs, by the number of their cell.
@@ -175,7 +168,7 @@ impl ExperimentFolder {
     /// Whether a saved run is this cell's, from before axes were added to the grid.
     fn has_new_axes(&self, cell: &GridCell, seed: u64, saved: &SavedRun) -> bool {
         let mut labels = cell.values.iter();
-        let is_same = |stored| self.definition(cell, seed).changes_since(stored).is_empty();
+        let is_same = |stored| changes(stored, &self.definition(cell, seed)).is_empty();
         saved.labels().iter().all(|saved| labels.any(|label| label == saved))
             && saved.definition.as_ref().is_some_and(is_same)
     }
@@ -205,7 +198,7 @@ impl ExperimentFolder {
         let Some(stored) = saved.definition.as_ref().filter(|it| it.digest() == *digest) else {
             return foreign("its `digest` is wrong; remove the file to repeat the run".to_owned());
         };
-        let changes = definition.changes_since(stored);
+        let changes = changes(stored, &definition);
         if changes.is_empty() {
             return Ok(());
         }
@@ -268,31 +261,6 @@ impl ExperimentFolder {
 
 /// An error names at most this many fields.
 const CHANGES_MAX: usize = 5;
-
-/// The content of a run's file. Early releases saved only the outcome.
-#[derive(Serialize, Deserialize)]
-struct SavedRun {
-    digest: Option<String>,
-    definition: Option<RunDefinition>,
-    #[serde(flatten)]
-    outcome: RunOutcome,
-}
-
-impl SavedRun {
-    fn labels(&self) -> &[String] {
-        match &self.outcome {
-            RunOutcome::Done { record, .. } => &record.cell,
-            RunOutcome::Failed(failure) => &failure.cell,
-        }
-    }
-
-    const fn seed(&self) -> u64 {
-        match &self.outcome {
-            RunOutcome::Done { record, .. } => record.seed,
-            RunOutcome::Failed(failure) => failure.seed,
-        }
-    }
-}
 
 fn describe(FieldChange { field, before, after }: &FieldChange) -> String {
     let [before, after] = [before, after].map(|value| value.as_deref().unwrap_or("not set"));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{fmt, fs, io};
 
 use serde::{Deserialize, Serialize};
+use synod_files::{DEFAULT_MODE, Durability};
 use synod_localnet::setup::settings::Consensus;
 
 use crate::schedule::Kind;
@@ -121,10 +122,10 @@ impl Journal {
             .iter()
             .map(|entry| serde_json::to_string(entry).expect("an entry is JSON") + "\n");
         // The file is replaced at once, so that an interruption leaves no part of a line.
-        let new = self.path("events.new");
+        let text: String = lines.collect();
         let path = self.path(EVENTS);
         let written =
-            fs::write(&new, lines.collect::<String>()).and_then(|()| fs::rename(&new, &path));
+            synod_files::write(&path, text.as_bytes(), DEFAULT_MODE, Durability::Unsynced);
         written.map_err(|error| format!("{}: {error}", path.display()))
     }
 

@@ -8,6 +8,7 @@ use std::process::Stdio;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
+use synod_files::{DEFAULT_MODE, Durability};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
@@ -46,9 +47,8 @@ impl FakeTime {
 /// Writes how far a clock is ahead.
 pub(crate) fn set_clock(file: &Path, ahead_seconds: i64) -> Result<(), String> {
     // The file is replaced at once, because the library may read it at any time.
-    let new = file.with_extension("new");
-    let written =
-        fs::write(&new, format!("{ahead_seconds:+}\n")).and_then(|()| fs::rename(&new, file));
+    let text = format!("{ahead_seconds:+}\n");
+    let written = synod_files::write(file, text.as_bytes(), DEFAULT_MODE, Durability::Unsynced);
     written.map_err(|error| format!("{}: {error}", file.display()))
 }
 

@@ -10,11 +10,12 @@ use clap::{ArgGroup, Args};
 use serde_json::json;
 use synod_classics::history::History;
 use synod_classics::{
-    Classic, Effort, Example, ExampleError, Report, SEEDS, Setup, Subject, Verdict, diagram,
-    examine,
+    Classic, CostRow, CostTable, Effort, Example, ExampleError, Report, SEEDS, Setup, Subject,
+    Verdict, diagram, examine,
 };
 use synod_localnet::LocalnetError;
 use synod_localnet::setup::files;
+use synod_plots::{Plot, Point, Series};
 use synod_scenario::Watch;
 use synod_scenario::input;
 use synod_view::{Source, recording};
@@ -226,7 +227,7 @@ async fn one(
     svg.iter().try_for_each(|path| files::write(path, diagram.svg(&command).as_bytes()))?;
     // After a signal there may be no costs.
     if let Some((path, costs)) = plot.as_ref().zip(report.costs.first()) {
-        files::write(path, &costs.plot().for_file(path))?;
+        files::write(path, &cost_plot(costs).for_file(path))?;
     }
     record.iter().try_for_each(|path| files::write(path, recorded().as_bytes()))?;
     let mut value = json!(report);
@@ -238,6 +239,26 @@ async fn one(
         show(shell, Source::Recording(recording::read(&recorded())?), &args.page, None).await?;
     }
     Ok(exit(report.verdict.is_expected(), report.interrupted))
+}
+
+/// The measured points, and the formula as a line.
+fn cost_plot(table: &CostTable) -> Plot {
+    let x = |row: &CostRow| row.against.unwrap_or(row.at as f64);
+    let point = |row: &CostRow| Point {
+        x: x(row),
+        y: row.mean,
+        low: row.mean - row.error,
+        high: row.mean + row.error,
+    };
+    let points = table.rows.iter().map(point).collect();
+    let line = table.rows.iter().map(|row| (x(row), row.theory)).collect();
+    let series = vec![Series { name: table.formula.to_owned(), points, line }];
+    Plot {
+        x: table.against.unwrap_or(table.axis).to_owned(),
+        y: table.figure.to_owned(),
+        series,
+        ..Plot::default()
+    }
 }
 
 fn all(shell: Shell, args: &ClassicArgs) -> Result<Exit, CommandError> {

@@ -22,13 +22,13 @@ use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
 use synod_experiment::protocols::{self, Fingerprint};
 use synod_experiment::summary::Platform;
-use synod_experiment::{
-    Experiment, ExperimentError, escape, inputs, memory, page, run_label, write_results,
-};
+use synod_experiment::{Experiment, ExperimentError, inputs, memory};
 use synod_localnet::LocalnetError;
 use synod_localnet::machines::Placement;
 use synod_machine::text::decode;
+use synod_report::{page, run_label, write_results};
 use synod_scenario::input;
+use synod_text::escape;
 
 use self::execution::{Execution, run_all, run_part};
 use self::text::{ExperimentResults, changes_text, results_text, warn_of_letters};

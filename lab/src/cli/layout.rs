@@ -5,7 +5,7 @@ use std::io::Write as _;
 
 use comfy_table::Cell;
 use console::{Term, measure_text_width, truncate_str};
-use synod_experiment::escape;
+use synod_text::{escape, wrap_words};
 
 use crate::shell::{Shell, render};
 
@@ -48,18 +48,8 @@ pub(super) fn narrow_table(
 
 /// Breaks a paragraph into lines that fit the terminal and are at most [`TEXT_COLUMNS`] long.
 pub(super) fn wrap(shell: Shell, paragraph: &str) -> String {
-    let width = text_columns(shell);
-    let mut lines: Vec<String> = Vec::new();
-    for word in escape::line(paragraph).split_whitespace() {
-        match lines
-            .last_mut()
-            .filter(|line| measure_text_width(line) + measure_text_width(word) < width)
-        {
-            Some(line) => *line += &format!(" {word}"),
-            None => lines.push(word.to_owned()),
-        }
-    }
-    lines.join("\n")
+    let text = escape::line(paragraph);
+    wrap_words(&mut text.split_whitespace(), text_columns(shell), measure_text_width).join("\n")
 }
 
 /// The width of the terminal, or [`TEXT_COLUMNS`] in a file.

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use serde::Serialize;
-use synod_experiment::escape;
+use synod_collections::SharedSort;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_ledger::Amount;
 use synod_localnet::load::{
@@ -20,6 +20,7 @@ use synod_node::config::MineWhen;
 use synod_scenario::config::Action;
 use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
+use synod_text::escape;
 use tokio::sync::watch;
 
 use super::context::{Context, PeerArg};
@@ -140,6 +141,8 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         patience: chain.map(|chain| Stall::patience(&chain, 1)),
         waits_for_finality: false,
         has_timeline: args.timeline.is_some(),
+        backlog_max: None,
+        warm_up: Duration::ZERO,
     };
     let timeline_files = args.timeline.as_deref().map(TimelineFiles::new).transpose()?;
     let mut file = args.out.as_deref().map(create).transpose()?;
@@ -272,7 +275,7 @@ fn wallets(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, Co
         names =
             network.manifest().settings.wallets.iter().map(|wallet| wallet.name.clone()).collect();
     }
-    names.sort_unstable();
+    names.shared_sort();
     names.dedup();
     names.iter().map(|name| context.unlock(name, &args.passphrase)).collect()
 }

@@ -4,17 +4,16 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use synod_experiment::escape;
 use synod_localnet::machines::{
     ClockOffset, Host, MachineStatus, Placement, Uncollected, set_aside, supervisor,
 };
 use synod_localnet::nodes::network::Network;
+use synod_text::{counted, escape};
 
 use super::context::{Context, program};
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::shell::{write_line, write_remark};
-use crate::units::counted;
 
 /// The options of `synod up` that say where the nodes run.
 #[derive(Debug, Args)]
@@ -81,7 +80,7 @@ pub(super) fn status_line(machine: &MachineStatus) -> String {
     let line = match (&machine.error, machine.clock) {
         (Some(error), _) => format!("machine {name} has FAILED with {}: {error}", peers.join(", ")),
         (None, Some(clock)) => {
-            let peers = counted(peers.len() as u64, "node");
+            let peers = counted(peers.len(), "node");
             format!("machine {name} runs {peers} at {address}; {}", clock_text(clock))
         }
         (None, None) => format!("machine {name} is {state}"),

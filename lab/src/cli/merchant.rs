@@ -7,12 +7,13 @@ use clap::Args;
 use serde_json::json;
 use synod_scenario::attack::theory;
 use synod_scenario::private_mining::Wait;
+use synod_text::counted;
 
 use super::context::{Context, PeerArg};
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::shell::{Shell, short, write_remark};
-use crate::units::{self, counted};
+use crate::units;
 use synod_localnet::nodes::reach::ReachablePeer;
 use synod_localnet::nodes::witness::CATCH_UP_TIME;
 use synod_localnet::pay::merchant::{Merchant, MerchantEvent, is_peer_away};

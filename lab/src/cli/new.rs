@@ -10,6 +10,7 @@ use std::path::Path;
 use clap::{Args, Subcommand};
 use synod_consensus::engine;
 use synod_subprocess::Example;
+use synod_text::capitalised;
 
 use self::source::Source;
 use super::context::Context;
@@ -273,11 +274,7 @@ const RESERVED: &str = "abstract alloc as async await become box break build con
                         unsized use vec virtual where while yield";
 
 fn camel_case(name: &str) -> String {
-    name.split('-')
-        .flat_map(|word| {
-            word.chars().take(1).flat_map(char::to_uppercase).chain(word.chars().skip(1))
-        })
-        .collect()
+    name.split('-').map(capitalised).collect()
 }
 
 #[cfg(test)]

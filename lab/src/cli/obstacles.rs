@@ -3,9 +3,9 @@
 use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
-use synod_experiment::escape;
 use synod_localnet::inspect::waiting;
 use synod_localnet::nodes::reach::ReachablePeer;
+use synod_text::escape;
 
 use crate::shell::Shell;
 

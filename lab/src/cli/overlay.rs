@@ -8,10 +8,11 @@ use clap::Args;
 use comfy_table::Cell;
 use futures::future::join_all;
 use serde_json::json;
-use synod_experiment::escape;
+use synod_collections::Collect;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::search::overlays::{OverlayEdge, TableEntry, edges, table_entries};
 use synod_node::api::types::{ConnectedPeer, FindMode, KademliaInfo, OverlaysInfo};
+use synod_text::escape;
 
 use super::context::{Context, PeerArg};
 use super::layout;
@@ -117,7 +118,7 @@ async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
 /// The nodes' names by peer id. Empty if there is no network directory.
 fn peer_names(context: &Context) -> BTreeMap<String, String> {
     let Ok(network) = context.network() else { return BTreeMap::new() };
-    network.peers().iter().map(|entry| (entry.peer_id.clone(), entry.name.clone())).collect()
+    network.peers().iter().map(|entry| (entry.peer_id.clone(), entry.name.clone())).collect_map()
 }
 
 fn table_text(

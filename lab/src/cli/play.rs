@@ -11,13 +11,14 @@ use synod_localnet::control::play::{self, Reorganised, Side};
 use synod_localnet::nodes::reach::UnreachablePeer;
 use synod_localnet::setup::snapshots::{Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
+use synod_text::counted;
 
 use super::context::Context;
 use super::signals::{unless_interrupted, wait_for_signal};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{render, short};
-use crate::units::{self, counted};
+use crate::units;
 
 /// `synod mine`.
 #[derive(Debug, Args)]
@@ -238,7 +239,7 @@ fn block_lines(blocks: &[MinedBlock]) -> String {
 
 fn reorg_text(result: &Reorganised) -> String {
     let count = result.replaced.len();
-    let mut text = format!("replaced {}:\n", counted(count as u64, "block"));
+    let mut text = format!("replaced {}:\n", counted(count, "block"));
     text += &block_lines(&result.blocks);
     if let Some(id) = result.double_spend {
         text += &format!("\nthe transaction was replaced by {id}");

@@ -9,13 +9,13 @@ use synod_localnet::LocalnetError;
 use synod_localnet::pay::stake::{
     StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, stake_status,
 };
+use synod_text::counted;
 
 use super::context::{Context, PeerArg};
 use super::signals::wait_for_signal;
 use super::tx::SubmitArgs;
 use crate::error::CommandError;
 use crate::shell::render;
-use crate::units::counted;
 
 /// `synod stake`.
 #[derive(Debug, Subcommand)]

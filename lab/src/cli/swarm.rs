@@ -257,7 +257,7 @@ impl SwarmReport {
             "{}\n\n{}{} in {took}, {:.2} per second, the slowest (seed {}) in {slowest}",
             render(&table),
             if self.interrupted { "interrupted after " } else { "" },
-            crate::units::counted(self.runs, "seed"),
+            synod_text::counted(self.runs, "seed"),
             self.seeds_per_second,
             self.slowest.seed,
         )];

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use synod_experiment::escape;
 use synod_experiment::timeline::Timeline;
+use synod_text::escape;
 
 use super::view::check_writable;
 use crate::error::CommandError;

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use synod_experiment::escape;
 use synod_ledger::{Address, Amount, Tx};
 use synod_localnet::LocalnetError;
 use synod_localnet::inspect::transactions::{ListedTransaction, Partial};
@@ -19,6 +18,7 @@ use synod_localnet::pay::payments::{
 };
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::pay::wallets::{Named, UnlockedWallet};
+use synod_text::{counted, escape};
 
 use self::show::ShowArgs;
 use super::context::{Context, PeerArg};
@@ -27,7 +27,7 @@ use super::signals::{is_interrupted, unless_interrupted, wait_for_signal};
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{render, short};
-use crate::units::{self, counted};
+use crate::units;
 
 /// `synod tx`.
 #[derive(Debug, Subcommand)]
@@ -228,7 +228,7 @@ async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
     context.shell.result(&value, || {
         let spent = match spends.as_slice() {
             [utxo] => format!("UTXO {}:{}", short(utxo.tx), utxo.index),
-            several => counted(several.len() as u64, "UTXO"),
+            several => counted(several.len(), "UTXO"),
         };
         format!(
             "{} coins from {} to {recipient}, fee {fee}: signed, not submitted\n\

@@ -8,11 +8,12 @@ use clap::Args;
 use futures::future::OptionFuture;
 use nix::sys::signal::{Signal, raise};
 use serde::Serialize;
+use synod_collections::{Collect, SharedSort};
 use synod_consensus::PaymentRoute;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{EngineType, Makers};
 use synod_dht::overlay::Quorum;
-use synod_experiment::{escape, protocols};
+use synod_experiment::protocols;
 use synod_ledger::{Amount, BlockId, EngineFields, Height, Lottery};
 use synod_localnet::LocalnetError;
 use synod_localnet::inspect::status::{NetworkStatus, SafetyViolation};
@@ -23,13 +24,16 @@ use synod_localnet::nodes::network::Network;
 use synod_localnet::scenario::{RealScenario, first_peers};
 use synod_localnet::setup::create::miner_wallet;
 use synod_localnet::setup::lock::NetworkLock;
-use synod_localnet::setup::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
+use synod_localnet::setup::settings::{
+    Consensus, Gossip, NODES_MAX, Settings, SettingsFile, Transport,
+};
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::{
     Defence, DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,
 };
 use synod_scenario::config::read_stakes;
 use synod_scenario::input;
+use synod_text::{counted, escape};
 use synod_view::{Server, Source};
 use tokio::runtime::Handle;
 
@@ -41,14 +45,14 @@ use super::{choices, layout, overlay, sim, status, violation};
 use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::shell::{Shell, path_text, short, warn_once, write_remark};
-use crate::units::{self, counted};
+use crate::units;
 
 /// `synod up`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:
   synod up                                   # five nodes and a live table; Ctrl-C stops them
-  synod up --nodes 25 --hash-rate 20k --detach
+  synod up --nodes 25 --block-time 5s --detach
   synod up --consensus pbft --nodes 7 --validators 4
   synod up --consensus pos
   synod up --consensus jolteon --param timeout_ms=500
@@ -111,7 +115,7 @@ pub(super) struct UpArgs {
     #[arg(long = "adversary", value_name = "NODE=BEHAVIOUR", value_parser = adversary)]
     #[arg(help_heading = "Consensus")]
     adversaries: Vec<(String, String)>,
-    /// The hash rate of each node in hashes per second, with --consensus pow [default: 50k]
+    /// The hash rate of each node in hashes per second, with --consensus pow [default: 2k]
     #[arg(long, value_name = "RATE", value_parser = parse_hash_rate)]
     #[arg(help_heading = "Consensus")]
     hash_rate: Option<u64>,
@@ -231,8 +235,8 @@ struct UpReport {
 }
 
 pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), CommandError> {
-    let mut from_file = args.config.as_deref().map(Settings::load).transpose()?;
-    args.read_stakes(from_file.as_mut())?;
+    let mut from_file = args.config.as_deref().map(SettingsFile::load).transpose()?;
+    args.read_stakes(from_file.as_mut().map(|file| &mut file.settings))?;
     let args = Arc::new(args);
     let placement = args.machines.placement(context)?;
     let program = program()?;
@@ -348,15 +352,17 @@ fn prepare(
     program: PathBuf,
     placement: Placement,
     args: Arc<UpArgs>,
-    from_file: Option<Settings>,
+    from_file: Option<SettingsFile>,
 ) -> Result<PreparedNetwork, CommandError> {
     let runtime = Handle::current();
     let prepared = workers::compute(move || {
         let choose = |current: Option<&Settings>| {
             let mut defaults = Settings::default();
             defaults.nodes = placement.default_nodes(defaults.nodes);
-            let mut settings =
-                args.apply(from_file.as_ref().or(current).cloned().unwrap_or(defaults));
+            let mut settings = args.apply(match &from_file {
+                Some(file) => file.settings_for(current),
+                None => current.cloned().unwrap_or(defaults),
+            });
             // A stored network without a route keeps the engine's own.
             let route = current.map_or(Some(PaymentRoute::Batches), |current| current.payments);
             settings.payments = settings.payments.or(route);
@@ -404,7 +410,7 @@ pub(super) fn fields(params: &[(String, String)]) -> EngineFields {
     let json = |text: &str| {
         serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
     };
-    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect()
+    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect_map()
 }
 
 impl UpArgs {
@@ -504,7 +510,7 @@ fn parse_kinds<T: Copy + Ord>(
             }
         }
     }
-    kinds.sort_unstable();
+    kinds.shared_sort();
     kinds.dedup();
     Ok(KindList(kinds))
 }
@@ -599,7 +605,7 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
     let mut text = format!(
         "{} of {} is running. Directory: {}, chain: {}, {}.\n",
         if started.created { "The new network" } else { "The network" },
-        counted(network.peers().len() as u64, "node"),
+        counted(network.peers().len(), "node"),
         escape::line(&network.dir().to_string_lossy()),
         network.manifest().chain_id,
         describe_consensus(network),

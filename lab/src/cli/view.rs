@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use serde_json::{Value, json};
-use synod_experiment::escape;
 use synod_localnet::setup::files;
+use synod_text::escape;
 use synod_view::{Feed, RealNetwork, Server, Source, recording};
 
 use super::context::{Context, program};

@@ -3,9 +3,9 @@
 
 use std::fmt::Write as _;
 
-use synod_experiment::escape;
 use synod_localnet::inspect::status::SafetyViolation;
 use synod_node::api::types::{CertifiedBlock, ViolationInfo};
+use synod_text::escape;
 
 use crate::exit::Exit;
 use crate::shell::short;

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use serde::Serialize;
 use serde_json::json;
-use synod_experiment::escape;
 use synod_ledger::{Address, OutputKind, SecretKey};
 use synod_localnet::LocalnetError;
 use synod_localnet::inspect::balances::{BalanceAnswer, balances};
@@ -16,6 +15,7 @@ use synod_localnet::pay::wallets::{Named, is_test, new_key, new_key_file, parse_
 use synod_machine::{Bytes, text};
 use synod_node::api::types::CoinInfo;
 use synod_scenario::input;
+use synod_text::{counted, escape};
 use zeroize::Zeroizing;
 
 use super::context::{Context, PeerArg};
@@ -23,7 +23,6 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{render, short, write_remark};
-use crate::units::counted;
 
 /// `synod wallet`.
 #[derive(Debug, Subcommand)]
@@ -389,7 +388,7 @@ fn export(
         );
         return Err(CommandError::usage(message));
     }
-    let text = serde_json::to_string_pretty(&file).expect("a key file can be written as JSON");
+    let text = synod_formats::to_json_pretty(&file).expect("a key file can be written as JSON");
     context.shell.print(&text);
     Ok(())
 }

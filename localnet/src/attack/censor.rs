@@ -16,12 +16,12 @@ use futures::future::join_all;
 use synod_dht::Id;
 use synod_dht::content_routing::{Dht, search_key};
 use synod_dht::search::{Name, Question};
-use synod_experiment::duration::format_duration;
 use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, ItemInfo, NewItem};
 use synod_node::config::OverlaysConfig;
 use synod_node::net::public_key_of;
 use synod_scenario::attack::script::TimelineEntry;
 use synod_scenario::overlay::censorship::Target;
+use synod_text::duration::format_duration;
 
 use self::guests::{Guests, NodeKey, attacked_overlays};
 use self::placement::Member;

@@ -8,13 +8,13 @@ mod peer_list;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
 use nix::sys::signal::Signal;
 use serde::Serialize;
+use synod_collections::{Collect, SharedSort};
 use synod_machine::PeerId;
 use synod_node::api::HISTORY_FILE;
 use synod_node::api::types::Faults;
@@ -204,11 +204,8 @@ impl Network {
             let logs = log_paths(&store);
             [store, history].into_iter().chain(logs)
         };
-        indices.iter().flat_map(files_of).try_for_each(|path| match fs::remove_file(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                Err(LocalnetError::io(&path, error))
-            }
-            Ok(()) | Err(_) => Ok(()),
+        indices.iter().flat_map(files_of).try_for_each(|path| {
+            synod_files::remove_file(&path).map_err(|error| LocalnetError::io(&path, error))
         })
     }
 
@@ -309,7 +306,7 @@ pub(crate) fn groups(
     members: impl Iterator<Item = usize>,
     are_linked: impl Fn(usize, usize) -> bool,
 ) -> Vec<Vec<usize>> {
-    let mut rest: BTreeSet<usize> = members.collect();
+    let mut rest: BTreeSet<usize> = members.collect_set();
     let mut groups = Vec::new();
     while let Some(first) = rest.pop_first() {
         let mut group = vec![first];
@@ -321,7 +318,7 @@ pub(crate) fn groups(
             rest = others;
             visited += 1;
         }
-        group.sort_unstable();
+        group.shared_sort();
         groups.push(group);
     }
     groups

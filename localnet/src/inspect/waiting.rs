@@ -3,8 +3,8 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use synod_consensus::engine::Makers;
-use synod_experiment::duration::format_duration;
 use synod_node::api::types::{Status, WaitingFor, WaitingInfo};
+use synod_text::duration::format_duration;
 
 use crate::inspect::status::NetworkStatus;
 
@@ -87,7 +87,7 @@ fn common_reason(
     }
     if all(WaitingFor::Others) {
         let reason = if makers == Makers::Miners {
-            "no node mines; try `synod fault heal`, or `synod up --hash-rate 50k`"
+            "no node mines; try `synod fault heal`, or `synod up --hash-rate 2k`"
         } else {
             "no node makes blocks: either none of them has a stake, or they are suspended; try \
              `synod fault heal`"

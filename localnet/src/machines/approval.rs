@@ -6,12 +6,12 @@
 //! and earlier releases have stored none.
 
 use std::fs;
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use synod_files::{Durability, PRIVATE_MODE};
 use synod_machine::Bytes;
 
 use super::hosts::is_name;
@@ -82,11 +82,7 @@ fn secret_path() -> Option<PathBuf> {
 fn create_secret(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path.parent().expect("the secret lies in a folder"))?;
     let secret = random::<SECRET_BYTES>().map_err(io::Error::other)?;
-    let draft = path.with_extension(random::<8>().map_err(io::Error::other)?.to_string());
-    let mut file = fs::File::options().create_new(true).write(true).mode(0o600).open(&draft)?;
-    let written = file.write_all(&secret.0).and_then(|()| file.sync_all());
-    let linked = written.and_then(|()| fs::hard_link(&draft, path));
-    fs::remove_file(&draft).and(linked)
+    synod_files::write_new(path, &secret.0, PRIVATE_MODE, Durability::File)
 }
 
 const SECRET_BYTES: usize = 32;

@@ -18,6 +18,8 @@ use std::io::{self, Read, Seek as _, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use synod_collections::Collect;
+use synod_files::{remove_all, sync};
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
@@ -38,7 +40,7 @@ pub(super) fn send(
         let reason = "the node's key is missing; put it back".to_owned();
         return Err(LocalnetError::KeyFormat { path: folder.join(key()), reason });
     }
-    remove(&returned(folder, machine)).map_err(failed)?;
+    remove_all(&returned(folder, machine)).map_err(failed)?;
     create(&sent(folder, machine), |file| {
         pack(folder, Keep::All, file).and_then(|()| file.rewind()).map_err(failed)?;
         upload(file)
@@ -203,7 +205,7 @@ impl Draft {
 impl Drop for Draft {
     fn drop(&mut self) {
         // What is left goes when the node next comes home.
-        let _ = remove(&self.0);
+        let _ = remove_all(&self.0);
     }
 }
 
@@ -225,11 +227,11 @@ fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetE
     let aside = folder.join(replaced_name(folder)? + ".tar");
     let finish = || {
         sync(&folder.join(DATA))?;
-        if is_last_store { fs::rename(&backup, &aside) } else { remove(&backup) }?;
+        if is_last_store { fs::rename(&backup, &aside) } else { remove_all(&backup) }?;
         sync(folder)?;
-        remove(&returned(folder, machine))?;
+        remove_all(&returned(folder, machine))?;
         let is_draft = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(DRAFT);
-        fs::read_dir(folder)?.flatten().filter(is_draft).try_for_each(|it| remove(&it.path()))
+        fs::read_dir(folder)?.flatten().filter(is_draft).try_for_each(|it| remove_all(&it.path()))
     };
     finish().map_err(|error| LocalnetError::io(folder, error))
 }
@@ -237,7 +239,7 @@ fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetE
 /// Writes the files of an archive to a new folder, and syncs them.
 fn extract(archive: &Path, folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder.join(DATA))?;
-    let mut folders = BTreeSet::from([folder.join(DATA)]);
+    let mut folders = [folder.join(DATA)].collect_set();
     for_each_entry(archive, |name, entry| {
         let kind = entry.header().entry_type();
         let is_expected = (kind.is_file() || kind.is_gnu_sparse())
@@ -306,19 +308,7 @@ fn key() -> PathBuf {
 }
 
 fn clear(folder: &Path) -> io::Result<()> {
-    [DATA, LOG].into_iter().try_for_each(|name| remove(&folder.join(name)))
-}
-
-/// Removes a file or a folder, if it exists.
-pub(super) fn remove(path: &Path) -> io::Result<()> {
-    match if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) } {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed,
-    }
-}
-
-fn sync(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
+    [DATA, LOG].into_iter().try_for_each(|name| remove_all(&folder.join(name)))
 }
 
 fn sent(folder: &Path, machine: &str) -> PathBuf {

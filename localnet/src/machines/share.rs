@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use nix::sys::signal::Signal;
+use synod_collections::Collect;
 use tokio::runtime::Handle;
 
 use super::roster::Roster;
@@ -163,7 +164,7 @@ impl Share {
         let removed = self.dir.with_file_name(format!(".removed-{}", std::process::id()));
         let renamed = fs::rename(&self.dir, &removed);
         renamed
-            .and_then(|()| archive::remove(&removed))
+            .and_then(|()| synod_files::remove_all(&removed))
             .map_err(|it| LocalnetError::io(&removed, it))
     }
 
@@ -202,7 +203,7 @@ impl Share {
 
     fn states(&self) -> BTreeMap<usize, PeerState> {
         let Ok(network) = self.with(&[]) else { return BTreeMap::new() };
-        network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect()
+        network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect_map()
     }
 
     /// The network, if these nodes are here.
@@ -246,7 +247,7 @@ impl Share {
 
     fn ports(&self, mut wanted: Vec<u16>, reserved: Vec<u16>) -> Result<Vec<u16>, LocalnetError> {
         placement::check_memory(wanted.len() / 2)?;
-        let mut reserved = BTreeSet::from_iter(reserved);
+        let mut reserved = reserved.collect_set();
         let mut taken = BTreeSet::new();
         for port in &mut wanted {
             while !taken.insert(*port)
@@ -270,7 +271,7 @@ impl Share {
         // The share's own folder is removed in the end.
         let attic = self.dir.parent().expect("a share lies in the user's folder");
         archive::unpack(&path, &self.dir.join(peer), attic)?;
-        fs::remove_file(&path).and_then(|()| fs::File::open(&self.dir)?.sync_all()).map_err(failed)
+        fs::remove_file(&path).and_then(|()| synod_files::sync(&self.dir)).map_err(failed)
     }
 
     /// Sends an archive, and then whether it is whole.
@@ -289,7 +290,7 @@ impl Share {
 
     fn discard(&self, peers: &[String]) -> io::Result<()> {
         let mut held = peers.iter().filter(|peer| self.holds(peer));
-        held.try_for_each(|peer| archive::remove(&self.dir.join(peer)))
+        held.try_for_each(|peer| synod_files::remove_all(&self.dir.join(peer)))
     }
 }
 

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use synod_experiment::escape;
+use synod_collections::SharedSort;
 use synod_experiment::slurm::{SlurmCluster, SlurmJob};
+use synod_text::escape;
 
 use super::deadline::Deadline;
 use super::roster::{self, Roster};
 use super::supervisor::{Assignment, Greeting};
-use super::{Session, archive, own_address_towards};
+use super::{Session, own_address_towards};
 use crate::error::LocalnetError;
 use crate::nodes::logs;
 use crate::nodes::network::POLL;
@@ -50,7 +51,7 @@ pub(super) fn launch(
             }
         }
         if !sessions.is_empty() && missing.is_empty() {
-            sessions.sort_by_key(|it| names.lines().position(|name| name == it.machine));
+            sessions.shared_sort_by_key(|it| names.lines().position(|name| name == it.machine));
             return Ok(sessions);
         }
         if Instant::now() >= query_at {
@@ -110,7 +111,7 @@ pub(super) fn has_greeted(dir: &Path, machine: &str) -> bool {
 
 fn submit(dir: &Path, roster: &Roster, cluster: &SlurmCluster) -> Result<SlurmJob, LocalnetError> {
     let folder = job_folder(dir);
-    archive::remove(&folder).map_err(|error| LocalnetError::io(&folder, error))?;
+    synod_files::remove_all(&folder).map_err(|error| LocalnetError::io(&folder, error))?;
     files::create_dir(&folder)?;
     let script = format!(
         "#!/usr/bin/env bash\nprogram={}\nnetwork={}\n{}",
@@ -140,7 +141,7 @@ fn greeting_of(folder: &Path, machine: &str) -> Result<Option<Greeting>, Localne
         ["json", "ended", "log"].map(|kind| folder.join(format!("{machine}.{kind}")));
     let has_ended = ended.exists();
     if greeting.exists() {
-        return serde_json::from_str(&files::read(&greeting)?).map(Some).map_err(failure);
+        return synod_formats::from_json(&files::read(&greeting)?).map(Some).map_err(failure);
     }
     let reason = || format!("synod did not start: {}", logs::last_words(&log).unwrap_or_default());
     Ok(has_ended.then(|| Err(reason())))
@@ -161,7 +162,7 @@ fn own_address(machine: &str) -> Result<IpAddr, LocalnetError> {
     arguments.push(format!("--nodes={}", variable("SLURM_JOB_NODELIST")));
     let table = SlurmCluster::default().output_of("sinfo", &arguments).map_err(failure)?;
     let mut rows: Vec<_> = table.lines().filter_map(|line| line.split_once(' ')).collect();
-    rows.sort_by_key(|(name, _)| *name != machine);
+    rows.shared_sort_by_key(|(name, _)| *name != machine);
     let submitter = variable("SLURM_SUBMIT_HOST");
     let hosts = rows.into_iter().map(|(_, host)| host.trim()).chain([submitter.as_str()]);
     let addresses = hosts.flat_map(|host| (host, 0).to_socket_addrs()).flatten();

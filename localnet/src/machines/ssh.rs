@@ -6,7 +6,7 @@
 mod login;
 mod payload;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
 use std::os::unix::process::CommandExt as _;
@@ -18,6 +18,7 @@ use std::time::Instant;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use synod_collections::Collect;
 
 use self::login::{Login, Turn};
 use self::payload::Payload;
@@ -25,7 +26,7 @@ use super::deadline::Deadline;
 use super::hosts::{Destination, folder};
 use super::roster::{self, Roster};
 use super::supervisor::{Assignment, Greeting, MARK};
-use super::{Host, Session, archive};
+use super::{Host, Session};
 use crate::error::LocalnetError;
 use crate::nodes::logs;
 use crate::nodes::network::POLL;
@@ -56,7 +57,7 @@ impl<'a> Launcher<'a> {
         hosts: &[Host],
     ) -> Result<Self, LocalnetError> {
         let mut payloads = BTreeMap::new();
-        for named in BTreeSet::from_iter(hosts.iter().map(|host| &host.program)) {
+        for named in hosts.iter().map(|host| &host.program).collect_set() {
             let payload = match named {
                 Some(path) => Payload::named(path, own)?,
                 None => Payload::own(own)?,
@@ -184,8 +185,8 @@ impl<'a> Launcher<'a> {
             address: host.address,
             home: None,
         };
-        writeln!(input, "{}", serde_json::to_string(&assignment)?)?;
-        Ok(serde_json::from_str(&output.next_word()?)?)
+        writeln!(input, "{}", synod_formats::to_json(&assignment)?)?;
+        Ok(synod_formats::from_json(&output.next_word()?)?)
     }
 
     fn check(&self, host: &Host, deadline: &Deadline<'_>) -> Result<(), LocalnetError> {
@@ -197,7 +198,7 @@ impl<'a> Launcher<'a> {
     /// An empty log, to which `ssh` and this process both append.
     fn new_log(&self, host: &Host) -> Result<File, LocalnetError> {
         let path = self.log_path(host);
-        archive::remove(&path)
+        synod_files::remove_all(&path)
             .and_then(|()| File::options().create(true).append(true).open(&path))
             .map_err(|error| LocalnetError::io(&path, error))
     }

@@ -6,13 +6,13 @@ use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_experiment::duration::format_duration;
 use synod_ledger::{
     Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, Output, PaymentBuilder, Tx, TxId,
 };
 use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
+use synod_text::duration::format_duration;
 
 use crate::error::LocalnetError;
 use crate::inspect::utxos::{UtxoName, find_named};

@@ -1,10 +1,9 @@
 //! Writes files atomically, and creates temporary directories.
 
-use std::fs::{self, File};
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
 use std::path::{Path, PathBuf};
 
+use synod_files::{Durability, PRIVATE_MODE};
 use synod_machine::text;
 use synod_scenario::input;
 
@@ -17,7 +16,7 @@ pub fn write(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
 
 /// Like [`write()`], but only the file's owner may read the file.
 pub fn write_secret(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
-    write_with_mode(path, bytes, 0o600)
+    write_with_mode(path, bytes, PRIVATE_MODE)
 }
 
 /// Reads a configuration file.
@@ -73,24 +72,12 @@ impl Drop for ScratchDir {
 fn write_with_mode(path: &Path, bytes: &[u8], mode: u32) -> Result<(), LocalnetError> {
     // A device or a pipe must not be replaced, and a folder gives the system's error.
     let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
-    let Some(name) = path.file_name().filter(|_| !is_special) else {
-        return fs::write(path, bytes).map_err(|error| LocalnetError::io(path, error));
+    let written = if is_special || path.file_name().is_none() {
+        fs::write(path, bytes)
+    } else {
+        synod_files::write(path, bytes, mode, Durability::File)
     };
-    let name = name.to_string_lossy();
-    let draft = path.with_file_name(format!(".{name}.{}", std::process::id()));
-    let written = File::options()
-        .create(true)
-        .truncate(true)
-        .write(true)
-        .mode(mode)
-        .open(&draft)
-        .and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
-        .and_then(|()| fs::rename(&draft, path));
-    written.map_err(|error| {
-        // Report the original error, and ignore errors of the cleanup.
-        let _ = fs::remove_file(&draft);
-        LocalnetError::io(path, error)
-    })
+    written.map_err(|error| LocalnetError::io(path, error))
 }
 
 #[cfg(test)]

@@ -12,10 +12,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_collections::SharedSort;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::Makers;
 use synod_dht::overlay::Quorum;
-use synod_experiment::duration::DurationForm;
 use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion, VALIDATORS_MAX};
 use synod_machine::Bytes;
 pub use synod_node::config::GossipKind as Gossip;
@@ -25,6 +25,7 @@ use synod_node::config::{
 };
 use synod_scenario::{input, real};
 use synod_sim::model::Links;
+use synod_text::duration::DurationForm;
 
 pub use self::consensus::Consensus;
 use crate::error::LocalnetError;
@@ -115,6 +116,14 @@ pub struct Settings {
     pub wallets: Vec<WalletSettings>,
 }
 
+/// The file of `--config`.
+#[derive(Clone, Debug)]
+pub struct SettingsFile {
+    /// Its settings, with defaults for those that it leaves out.
+    pub settings: Settings,
+    has_hash_rate: bool,
+}
+
 /// The settings of a devnet whose blocks are made on demand. Everybody may know
 /// its keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,7 +194,9 @@ impl Default for Settings {
             validators: 0,
             nodes: 5,
             consensus: Consensus::Pow,
-            hash_rate: 50_000, // Twenty-five such nodes use a tenth of a core.
+            // The target follows from the rate, so a higher one gives the same lottery. One node
+            // with the shortest block time still needs 200 hashes for a block.
+            hash_rate: 2_000,
             block_time: Duration::from_secs(2),
             slasher: true,
             lottery: RulesVersion::NEWEST.lottery(),
@@ -245,7 +256,7 @@ impl LedgerSettings {
     }
 }
 
-impl Settings {
+impl SettingsFile {
     /// Reads a settings file. Options may override it, so it is checked only when a network gets
     /// the settings.
     pub fn load(path: &Path) -> Result<Self, LocalnetError> {
@@ -256,9 +267,26 @@ impl Settings {
             path: path.to_owned(),
             reason: error.to_string(),
         })?;
-        toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))
+        let settings =
+            synod_formats::from_toml(&text).map_err(|error| LocalnetError::toml(path, &error))?;
+        let has_hash_rate =
+            text.parse::<toml::Table>().is_ok_and(|table| table.contains_key("hash_rate"));
+        Ok(Self { settings, has_hash_rate })
     }
 
+    /// The settings for a new network, or for a `stored` one. That keeps its hash rate unless the
+    /// file has one, because the target of its blocks was made for that rate.
+    pub fn settings_for(&self, stored: Option<&Settings>) -> Settings {
+        match stored {
+            Some(stored) if !self.has_hash_rate => {
+                Settings { hash_rate: stored.hash_rate, ..self.settings.clone() }
+            }
+            Some(_) | None => self.settings.clone(),
+        }
+    }
+}
+
+impl Settings {
     /// The number of full nodes, which are the first ones.
     pub const fn full_count(&self) -> usize {
         self.nodes.saturating_sub(self.light)
@@ -303,7 +331,7 @@ impl Settings {
         self.check_regions()?;
         self.check_dht()?;
         let mut names: Vec<&str> = self.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
-        names.sort_unstable();
+        names.shared_sort();
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
             return setting("wallets", "two wallets have the same name; rename one");
         }
@@ -467,7 +495,7 @@ impl Settings {
         let with_new_params = Self { params: new.params.clone(), ..self.clone() };
         if new.consensus == self.consensus && with_new_params.all_params() != self.all_params() {
             let show = |settings: &Self| {
-                serde_json::to_string(&settings.all_params().unwrap_or_default())
+                synod_formats::to_json(&settings.all_params().unwrap_or_default())
                     .expect("they are JSON values")
             };
             return contradiction("params", show(self), show(&with_new_params));
@@ -498,8 +526,11 @@ impl Settings {
             validators: self.validators,
             ..new.clone()
         };
-        let table =
-            |settings| toml::Value::try_from(settings).expect("settings can be written as TOML");
+        let table = |settings| {
+            toml::Value::Table(
+                synod_formats::to_toml_table(settings).expect("settings are a table"),
+            )
+        };
         match first_difference("", &table(self), &table(&new_fixed)) {
             Some((option, [expected, got])) => contradiction(&option, expected, got),
             None => Ok(()),
@@ -578,8 +609,8 @@ mod duration {
     use std::time::Duration;
 
     use serde::{Deserialize, Deserializer, Serializer};
-    use synod_experiment::duration::DurationForm;
     use synod_sim::model::Span;
+    use synod_text::duration::DurationForm;
 
     pub(super) fn serialize<S: Serializer>(
         duration: &Duration,
@@ -624,7 +655,7 @@ mod tests {
 
     #[test]
     fn an_empty_file_means_the_default_settings() {
-        let settings: Settings = toml::from_str("").expect("every setting has a default");
+        let settings: Settings = synod_formats::from_toml("").expect("every setting has a default");
         assert_eq!(settings, Settings::default());
         assert_eq!(settings.check().map_err(|error| error.to_string()), Ok(()));
     }
@@ -633,9 +664,9 @@ mod tests {
     fn settings_can_be_written_and_read_back() {
         let mut settings = Settings { nodes: 7, hash_rate: 1_234_567, ..Settings::default() };
         settings.ledger.fee_min = Amount(123);
-        let text = toml::to_string(&settings).expect("settings can be serialised");
+        let text = synod_formats::to_toml(&settings).expect("settings can be serialised");
         assert_eq!(
-            toml::from_str::<Settings>(&text).expect("the settings are valid"),
+            synod_formats::from_toml::<Settings>(&text).expect("the settings are valid"),
             settings,
             "{text}"
         );
@@ -645,7 +676,7 @@ mod tests {
     fn rates_durations_and_amounts_have_units() {
         let text = "hash_rate = \"1.5M\"\nblock_time = \"500ms\"\n[[wallets]]\nname = \
                     \"zoe\"\namount = \"12.5\"\n";
-        let settings: Settings = toml::from_str(text).expect("the settings are valid");
+        let settings: Settings = synod_formats::from_toml(text).expect("the settings are valid");
         assert_eq!(settings.hash_rate, 1_500_000);
         assert_eq!(settings.block_time, Duration::from_millis(500));
         let zoe = WalletSettings {
@@ -657,9 +688,12 @@ mod tests {
         assert_eq!(settings.wallets, [zoe]);
         let numbers = "hash_rate = 1500000\nblock_time = \".5 s\"\n[[wallets]]\nname = \
                        \"zoe\"\namount = 12.5\n";
-        assert_eq!(toml::from_str::<Settings>(numbers).expect("the settings are valid"), settings);
-        assert!(toml::from_str::<Settings>("nodez = 4").is_err());
-        assert!(toml::from_str::<Settings>("block_time = \"2\"").is_err());
+        assert_eq!(
+            synod_formats::from_toml::<Settings>(numbers).expect("the settings are valid"),
+            settings
+        );
+        assert!(synod_formats::from_toml::<Settings>("nodez = 4").is_err());
+        assert!(synod_formats::from_toml::<Settings>("block_time = \"2\"").is_err());
     }
 
     #[test]

@@ -34,6 +34,7 @@ use serde::Serialize;
 use synod_consensus::Chain;
 use synod_consensus::engine::{Makers, ValidatorId};
 use synod_ledger::Amount;
+use synod_text::{counted, list};
 
 pub use self::play::{Play, Step};
 pub use self::request::{
@@ -100,12 +101,7 @@ impl Target {
     /// The names of some nodes, as in `peer1, peer2 and peer3`.
     fn list(&self, peers: &[usize]) -> String {
         let names: Vec<&str> = peers.iter().map(|peer| self.names[*peer].as_str()).collect();
-        match names.split_last() {
-            Some((last, others)) if !others.is_empty() => {
-                format!("{} and {last}", others.join(", "))
-            }
-            Some(_) | None => names.concat(),
-        }
+        list(&names, "and")
     }
 
     /// Refuses a strategy that needs miners, on a chain without them.
@@ -360,7 +356,7 @@ pub struct Timeout {
 
 /// An amount with its unit, such as `1 coin`.
 pub fn coins(amount: Amount) -> String {
-    format!("{amount} coin{}", if amount.0 == Amount::COIN { "" } else { "s" })
+    counted(amount, "coin")
 }
 
 #[cfg(test)]

@@ -3,11 +3,14 @@
 //! A column is taken because the user has chosen it, because the reader knows its name, or because
 //! it is the only one with such values and its name says nothing else.
 
+use synod_collections::SharedSort;
+use synod_text::list;
+
 use crate::header::{Header, column_name, normalised};
 use crate::number::is_gap;
 use crate::rows::Row;
 use crate::table::Table;
-use crate::{Choices, TableError, listed, shown};
+use crate::{Choices, TableError, shown};
 
 /// What a reader looks for in a column.
 pub(crate) struct Role {
@@ -197,10 +200,10 @@ impl<'a> Columns<'a> {
     /// Says which columns were taken.
     pub(crate) fn sentence(&self) -> String {
         let mut taken = self.taken.clone();
-        taken.sort_by_key(|(_, column)| *column);
+        taken.shared_sort_by_key(|(_, column)| *column);
         let part = |(role, column)| format!("{} as the {role}", column_name(self.header, column));
         let parts: Vec<String> = taken.into_iter().map(part).collect();
-        let took = format!("took column {}", listed(&parts));
+        let took = format!("took column {}", list(&parts, "and"));
         match self.unsure {
             Some(role) => format!("{took}; to be sure, {}", how_to_choose("it", role)),
             None => took,

@@ -56,14 +56,6 @@ fn keep<T>(items: &mut Vec<T>, item: T, line: u64) -> Result<(), TableError> {
     Ok(())
 }
 
-/// Items as a sentence lists them: `a, b and c`.
-fn listed(items: &[String]) -> String {
-    match items {
-        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
-        _ => items.concat(),
-    }
-}
-
 /// The beginning of a user's text in backticks, as messages show it.
 fn shown(text: &str) -> String {
     let mut shown = String::from("`");

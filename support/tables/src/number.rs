@@ -6,6 +6,8 @@
 use std::cell::OnceCell;
 use std::fmt;
 
+use synod_text::without_trailing_zeros;
+
 use crate::rows::Separator;
 use crate::shown;
 use crate::table::Table;
@@ -149,7 +151,7 @@ impl fmt::Display for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { whole, fraction } = self;
         let text = format!("{whole}.{fraction:0places$}", places = DIGITS_MAX as usize);
-        f.write_str(text.trim_end_matches('0').trim_end_matches('.'))
+        f.write_str(without_trailing_zeros(&text))
     }
 }
 
@@ -367,7 +369,7 @@ impl<'a> Spelling<'a> {
         format!(
             "{} can be {grouped} or {}; write {grouped} or {decimal}0",
             shown(cell),
-            decimal.trim_end_matches('0').trim_end_matches('.')
+            without_trailing_zeros(&decimal)
         )
     }
 }

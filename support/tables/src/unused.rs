@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use synod_collections::Collect;
+use synod_text::list;
+
 use crate::columns::Columns;
 use crate::header::{Header, column_name};
 use crate::number::{is_gap, is_number};
 use crate::rows::Row;
-use crate::{TableError, listed, shown};
+use crate::{TableError, shown};
 
 /// The number of columns that a warning names.
 const NAMED_MAX: usize = 20;
@@ -29,7 +32,7 @@ impl<'a> Unused<'a> {
         let used = columns.used();
         let names = header.map_or(&[][..], |header| &header.row.cells);
         let is_unused = |column: &usize| !used.contains(column) && !names[*column].is_empty();
-        let found: BTreeSet<usize> = (0..names.len()).filter(is_unused).collect();
+        let found: BTreeSet<usize> = (0..names.len()).filter(is_unused).collect_set();
         let twin = |other: &usize| {
             let is_alike = |column: &&usize| {
                 names.get(**column).is_some_and(|name| name.eq_ignore_ascii_case(&names[*other]))
@@ -110,6 +113,6 @@ pub(crate) fn warning(header: Option<&Header<'_>>, columns: &BTreeSet<usize>) ->
     match &names[..] {
         [] => None,
         [only] => Some(format!("column {only} is not used")),
-        _ => Some(format!("columns {} are not used", listed(&names))),
+        _ => Some(format!("columns {} are not used", list(&names, "and"))),
     }
 }

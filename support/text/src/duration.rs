@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::words::number;
+use crate::number;
 
 /// How a duration is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,9 +62,7 @@ fn two_units((large, large_unit): (u64, &str), (small, small_unit): (u64, &str))
 
 #[cfg(test)]
 mod tests {
-    use synod_sim::model::Span;
-
-    use super::DurationForm::{Argument, Millis, Rounded};
+    use super::DurationForm::{Argument, Millis};
     use super::*;
 
     #[test]
@@ -94,15 +92,5 @@ mod tests {
         let spans = [0, 250, 1_500_000, 120_000_000].map(Duration::from_micros);
         assert_eq!(spans.map(|span| Argument.format(span)), ["0ms", "0.25ms", "1500ms", "120s"]);
         assert_eq!(spans.map(|span| Millis.format(span)), ["0ms", "0ms", "1500ms", "120000ms"]);
-    }
-
-    #[test]
-    fn every_form_can_be_typed_as_it_is_written() {
-        for form in [Argument, Millis, Rounded] {
-            for span in [0, 12, 2_350, 150_000, 3_720_000].map(Duration::from_millis) {
-                let text = form.format(span);
-                assert_eq!(text.parse().ok().map(Span::duration), Some(span), "{text}");
-            }
-        }
     }
 }

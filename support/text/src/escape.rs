@@ -4,7 +4,7 @@
 //! Formats for people show control characters as `\n` or `\u001b`. Formats for programs (CSV, JSON
 //! and shell commands) keep them, so that a reader gets the original text.
 
-pub(crate) mod latex_letters;
+pub mod latex_letters;
 
 use std::borrow::Cow;
 use std::ffi::OsStr;
@@ -37,8 +37,8 @@ pub fn lines(text: &str) -> Cow<'_, str> {
 
 /// Finishes a page of HTML. Its template has escaped the markup in all texts, but has left their
 /// control characters.
-pub fn page(html: maud::Markup) -> String {
-    format!("{}\n", lines(&html.into_string()))
+pub fn page(html: impl Into<String>) -> String {
+    format!("{}\n", lines(&html.into()))
 }
 
 /// Escapes a text for SVG, including quoted attributes. HTML is made by templates; see [`page`].
@@ -142,7 +142,10 @@ pub fn dot(text: &str) -> String {
 
 /// Quotes an argument where a shell would change or split it.
 pub fn shell(argument: impl AsRef<OsStr>) -> String {
-    let argument = argument.as_ref();
+    shell_word(argument.as_ref())
+}
+
+fn shell_word(argument: &OsStr) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "-_./:=,+@%".contains(letter);
     match argument.to_str() {
         Some(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),

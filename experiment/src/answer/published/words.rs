@@ -1,8 +1,10 @@
 //! The comparison with published points in words, for the terminal, the page and Markdown.
 
+use synod_text::{capitalised, list, number, percent};
+
 use super::{ComparedPoint, PointVerdict, Reproduction, SATURATION_FACTOR};
 use crate::summary::{Better, Metric, Platform, Summary};
-use crate::words::{self, capitalised, number, percent, title};
+use crate::words::{self, title};
 
 /// The points of one [`Reproduction`] as plain text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +65,7 @@ pub(in crate::answer) fn tally(groups: &[Reproduction]) -> Option<String> {
             (count > 0).then(|| format!("{count} {}", verdict.name()))
         };
         let counts = Vec::from_iter(verdicts.into_iter().filter_map(count));
-        (!counts.is_empty()).then(|| words::list(&counts, "and"))
+        (!counts.is_empty()).then(|| list(&counts, "and"))
     };
     Some(match (counts(false), counts(true)) {
         (Some(predicted), Some(fitted)) => {

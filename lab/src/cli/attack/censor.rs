@@ -9,11 +9,12 @@ use indicatif::ProgressBar;
 use serde::Serialize;
 use synod_dht::overlay::{PROVIDER_LIFETIME, Quorum};
 use synod_dht::search::Name;
-use synod_experiment::duration::format_duration;
 use synod_localnet::attack::{self, CensorOptions, CensorReport, CensoredOverlay};
 use synod_node::api::types::FindMode;
 use synod_node::config::Defence;
 use synod_scenario::attack::script::TimelineEntry;
+use synod_text::counted;
+use synod_text::duration::format_duration;
 
 use super::story::Story;
 use super::{PageArg, exit, marked};
@@ -22,7 +23,7 @@ use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, render};
-use crate::units::{self, counted};
+use crate::units;
 
 /// `synod attack censor`.
 #[derive(Debug, Args)]
@@ -131,8 +132,7 @@ fn table(shell: Shell, overlays: &[CensoredOverlay]) -> String {
 fn conclusion(report: &CensorReport, id_work: Duration) -> String {
     let hidden = report.overlays.iter().filter(|row| row.found == 0);
     let hidden = Vec::from_iter(hidden.map(|row| row.overlay.name()));
-    let attackers =
-        format!("{} among {} nodes", counted(report.sybils.into(), "Sybil"), report.nodes);
+    let attackers = format!("{} among {} nodes", counted(report.sybils, "Sybil"), report.nodes);
     let outcome = match hidden.as_slice() {
         [] if report.overlays.is_empty() => "No search was made.".to_owned(),
         [] => format!("{attackers} did not hide the item."),

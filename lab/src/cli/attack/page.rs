@@ -4,10 +4,9 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use synod_consensus::engine::Makers;
-use synod_experiment::escape;
+use synod_text::{counted, escape};
 
 use crate::shell::{format_number, short};
-use crate::units::counted;
 use synod_localnet::attack::{DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
 use synod_scenario::attack::script::Outcome;
 
@@ -39,7 +38,7 @@ pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
 /// Returns the page of any other attack: a sentence with the result, and the report's JSON as
 /// tables.
 pub(super) fn report_page<T: Serialize>(attack: &str, sentence: &str, report: &T) -> String {
-    let value = serde_json::to_value(report).expect("the value can be serialised");
+    let value = synod_formats::to_json_value(report).expect("the value can be serialised");
     page(attack, sentence, value_html(&value))
 }
 

@@ -1,8 +1,8 @@
 //! Prints the steps of an attack while it runs.
 
 use indicatif::ProgressBar;
-use synod_experiment::escape;
 use synod_scenario::attack::script::TimelineEntry;
+use synod_text::escape;
 
 use crate::shell::{Shell, write_line};
 

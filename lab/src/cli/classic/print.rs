@@ -1,11 +1,12 @@
 //! The texts of `synod classic`.
 
 use serde_json::{Value, json};
-use synod_classics::diagram::{Diagram, wrap};
+use synod_classics::diagram::Diagram;
 use synod_classics::history::{Answer, History, Times};
 use synod_classics::{
     Classic, CostTable, Effort, Part, PartVerdict, Report, Setup, Sweep, Verdict, by_subject,
 };
+use synod_text::{decimals_for_three_digits, wrap};
 
 /// The width of the labels in a run's text, and of the names in lists.
 const LABEL: usize = 9;
@@ -258,10 +259,7 @@ fn cost(table: &CostTable) -> String {
 /// A whole number, or three digits.
 fn figure(value: f64) -> String {
     let is_whole = (value - value.round()).abs() < 1e-9;
-    format!(
-        "{value:.*}",
-        if is_whole { 0 } else { (2.0 - value.log10().floor()).clamp(0.0, 4.0) as usize }
-    )
+    format!("{value:.*}", if is_whole { 0 } else { decimals_for_three_digits(value).min(4) })
 }
 
 /// A text that is wrapped to the right of its label.

@@ -1,17 +1,19 @@
 //! Executes the runs of an experiment, on this machine or on a cluster.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_collections::Collect;
 use synod_experiment::folder::{ExperimentFolder, now};
 use synod_experiment::pool::{self, PlannedRun, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
 use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
-use synod_experiment::{Experiment, ExperimentError, escape, protocols, write_results};
+use synod_experiment::{Experiment, ExperimentError, protocols};
+use synod_report::write_results;
+use synod_text::escape;
 
 use super::progress::ExperimentProgress;
 use super::recordings::record_runs;
@@ -121,7 +123,7 @@ pub(super) fn run_all(
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     if execution.real.is_some() {
         let scenarios = cells.iter().filter_map(|cell| cell.scenario());
-        for approximation in BTreeSet::from_iter(scenarios.flat_map(real::approximations)) {
+        for approximation in scenarios.flat_map(real::approximations).collect_set() {
             write_remark("note", &format!("real nodes only approximate {approximation}"));
         }
     }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
+use synod_collections::Collect;
 use synod_experiment::effort::Forecast;
-use synod_experiment::escape;
 use synod_experiment::folder::ExperimentFolder;
 use synod_experiment::grid::GridCell;
 use synod_experiment::pool::{PlannedRun, Progress};
 use synod_experiment::record::RunOutcome;
 use synod_experiment::summary::Platform;
+use synod_text::escape;
 
 use crate::shell::Shell;
 
@@ -42,7 +43,7 @@ impl<'a> ExperimentProgress<'a> {
             shell,
             bar: shell.bar(runs.len() as u64),
             folder,
-            cells: runs.iter().map(|(cell, _)| (&cell.values[..], *cell)).collect(),
+            cells: runs.iter().map(|(cell, _)| (&cell.values[..], *cell)).collect_map(),
             forecast: Forecast::new(folder.experiment(), platform, pending.map(|(cell, _)| *cell)),
             start: Instant::now(),
             total: None,

@@ -3,12 +3,13 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use synod_experiment::ExperimentError;
 use synod_experiment::folder::ExperimentFolder;
 use synod_experiment::grid::GridCell;
 use synod_experiment::recordings::{RECORDINGS, RecordableRun, recordable_runs};
-use synod_experiment::{ExperimentError, escape};
 use synod_scenario::{Trial, advance};
 use synod_sim::RunStatus;
+use synod_text::escape;
 use synod_view::Recorder;
 
 use crate::shell::Shell;

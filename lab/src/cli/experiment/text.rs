@@ -4,13 +4,15 @@ use std::path::PathBuf;
 
 use comfy_table::Cell;
 use serde::Serialize;
+use synod_experiment::Summary;
 use synod_experiment::answer::{PublishedTable, Table, published_tables};
 use synod_experiment::diff::Comparison;
-use synod_experiment::plot::figures_warning;
 use synod_experiment::protocols;
-use synod_experiment::table::format_number;
-use synod_experiment::tables_warning;
-use synod_experiment::{REPORT_FILE, Summary, escape};
+use synod_report::REPORT_FILE;
+use synod_report::summary_plots::figures_warning;
+use synod_report::table::format_number;
+use synod_report::tables_warning;
+use synod_text::escape;
 
 use super::super::layout;
 use super::table::table_text;

@@ -5,12 +5,12 @@ use std::fs;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_experiment::escape;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_localnet::machines::Placement;
 use synod_localnet::measure::{self, MeasuredSpan, Options};
 use synod_localnet::setup::settings::Gossip;
 use synod_scenario::metrics::ChainMetric;
+use synod_text::escape;
 
 use super::file::ScenarioFile;
 use crate::cli::context::program;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_experiment::escape;
+use synod_collections::{Collect, SharedSort};
 use synod_experiment::protocols;
 use synod_machine::Reject;
 use synod_scenario::measure::waits::Explanation;
@@ -14,6 +14,7 @@ use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread, Trial};
 use synod_sim::World;
+use synod_text::escape;
 
 use super::file::ScenarioFile;
 use super::searches;
@@ -109,7 +110,12 @@ impl RunReport {
             commit: COMMIT,
             interrupted: true,
             moves: file.scenario.schedule.iter().map(ToString::to_string).collect(),
-            named_kinds: file.scenario.schedule.iter().flat_map(|it| it.messages.clone()).collect(),
+            named_kinds: file
+                .scenario
+                .schedule
+                .iter()
+                .flat_map(|it| it.messages.clone())
+                .collect_set(),
             failed: None,
             outcome: None,
             stalled: None,
@@ -144,7 +150,7 @@ impl RunReport {
     }
 
     pub(super) fn json(&self) -> String {
-        serde_json::to_string_pretty(self).expect("the value can be serialised")
+        synod_formats::to_json_pretty(self).expect("the value can be serialised")
     }
 
     /// The lines that tell the moves.
@@ -182,7 +188,7 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
         match runs {
             [run] if is_single => shell.print(&run.json()),
             runs => shell
-                .print(&serde_json::to_string_pretty(runs).expect("the value can be serialised")),
+                .print(&synod_formats::to_json_pretty(runs).expect("the value can be serialised")),
         }
         return;
     }
@@ -380,7 +386,7 @@ fn block_tables(shell: Shell, outcome: &Outcome) -> Vec<String> {
     let reaches = spread.reach_mean.iter().filter(|(_, secs)| secs.is_finite());
     let mut reaches: Vec<(u32, f64)> =
         reaches.filter_map(|(share, secs)| Some((share.parse().ok()?, *secs))).collect();
-    reaches.sort_by_key(|(share, _)| *share);
+    reaches.shared_sort_by_key(|(share, _)| *share);
     if !reaches.is_empty() {
         let reaches = reaches.iter().map(|(share, secs)| format!("{share} % after {secs:.3}"));
         lines.push(format!(

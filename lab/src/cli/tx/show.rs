@@ -6,15 +6,16 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
+use synod_collections::SharedSort;
 use synod_ledger::Address;
 use synod_localnet::inspect::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
 use synod_node::api::types::{AbandonedBlock, IdBeginning, TransactionInfo, TransactionStatus};
+use synod_text::counted;
 
 use super::read_for;
 use crate::cli::context::{Context, PeerArg};
 use crate::error::CommandError;
 use crate::shell::short;
-use crate::units::counted;
 
 /// `synod tx show`.
 #[derive(Debug, Args)]
@@ -187,7 +188,7 @@ fn content_lines(info: &TransactionInfo, wallets: &BTreeMap<Address, String>) ->
 /// Lists a few nodes, and counts the rest.
 fn list(mut names: Vec<&str>) -> String {
     // Of two numbered names, the shorter one has the lower number.
-    names.sort_unstable_by_key(|name| (name.len(), *name));
+    names.shared_sort_by_key(|name| (name.len(), *name));
     match names.split_at_checked(NAMES_MAX) {
         Some((first, rest)) if !rest.is_empty() => {
             format!("{} and {} more", first.join(", "), rest.len())

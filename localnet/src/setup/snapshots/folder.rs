@@ -53,7 +53,7 @@ impl About {
         let failed = |error| LocalnetError::io(&path, error);
         open_regular(&path).map_err(failed)?;
         let mut about: Self =
-            serde_json::from_str(&files::read(&path)?).map_err(|error| failed(error.into()))?;
+            synod_formats::from_json(&files::read(&path)?).map_err(|error| failed(error.into()))?;
         if about.digest != about.expected_digest() {
             return Err(changed(&path));
         }
@@ -69,7 +69,8 @@ impl About {
     ) -> Result<(), LocalnetError> {
         let mut about = Self { snapshot, contents: Some(contents), digest: None };
         about.digest = about.expected_digest();
-        let text = serde_json::to_string_pretty(&about).expect("a snapshot can be written as JSON");
+        let text =
+            synod_formats::to_json_pretty(&about).expect("a snapshot can be written as JSON");
         files::write(&folder.join(ABOUT), text.as_bytes())
     }
 
@@ -197,20 +198,12 @@ impl Drop for Draft {
 
 /// Removes a file, or a folder with its content, if it exists.
 pub(super) fn remove(path: &Path) -> Result<(), LocalnetError> {
-    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-    match removed {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(LocalnetError::io(path, error))
-        }
-        _ => Ok(()),
-    }
+    synod_files::remove_all(path).map_err(|error| LocalnetError::io(path, error))
 }
 
 /// Makes the content of a file durable, or the names in a folder.
 pub(super) fn sync(path: &Path) -> Result<(), LocalnetError> {
-    File::open(path)
-        .and_then(|file| file.sync_all())
-        .map_err(|error| LocalnetError::io(path, error))
+    synod_files::sync(path).map_err(|error| LocalnetError::io(path, error))
 }
 
 /// Opens a file, unless it is a folder, or a pipe or device, which could be read for ever.

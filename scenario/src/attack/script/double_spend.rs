@@ -2,10 +2,11 @@
 //! they have ended.
 
 use synod_consensus::engine::Makers;
+use synod_text::counted;
 
 use super::stage::{End, Stage};
 use super::strategy::Steps;
-use super::words::{counted, percent, time};
+use super::words::{percent, time};
 use super::{Attack, Ended, Outcome, Request, Timeout};
 
 pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Timeout> {
@@ -77,7 +78,7 @@ pub(super) fn setting(attack: &Attack, gives_up: &str) -> String {
         Makers::Stakers => format!("{share} of the stake"),
         _ if needs.colluders.is_empty() => "no validator".to_owned(),
         _ => {
-            let validators = counted(needs.colluders.len() as u64, "validator");
+            let validators = counted(needs.colluders.len(), "validator");
             format!("{validators} with {share} of the votes")
         }
     };

@@ -2,14 +2,14 @@
 //! are not final at once.
 
 use synod_consensus::engine::Makers;
+use synod_text::counted;
 
 use super::double_spend::when_behind;
 use super::stage::{End, Stage};
-use super::words::counted;
 use super::{Family, Needs, NodeState, Params, Script, Spend, Strategy, Target, Timeout};
 use crate::attack::Model;
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "partition",
     about: "Split the network and send one of the two transactions to each side; the heavier side \
             wins",
@@ -78,7 +78,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.partition(&[&near, &[&far[..], &stage.attackers].concat()]).await;
     let text = format!(
         "the network is partitioned: {} on the merchant's side, {} on the other",
-        counted(near.len() as u64, "node"),
+        counted(near.len(), "node"),
         far.len()
     );
     stage.tell(text).await;

@@ -7,10 +7,11 @@ use std::task::Poll;
 use std::time::Duration;
 
 use synod_ledger::U256;
+use synod_text::counted;
 
 use super::play::Mailbox;
 use super::share::Meter;
-use super::words::{branch, counted, time};
+use super::words::{branch, time};
 use super::{
     Answer, Attack, Branch, NodeState, Params, PaymentStatus, Payments, Request, Spend, Split,
     TimelineEntry, Timeout,

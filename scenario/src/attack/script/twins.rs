@@ -6,17 +6,19 @@
 
 use std::time::Duration;
 
+use synod_collections::SharedSort;
 use synod_consensus::engine::Faults;
+use synod_text::counted;
 
 use super::stage::{End, Stage};
-use super::words::{counted, time};
+use super::words::time;
 use super::{
     Attack, Family, Needs, NodeState, Params, Request, Script, Side, Spend, Split, Strategy,
     Target, Timeout, Votes, coins,
 };
 use crate::attack::Model;
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "twins",
     about: "Run some validators twice, one copy on each side of a partition, so that both sides \
             make a block final (Bano et al. 2021)",
@@ -63,7 +65,7 @@ fn unit(target: &Target) -> &'static str {
 fn colluders(target: &Target, count: usize) -> Vec<usize> {
     let mut colluders = target.possible_colluders();
     colluders.truncate(count);
-    colluders.sort_unstable();
+    colluders.shared_sort();
     colluders
 }
 
@@ -215,7 +217,7 @@ fn far_side(target: &Target, colluders: &[usize]) -> Vec<usize> {
         spare = left.unwrap_or(spare);
         left.is_some()
     });
-    far.sort_unstable();
+    far.shared_sort();
     far
 }
 

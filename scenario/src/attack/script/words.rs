@@ -3,13 +3,9 @@
 use std::time::Duration;
 
 use synod_ledger::U256;
+use synod_text::{counted, grouped};
 
 use super::Branch;
-
-/// A number with a noun whose plural ends in s, such as `1 block`.
-pub(super) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
 
 /// A time in the largest unit that divides it, such as `90 s` or `10 min`.
 pub(super) fn time(duration: Duration) -> String {
@@ -35,11 +31,7 @@ pub(super) fn branch(Branch { blocks, work }: Branch) -> String {
     if work == U256::ZERO {
         return blocks;
     }
-    let mut digits = work.to_string();
-    for position in (1..digits.len()).rev().skip(2).step_by(3) {
-        digits.insert(position, ',');
-    }
-    format!("{blocks} (work: {digits} hashes)")
+    format!("{blocks} (work: {} hashes)", grouped(&work.to_string()))
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use synod_text::{capitalised, list};
+
 use super::{Move, MoveKind};
 
 /// One sentence, such as "Whenever p1 leads, p2 does not hear the `vote` messages of the others."
@@ -20,7 +22,7 @@ impl Move {
             _ => format!("{first} to {}", first.saturating_add(rounds - 1)),
         };
         let repeated = |phrase: String| match round {
-            0 | 1 => phrase[..1].to_uppercase() + &phrase[1..],
+            0 | 1 => capitalised(&phrase),
             _ => format!("From round {round} on, {phrase}"),
         };
         match (self.leader, self.every) {
@@ -47,7 +49,10 @@ impl Move {
         let messages_of = |senders: &str| match self.messages.is_empty() {
             true => senders.to_owned(),
             false => {
-                let kinds = list(self.messages.iter().map(|kind| format!("`{kind}`")));
+                let kinds = list(
+                    &Vec::from_iter(self.messages.iter().map(|kind| format!("`{kind}`"))),
+                    "and",
+                );
                 format!("the {kinds} messages of {senders}")
             }
         };
@@ -83,12 +88,5 @@ impl Move {
 }
 
 fn nodes(numbers: &[u32]) -> String {
-    list(numbers.iter().map(|number| format!("p{number}")))
-}
-
-/// Joins words as in "a, b and c".
-fn list(words: impl Iterator<Item = String>) -> String {
-    let mut words = Vec::from_iter(words);
-    let last = words.pop().unwrap_or_default();
-    if words.is_empty() { last } else { format!("{} and {last}", words.join(", ")) }
+    list(&Vec::from_iter(numbers.iter().map(|number| format!("p{number}"))), "and")
 }

@@ -3,13 +3,12 @@
 
 /// Defines the command for letters that only XeLaTeX and LuaLaTeX read. Its arguments are the
 /// letter, and what pdflatex prints instead.
-pub(crate) const DEFINITION: &str =
-    r"\providecommand{\synodletter}[2]{\ifdefined\Umathchar#1\else#2\fi}";
+pub const DEFINITION: &str = r"\providecommand{\synodletter}[2]{\ifdefined\Umathchar#1\else#2\fi}";
 /// The name of that command.
-pub(crate) const COMMAND: &str = r"\synodletter";
+pub const COMMAND: &str = r"\synodletter";
 
 /// Whether pdflatex prints the letter itself, and not its code point.
-pub(crate) fn is_printed(letter: char) -> bool {
+pub fn is_printed(letter: char) -> bool {
     letter.is_ascii() || printed(letter).is_some()
 }
 

@@ -5,6 +5,7 @@ use synod_parallel::ParallelMap;
 use synod_scenario::Watch;
 use synod_scenario::overlay::censorship::CensorshipConfig;
 use synod_scenario::overlay::{Overlay, SearchResults};
+use synod_text::counted;
 
 use super::super::{exit, marked};
 use super::{CensorArgs, Defence, Output, WITHOUT_KEYS, with_proof_of_work};
@@ -13,7 +14,6 @@ use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, render};
-use crate::units::counted;
 
 /// The overlays, and the defences that each run has.
 const RUNS: [(Overlay, &[Defence]); 6] = [
@@ -166,8 +166,8 @@ fn conclusion(report: &Report, args: &CensorArgs) -> String {
     let hidden = Vec::from_iter(hidden.map(|row| row.overlay));
     let attackers = format!(
         "With {} of a record, {} among {} nodes",
-        counted(report.replicas.into(), "replica"),
-        counted(report.sybils.into(), "Sybil"),
+        counted(report.replicas, "replica"),
+        counted(report.sybils, "Sybil"),
         report.nodes
     );
     let outcome = match hidden.as_slice() {

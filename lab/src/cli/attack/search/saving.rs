@@ -4,8 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use synod_experiment::escape;
 use synod_scenario::Scenario;
+use synod_text::escape;
 
 use super::SearchReport;
 use super::text::story;

@@ -1,19 +1,20 @@
 //! Tells the result of a search: what was found, how it works, and what a defence can change.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use synod_attack_search::{Attack, Estimate, Findings, Goal, Rival, Violation};
+use synod_collections::Collect;
 use synod_consensus::engine::{ValidatorId, params_of};
 use synod_experiment::answer::describe_network;
-use synod_experiment::{escape, protocols};
+use synod_experiment::protocols;
 use synod_scenario::{Scenario, ScenarioPlan};
+use synod_text::{counted, escape};
 
 use super::SearchReport;
 use crate::cli::adversaries;
 use crate::quote::quote_path;
 use crate::shell::{Shell, render};
-use crate::units::{counted, format_duration};
+use crate::units::format_duration;
 
 /// The result in one sentence.
 pub(super) fn conclusion(findings: &Findings) -> String {
@@ -79,7 +80,7 @@ fn attackers(findings: &Findings) -> String {
         return "lost messages and restarts".to_owned();
     }
     let kind = if findings.is_byzantine { "Byzantine validator" } else { "faulty validator" };
-    format!("{} of {}", counted(count.into(), kind), findings.validators)
+    format!("{} of {}", counted(count, kind), findings.validators)
 }
 
 fn attack_text(attack: &Attack, file: Option<&str>) -> Vec<String> {
@@ -109,7 +110,7 @@ pub(super) fn story(cast: &[String], moves: &[String], scenario: &Scenario) -> V
     let mut lines = cast.to_vec();
     lines.extend(moves.iter().zip(1..).map(|(sentence, number)| format!("{number}. {sentence}")));
     let engine = scenario.chain.engine.about().name;
-    for name in BTreeSet::from_iter(scenario.schedule.iter().flat_map(|it| &it.behaviour)) {
+    for name in scenario.schedule.iter().flat_map(|it| &it.behaviour).collect_set() {
         let does = adversaries::describe(engine, name);
         lines.extend(does.map(|does| format!("The adversary `{name}`: {does}")));
     }
@@ -263,7 +264,7 @@ fn verdict(findings: &Findings, faulty: &[u32], is_tolerated: bool, plan: &Scena
         needed.map(|count| format!("\nTo tolerate {faulty}, it needs {count} validators."));
     format!(
         "{engine} claims to tolerate {} of {validators}, so it breaks no promise here.{}",
-        counted((*tolerated).into(), "Byzantine validator"),
+        counted(*tolerated, "Byzantine validator"),
         needed.unwrap_or_default()
     )
 }

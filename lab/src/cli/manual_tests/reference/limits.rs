@@ -8,6 +8,7 @@ use std::fs;
 
 use clap::{Arg, Command};
 use synod_ledger::TX_BYTES_MAX;
+use synod_text::grouped;
 
 use super::root;
 use crate::cli::definition;
@@ -85,9 +86,7 @@ fn number(value: f64) -> String {
     if value.fract() != 0.0 {
         return value.to_string();
     }
-    let digits = format!("{value:.0}");
-    let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
-    Vec::from_iter(groups).join(",")
+    grouped(&format!("{value:.0}"))
 }
 
 /// A value in the first of these units of which it is a multiple.

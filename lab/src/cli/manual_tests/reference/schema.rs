@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use serde_json::Value;
+use synod_text::capitalised;
 
 use super::text::{Markdown, code_list, sentence};
 use crate::cli::manual_tests::markdown::anchor;
@@ -274,11 +275,6 @@ fn plural(kind: &str) -> String {
         if noun.ends_with('`') { kind.to_owned() } else { format!("{noun}s{rest}") }
     };
     Vec::from_iter(kind.split(" or ").map(of_one)).join(" or ")
-}
-
-fn capitalised(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
 #[test]

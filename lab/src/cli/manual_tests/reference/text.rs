@@ -1,5 +1,7 @@
 //! Writes Markdown that reads well in the repository and in the book.
 
+use synod_text::wrap_words;
+
 /// A page, or a part of one. Its methods take Markdown; [`escape`] makes that from other text.
 #[derive(Default)]
 pub(super) struct Markdown {
@@ -137,18 +139,9 @@ fn wrap(text: &str, first_indent: &str, indent: &str) -> String {
             _ => words.push(word.to_owned()),
         }
     }
-    let mut wrapped = String::new();
-    let mut line = first_indent.to_owned();
-    for (index, word) in words.iter().enumerate() {
-        if index > 0 && line.chars().count() + 1 + word.chars().count() > COLUMNS_MAX {
-            wrapped += &format!("{line}\n");
-            line = indent.to_owned();
-        } else if index > 0 {
-            line.push(' ');
-        }
-        line += word;
-    }
-    format!("{wrapped}{line}\n")
+    let width = COLUMNS_MAX - indent.len();
+    let lines = wrap_words(&mut words.iter().map(String::as_str), width, |it| it.chars().count());
+    format!("{first_indent}{}\n", lines.join(&format!("\n{indent}")))
 }
 
 /// Whether a line that begins with this word would be a list, a heading or a quotation.
