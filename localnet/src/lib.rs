@@ -1,10 +1,13 @@
 //! Networks of real `synod` nodes: create them, supervise their processes, submit transactions,
 //! attack them, inject faults and measure them.
 //!
-//! The files of a network are in one directory ([`setup`]). [`Network`](nodes::network::Network) opens
-//! this directory, starts and stops the nodes, and provides clients for their HTTP APIs. The other
-//! modules build on it. This crate neither prints nor asks questions: it reports progress to
+//! The files of a network are in one directory ([`setup`]). [`Network`](nodes::network::Network)
+//! opens this directory, starts and stops the nodes, and provides clients for their HTTP APIs. The
+//! other modules build on it. This crate neither prints nor asks questions: it reports progress to
 //! callbacks, and returns results and errors as values.
+//!
+//! It is built without optimisation. Code that runs for each transaction of a load belongs in
+//! [`synod_load`].
 
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 

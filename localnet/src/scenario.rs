@@ -10,8 +10,6 @@ mod real_scenario;
 mod running_scenario;
 mod schedule;
 mod schedule_runner;
-mod sightings;
-mod users;
 
 use std::path::Path;
 
@@ -24,8 +22,7 @@ pub use self::real_scenario::RealScenario;
 pub(crate) use self::running_scenario::RunningScenario;
 pub use self::running_scenario::{first_peers, play};
 pub(crate) use self::schedule::Schedule;
-pub(crate) use self::schedule_runner::{Clock, ScheduleRunner};
-pub(crate) use self::sightings::{Payment, Sightings};
+pub(crate) use self::schedule_runner::ScheduleRunner;
 use crate::error::LocalnetError;
 use crate::setup::files;
 use crate::setup::manifest::Manifest;

@@ -214,6 +214,8 @@ async fn pay(
         patience: None,
         waits_for_finality: false,
         has_timeline: false,
+        backlog_max: None,
+        warm_up: Duration::ZERO,
     };
     let peer = Target::of(&target.network, target.merchant_peer);
     let reservations = Reservations::of(target.network.dir());
@@ -243,6 +245,8 @@ async fn spend(
         patience: None,
         waits_for_finality: false,
         has_timeline: false,
+        backlog_max: None,
+        warm_up: Duration::ZERO,
     };
     let own_node = Target::at("the attacker's node", node.client().base());
     let wallet = target.attacker_wallet().clone();

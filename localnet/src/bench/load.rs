@@ -12,6 +12,7 @@ use super::signature_limit::{NODES, SignatureLimit};
 use super::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
 use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Target};
+use crate::nodes::network::Network;
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::Wallets;
 use crate::setup::settings::{Consensus, LedgerSettings, Settings};
@@ -42,21 +43,8 @@ pub async fn load(
 ) -> Result<Vec<BenchReport>, LocalnetError> {
     let settings = settings(consensus);
     let name = consensus.about().name;
-    let plan = |rate, batch_max| LoadPlan {
-        rate,
-        batch_max,
-        coins: load::coins_for(rate),
-        duration,
-        clients: 8,
-        payers: None,
-        amount: load::AMOUNT_DEFAULT,
-        fee: settings.ledger.fee_min,
-        transaction_bytes: None,
-        settle: Duration::from_secs(30),
-        patience: None,
-        waits_for_finality: false,
-        has_timeline: false,
-    };
+    let fee = settings.ledger.fee_min;
+    let plan = |rate, batch_max| LoadPlan { batch_max, ..LoadPlan::new(rate, duration, fee) };
     let limit = SignatureLimit::measure();
     let (batches, megabytes) = run(&settings, plan(None, BATCH_MAX), program).await?;
     let (singles, _) = run(&settings, plan(None, 1), program).await?;
@@ -105,15 +93,7 @@ async fn run(
     program: &Path,
 ) -> Result<(LoadReport, f64), LocalnetError> {
     with_network(settings, program, async |network| {
-        let wallets = Wallets::of(network.dir());
-        let mut payers = Vec::new();
-        for wallet in &settings.wallets {
-            payers.extend(wallets.unlock_test(&wallet.name)?);
-        }
-        let reservations = Reservations::of(network.dir());
-        // If the benchmark is interrupted, this is dropped, which ends the load's threads.
-        let (_running, stop) = watch::channel(false);
-        let load = load::run(plan, Target::all(network), payers, &reservations, None, stop, |_| {});
+        let load = send(network, plan, Target::all(network));
         tokio::pin!(load);
         let mut samples = tokio::time::interval(Duration::from_secs(1));
         let mut bytes_max = 0;
@@ -128,4 +108,21 @@ async fn run(
         }
     })
     .await
+}
+
+/// Runs a load that the wallets of the genesis pay for.
+pub(super) async fn send(
+    network: &Network,
+    plan: LoadPlan,
+    targets: Vec<Target>,
+) -> Result<LoadReport, LocalnetError> {
+    let wallets = Wallets::of(network.dir());
+    let mut payers = Vec::new();
+    for wallet in &network.manifest().settings.wallets {
+        payers.extend(wallets.unlock_test(&wallet.name)?);
+    }
+    let reservations = Reservations::of(network.dir());
+    // If the benchmark is interrupted, this is dropped, which ends the load's threads.
+    let (_running, stop) = watch::channel(false);
+    load::run(plan, targets, payers, &reservations, None, stop, |_| {}).await
 }

@@ -6,11 +6,12 @@
 use std::pin::pin;
 
 use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, Tx};
+use synod_load::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin};
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
 use super::prepare::{COINS_PER_CLIENT, await_block, stopped};
-use super::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin, Target, witness_of};
+use super::{Target, witness_of};
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};

@@ -10,12 +10,12 @@ use std::ops::Range;
 use std::sync::{Arc, mpsc};
 
 use serde::{Deserialize, Serialize};
+use synod_load::{ClientCoins, Counts, LoadPlan, LoadProgress, TICK};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-use super::part::{ClientCoins, ReadyPart};
-use super::report::{Counts, MachineLoad};
-use super::{LoadPlan, LoadProgress, TICK, Target, witness_of};
+use super::report::MachineLoad;
+use super::{Target, endpoints, out_error, sign, witness_of};
 use crate::error::LocalnetError;
 use crate::machines::{Channel, Machines, Request, Session, in_parallel};
 use crate::nodes::network::Network;
@@ -138,7 +138,7 @@ pub(super) async fn follow(
         for Worker { news, .. } in &mut workers {
             let lines = std::mem::take(&mut news.acknowledged);
             let written = out.as_mut().map_or(Ok(()), |out| out.write_all(lines.as_bytes()));
-            written.map_err(|error| LocalnetError::io("--out".as_ref(), error))?;
+            written.map_err(out_error)?;
             let progress = news.progress.unwrap_or_default();
             total.done += progress.done;
             total.accepted += progress.accepted;
@@ -187,12 +187,13 @@ pub(crate) fn serve(
     let (lines, acknowledged) = mpsc::channel();
     let mut task = runtime.spawn(async move {
         let witness = witness_of(&targets).await?;
-        let ready = ReadyPart::sign(plan, clients, witness, &stop).await;
+        let ready = sign(plan, clients, witness, stop.clone()).await;
         telling.send_replace(Some(LoadProgress::default()));
         start.wait_for(|start| *start).await.map_err(|_| LocalnetError::Interrupted)?;
         let mut lines = Lines(lines);
         let out = lists_acknowledged.then_some(&mut lines as &mut (dyn Write + Send));
-        ready.run(targets, peers.len(), out, stop, |now| _ = telling.send_replace(Some(now))).await
+        let mut tell = |now| _ = telling.send_replace(Some(now));
+        ready.run(endpoints(targets), peers.len(), out, stop, &mut tell).await.map_err(out_error)
     });
     let mut answer_orders = || {
         channel.answer(io::Result::Ok(()))?;

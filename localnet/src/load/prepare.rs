@@ -6,13 +6,14 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
+use synod_collections::{Collect, SharedSort};
 use synod_ledger::{Amount, Height, OUTPUTS_MAX, OutPoint, PaymentBuilder, TxId};
+use synod_load::{LoadPlan, OwnCoin, group};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressInfo, AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
-use super::coins::{OwnCoin, group};
-use super::{LoadPlan, Target, is_usable};
+use super::{Target, is_usable};
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
@@ -107,7 +108,7 @@ fn choose_groups(
                 .enumerate(),
         );
     }
-    coins.sort_by_key(|(rank, coin)| (*rank, coin.wallet));
+    coins.shared_sort_by_key(|(rank, coin)| (*rank, coin.wallet));
     // One in ten UTXOs of a wallet is left for transactions that are made during the load, if the
     // others suffice.
     let groups =
@@ -210,7 +211,7 @@ fn unspent_everywhere(
     let mut coins: Vec<Vec<CoinInfo>> = lists.iter().map(|info| info.coins.clone()).collect();
     for (payer, other) in others.flat_map(|infos| infos.into_iter().enumerate()) {
         let is_unspent: BTreeMap<OutPoint, bool> =
-            other.coins.iter().map(|coin| (outpoint(coin), !coin.spent_by_pending)).collect();
+            other.coins.iter().map(|coin| (outpoint(coin), !coin.spent_by_pending)).collect_map();
         // A node that is behind does not have the newest UTXOs yet.
         let is_new = |coin: &CoinInfo| coin.height.is_none_or(|height| height > other.height);
         coins[payer].retain(|coin| {

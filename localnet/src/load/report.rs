@@ -1,15 +1,13 @@
 //! The results of a load: counts and latencies.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use synod_experiment::timeline::Timeline;
 use synod_ledger::Amount;
+use synod_load::{Counts, LoadLimit, LoadPlan};
 use synod_scenario::measure::{LatencyHistogram, Stall};
 
-use super::{LoadPlan, LoadProgress, OwnCoin};
 use crate::machines::ClockOffset;
 
 /// The results of a load. Every scheduled transaction is counted in exactly one of `accepted`,
@@ -89,143 +87,52 @@ pub struct MachineLoad {
     pub error: Option<String>,
 }
 
-/// The results of some clients, in a form that can be added up. [`LoadReport`] has the meanings.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Counts {
-    pub(super) scheduled: u64,
-    pub(super) accepted: u64,
-    pub(super) refused: BTreeMap<String, u64>,
-    pub(super) unknown: u64,
-    pub(super) not_sent: u64,
-    pub(super) confirmed: u64,
-    pub(super) unknown_confirmed: u64,
-    pub(super) elapsed: Duration,
-    pub(super) confirmed_rate: f64,
-    pub(super) limit: Option<LoadLimit>,
-    pub(super) stall: Option<Stall>,
-    pub(super) acceptance: LatencyHistogram,
-    pub(super) confirmation: LatencyHistogram,
-    pub(super) interrupted: bool,
-    #[serde(default)]
-    pub(super) timeline: Option<Timeline>,
-    #[serde(default)]
-    pub(super) spending: Spending,
-}
-
-/// How clients have used their UTXOs.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Spending {
-    /// The signers of accepted transactions, numbered as in [`OwnCoin::wallet`].
-    pub(super) payers: BTreeSet<usize>,
-    pub(super) combined: u64,
-    /// The UTXOs that temporary keys have left.
-    pub(super) left: Vec<OwnCoin>,
-}
-
-impl Spending {
-    pub(super) fn add(&mut self, other: Self) {
-        self.payers.extend(other.payers);
-        self.combined += other.combined;
-        self.left.extend(other.left);
-    }
-}
-
-impl Counts {
-    /// What is known of clients whose machine has failed after this progress.
-    pub(super) fn of_lost(plan: &LoadPlan, clients: Range<usize>, last: LoadProgress) -> Self {
-        let LoadProgress { done, accepted, confirmed } = last;
-        let scheduled = plan.scheduled_for(clients).unwrap_or(done);
-        Self {
-            scheduled,
-            accepted,
-            confirmed,
-            unknown: scheduled.saturating_sub(accepted),
-            confirmed_rate: confirmed as f64 / plan.duration.as_secs_f64(),
-            ..Self::default()
-        }
-    }
-
-    /// Adds the results of other clients that ran at the same time.
-    pub(super) fn add(&mut self, other: Self) {
-        self.scheduled += other.scheduled;
-        self.accepted += other.accepted;
-        for (code, count) in other.refused {
-            *self.refused.entry(code).or_default() += count;
-        }
-        self.unknown += other.unknown;
-        self.not_sent += other.not_sent;
-        self.confirmed += other.confirmed;
-        self.unknown_confirmed += other.unknown_confirmed;
-        self.elapsed = self.elapsed.max(other.elapsed);
-        self.confirmed_rate += other.confirmed_rate;
-        self.limit = self.limit.or(other.limit);
-        self.stall = self.stall.into_iter().chain(other.stall).reduce(Stall::joined);
-        self.acceptance += other.acceptance;
-        self.confirmation += other.confirmation;
-        self.spending.add(other.spending);
-        self.interrupted |= other.interrupted;
-        match (&mut self.timeline, other.timeline) {
-            (Some(own), Some(other)) => own.add(&other),
-            (None, other) => self.timeline = other,
-            (Some(_), None) => {}
-        }
-    }
-
-    pub(super) fn report(self, plan: &LoadPlan) -> LoadReport {
+impl LoadReport {
+    pub(super) fn of(counts: Counts, plan: &LoadPlan) -> Self {
         // If all machines have failed, none has told its time.
-        let elapsed = if self.elapsed.is_zero() { plan.duration } else { self.elapsed };
-        let unmeasured = self.unmeasured();
-        LoadReport {
+        let elapsed = if counts.elapsed.is_zero() { plan.duration } else { counts.elapsed };
+        let unmeasured = Self::unmeasured(&counts);
+        Self {
             rate: plan.rate,
             duration_ms: u64::try_from(plan.duration.as_millis()).unwrap_or(u64::MAX),
             clients: plan.clients,
-            payers: self.spending.payers.len(),
-            combined: self.spending.combined,
+            payers: counts.spending.payers.len(),
+            combined: counts.spending.combined,
             unreturned: None,
-            scheduled: self.scheduled,
-            accepted: self.accepted,
-            refused: self.refused,
-            unknown: self.unknown,
-            not_sent: self.not_sent,
-            confirmed: self.confirmed,
-            unknown_confirmed: self.unknown_confirmed,
+            scheduled: counts.scheduled,
+            accepted: counts.accepted,
+            refused: counts.refused,
+            unknown: counts.unknown,
+            not_sent: counts.not_sent,
+            confirmed: counts.confirmed,
+            unknown_confirmed: counts.unknown_confirmed,
             elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
-            accepted_rate: self.accepted as f64 / elapsed.as_secs_f64(),
-            confirmed_rate: self.confirmed_rate,
-            limit: self.limit,
-            stall: self.stall,
-            acceptance: Latencies::of(&self.acceptance),
-            confirmation: Latencies::of(&self.confirmation),
+            accepted_rate: counts.accepted as f64 / elapsed.as_secs_f64(),
+            confirmed_rate: counts.confirmed_rate,
+            limit: counts.limit,
+            stall: counts.stall,
+            acceptance: Latencies::of(&counts.acceptance),
+            confirmation: Latencies::of(&counts.confirmation),
             unmeasured,
-            interrupted: self.interrupted,
+            interrupted: counts.interrupted,
             machines: Vec::new(),
-            timeline: self.timeline,
+            timeline: counts.timeline,
         }
     }
 
-    fn unmeasured(&self) -> BTreeMap<&'static str, &'static str> {
+    fn unmeasured(counts: &Counts) -> BTreeMap<&'static str, &'static str> {
         const LOST: &str = "the machines that had these latencies have failed";
         let mut reasons = BTreeMap::new();
-        if self.acceptance.count() == 0 {
-            let reason = if self.accepted > 0 { LOST } else { "no transaction was accepted" };
+        if counts.acceptance.count() == 0 {
+            let reason = if counts.accepted > 0 { LOST } else { "no transaction was accepted" };
             reasons.insert("acceptance", reason);
         }
-        if self.confirmation.count() == 0 {
-            let reason = if self.confirmed > 0 { LOST } else { "no transaction was confirmed" };
+        if counts.confirmation.count() == 0 {
+            let reason = if counts.confirmed > 0 { LOST } else { "no transaction was confirmed" };
             reasons.insert("confirmation", reason);
         }
         reasons
     }
-}
-
-/// Why a load, and not the network, was the limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LoadLimit {
-    /// Its transactions waited for blocks that confirm their UTXOs.
-    Coins,
-    /// It took most of a core for itself.
-    Processor,
 }
 
 /// A distribution of latencies. Without measurements, all fields but `count` are [`f64::NAN`],
@@ -269,7 +176,25 @@ impl Default for Latencies {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+
+    #[test]
+    fn a_report_divides_by_the_elapsed_time_and_says_why_latencies_are_missing() {
+        let plan = LoadPlan::new(Some(2.0), Duration::from_secs(2), Amount(1));
+        let counts = Counts {
+            accepted: 4,
+            elapsed: Duration::from_secs(8),
+            acceptance: [Duration::from_millis(30); 4].into_iter().collect(),
+            ..Counts::default()
+        };
+        let report = LoadReport::of(counts, &plan);
+        assert_eq!((report.duration_ms, report.elapsed_ms), (2_000, 8_000));
+        assert_eq!(report.accepted_rate, 0.5);
+        assert!((report.acceptance.p50_ms - 30.0).abs() < 0.1);
+        assert_eq!(report.unmeasured, [("confirmation", "no transaction was confirmed")].into());
+    }
 
     #[test]
     fn a_summary_of_nothing_has_no_figures() {

@@ -10,7 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use synod_collections::Collect;
 use synod_experiment::search::SearchConfig;
+use synod_load::scenario::Clock;
 use synod_machine::{MessageCount, PeerId, Time};
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, NewItem};
@@ -24,7 +26,7 @@ use super::figures::{self, Measured};
 use super::{Meter, Options, START_LIMIT, metrics};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
-use crate::scenario::{Clock, Schedule, ScheduleRunner};
+use crate::scenario::{Schedule, ScheduleRunner};
 use crate::search::overlays::{search_message_kinds, wait_published};
 use crate::setup::create::overlays_config;
 use crate::setup::settings::{NODES_MAX, Settings};
@@ -235,8 +237,8 @@ async fn wait_superpeers(clients: &[Client], round: Duration) {
 /// Waits until every query finds its item, at most for [`FOUND_TIMEOUT`]. By then, index servers
 /// and superpeers have received the lists of all items.
 async fn wait_found(mode: FindMode, clients: &[Client], workload: &Workload) {
-    let mut missing: BTreeSet<_> =
-        workload.asks.iter().map(|(requester, rank)| (*rank, requester.0 as usize)).collect();
+    let mut missing =
+        workload.asks.iter().map(|(requester, rank)| (*rank, requester.0 as usize)).collect_set();
     let started_at = Instant::now();
     while !missing.is_empty() && started_at.elapsed() < FOUND_TIMEOUT {
         let mut still_missing = BTreeSet::new();

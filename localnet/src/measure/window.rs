@@ -7,10 +7,10 @@ use synod_experiment::knee::Attempt;
 use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
-use super::figures::{self, Measured, Scope, commits};
+use super::figures::{self, Measured, Scope};
 use super::{Options, on_network};
 use crate::error::LocalnetError;
-use crate::scenario::{RealScenario, RunningScenario, Sightings};
+use crate::scenario::{RealScenario, RunningScenario};
 
 /// The interval at which a run looks whether it can end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
@@ -43,7 +43,7 @@ pub(super) async fn measure(
         run.check_running()?;
         loop {
             run.advance(run.now() + LOOK_INTERVAL).await?;
-            let is_over = run.runner.is_finished() && are_committed(&run.seen(), window.end);
+            let is_over = run.runner.is_finished() && run.seen().are_committed(window.end);
             if is_over || run.now() >= plan.stop.time {
                 break;
             }
@@ -52,15 +52,4 @@ pub(super) async fn measure(
         Ok(figures::of_chain(&plan, &seen, window, Scope::Part, &counters, energy))
     })
     .await
-}
-
-/// Whether all transactions from before a time are committed, also at their own nodes if these are
-/// up.
-fn are_committed(seen: &Sightings, before: Time) -> bool {
-    let done = commits(seen).filter(|commit| {
-        let is_waited_for =
-            commit.at_own_peer.is_none() && seen.tips[commit.payment.peer].is_some();
-        commit.payment.accepted_at < before && commit.at_half.is_some() && !is_waited_for
-    });
-    done.count() == seen.payments.values().filter(|payment| payment.accepted_at < before).count()
 }

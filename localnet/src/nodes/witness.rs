@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use synod_ledger::Height;
+use synod_collections::{Collect, SharedSort};
+use synod_load::ChainRank;
 use synod_node::api::client::Client;
 use synod_node::api::types::Status;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -144,32 +145,6 @@ impl ReachablePeer {
 /// How long a node may lag and stay the witness: several times what a block takes around the world.
 pub const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 
-/// How good a node's chain is. The order of the fields is their precedence.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ChainRank {
-    is_full: bool,
-    /// A Byzantine node may have blocks that it shows to nobody.
-    is_honest: bool,
-    is_settled: bool,
-    final_height: Option<Height>,
-    /// The weight is a hexadecimal number without leading zeros, so its length comes first.
-    weight_digits: usize,
-    weight: String,
-}
-
-impl ChainRank {
-    pub(crate) fn of(status: &Status) -> Self {
-        Self {
-            is_full: !status.light,
-            is_honest: status.adversary.as_deref().is_none_or(|name| name == "honest"),
-            is_settled: status.settled,
-            final_height: status.last_final.map(|block| block.height),
-            weight_digits: status.work.len(),
-            weight: status.work.clone(),
-        }
-    }
-}
-
 /// Groups nodes by who can reach whom. Those that do not answer are left out.
 pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<ReachablePeer>> {
     let answers = ask_all(candidates).await.unwrap_or_default();
@@ -209,7 +184,7 @@ async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError>
             None => break,
         }
     }
-    answers.sort_by_key(|(index, _)| *index);
+    answers.shared_sort_by_key(|(index, _)| *index);
     Ok(answers.into_iter().map(|(_, answer)| answer).collect())
 }
 
@@ -221,7 +196,7 @@ async fn ask(index: usize, candidate: &Candidate) -> Result<(usize, Answer), Loc
     let peer = ReachablePeer::reach(name, client).await?;
     // A node that takes no faults has none.
     let faults = peer.client.faults().await.unwrap_or_default();
-    let cut = [faults.cut, faults.lost_to, faults.lost_from].into_iter().flatten().collect();
+    let cut = [faults.cut, faults.lost_to, faults.lost_from].into_iter().flatten().collect_set();
     Ok((index, Answer { peer, weight, cut }))
 }
 
@@ -284,6 +259,8 @@ async fn status_after(wait: Duration, candidate: &Candidate) -> (&Candidate, Opt
 
 #[cfg(test)]
 mod tests {
+    use synod_ledger::Height;
+
     use super::*;
 
     fn chain(weight: &str) -> ChainRank {

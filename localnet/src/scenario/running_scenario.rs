@@ -5,21 +5,26 @@ use std::fs;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use synod_collections::Collect;
+use synod_consensus::Chain;
+use synod_load::scenario::{Clock, Sightings, Users, follow, lock};
 use synod_machine::{PeerId, Rng, Time};
+use synod_node::config::load_genesis;
 use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Action;
+use synod_scenario::payer::PEOPLE;
 use synod_scenario::real::START_SPREAD;
 use synod_sim::model::Span;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::sightings::{self, Sightings, lock};
-use super::users::Users;
-use super::{Clock, SCENARIO, Schedule, ScheduleRunner};
+use super::real_scenario::wallet_name;
+use super::{SCENARIO, Schedule, ScheduleRunner};
 use crate::control::episode::now_unix_ms;
 use crate::error::LocalnetError;
 use crate::measure::{Meter, Traffic};
 use crate::nodes::network::Network;
 use crate::nodes::process::{self, PeerProcess};
+use crate::pay::wallets::Wallets;
 use crate::setup::files;
 
 /// The id of the process that plays a network's scenario, in the network's directory.
@@ -44,7 +49,7 @@ pub(crate) struct RunningScenario<'a> {
 /// while the others start, so one that an action stops at time 0 is not among them.
 pub fn first_peers(plan: &ScenarioPlan) -> Vec<usize> {
     let offline = plan.churn.iter().filter(|(_, it)| !it.starts_online()).map(|(peer, _)| peer);
-    let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect();
+    let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect_set();
     for action in plan.actions.iter().take_while(|action| action.at() == Span::ZERO) {
         if matches!(action, Action::Crash { .. } | Action::Wipe { .. }) {
             late.extend(action.peers());
@@ -72,9 +77,9 @@ impl<'a> RunningScenario<'a> {
         let seen = Arc::new(Mutex::new(Sightings::new(full_peers, plan.blocks_above())));
         let mut tasks = JoinSet::new();
         for peer in 0..full_peers {
-            tasks.spawn(sightings::follow(Arc::clone(&seen), peer, network.client(peer), clock));
+            tasks.spawn(follow(Arc::clone(&seen), peer, network.client(peer), clock));
         }
-        let users = Arc::new(Users::new(network, plan, Arc::clone(&seen), clock)?);
+        let users = users(network, plan, Arc::clone(&seen), clock)?;
         let load = tasks.spawn(users.pay());
         let schedule = Schedule::new(plan.actions.clone(), &plan.churn);
         let runner =
@@ -109,6 +114,29 @@ impl<'a> RunningScenario<'a> {
         }
     }
 }
+
+/// The users of a plan, with the keys of the network's wallets.
+fn users(
+    network: &Network,
+    plan: &ScenarioPlan,
+    seen: Arc<Mutex<Sightings>>,
+    clock: Clock,
+) -> Result<Users, LocalnetError> {
+    let chain = Chain::real(load_genesis(&network.genesis_path())?)
+        .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    let wallets = Wallets::of(network.dir());
+    let mut keys = Vec::new();
+    for name in (0..PEOPLE).map(wallet_name) {
+        keys.push(wallets.unlock_test(&name)?.ok_or(LocalnetError::UnknownWallet { name })?.secret);
+    }
+    let keys = keys.try_into().unwrap_or_else(|_| unreachable!("each user has a key"));
+    let api = |index| network.client_with_timeout(index, ANSWER_TIME_MAX);
+    let apis = network.indices().into_iter().map(api).collect();
+    Ok(Users::new(plan, chain, keys, apis, seen, clock))
+}
+
+/// A paused node answers when it goes on.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Plays the scenario of a network that was just started, for as long as the network runs. An
 /// action that fails, such as for a node that was removed by hand, goes to `on_error`.

@@ -1,44 +1,21 @@
 //! Executes a schedule on a real network, each action at its time.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use futures::future::join_all;
+use synod_collections::Collect;
+use synod_load::scenario::Clock;
 use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Action;
 use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
-use tokio::time::Instant;
 
 use super::schedule::{Due, Schedule};
 use crate::control::faults::indices_in;
 use crate::error::LocalnetError;
 use crate::measure::Meter;
 use crate::nodes::network::Network;
-
-/// A scenario's time, which passes as fast as the machine's.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Clock {
-    set_at: Instant,
-    set_to: Time,
-}
-
-impl Clock {
-    /// A clock that shows this time now.
-    pub(crate) fn new(now: Time) -> Self {
-        Self { set_at: Instant::now(), set_to: now }
-    }
-
-    pub(crate) fn now(self) -> Time {
-        self.set_to + self.set_at.elapsed()
-    }
-
-    pub(crate) async fn sleep_until(self, time: Time) {
-        let wait = Duration::from_nanos(time.0.saturating_sub(self.set_to.0));
-        tokio::time::sleep_until(self.set_at + wait).await;
-    }
-}
 
 /// A schedule that is being executed.
 pub(crate) struct ScheduleRunner {
@@ -56,7 +33,7 @@ pub(crate) struct ScheduleRunner {
 impl ScheduleRunner {
     /// `started` are the nodes that run.
     pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[usize]) -> Self {
-        let started = started.iter().copied().collect();
+        let started = started.iter().copied().collect_set();
         Self { clock, meter, turned: BTreeSet::new(), started, schedule, roles: Roles::default() }
     }
 

@@ -149,18 +149,18 @@ impl CoinPool {
     /// From now on, waits for a block instead of combining small UTXOs, if one is expected. In a
     /// fast load, such transactions are not signed ahead and cost the nodes more, so they would
     /// deepen the backlog that has caused them.
-    pub(super) const fn spare_small_coins(&mut self) {
+    pub(crate) const fn spare_small_coins(&mut self) {
         self.spares_small_coins = true;
     }
 
     /// The confirmed UTXOs that have not been found too small.
-    pub(super) fn confirmed_coins(&self) -> Vec<OwnCoin> {
+    pub(crate) fn confirmed_coins(&self) -> Vec<OwnCoin> {
         self.confirmed.iter().copied().collect()
     }
 
     /// All UTXOs that the client's transactions have left as change, confirmed or not, and those
     /// that it has never spent.
-    pub(super) fn into_unspent(self) -> Vec<OwnCoin> {
+    pub(crate) fn into_unspent(self) -> Vec<OwnCoin> {
         let mut coins = Vec::from(self.confirmed);
         coins.extend(self.unconfirmed.values().map(|unconfirmed| unconfirmed.coin));
         for (wallet, mut small) in self.small {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use synod_ledger::{BlockId, TxId};
 use synod_machine::Time;
 use synod_node::api::client::{Client, ClientError};
@@ -17,60 +18,68 @@ const RETRY: Duration = Duration::from_millis(50);
 
 /// What the nodes and the users have shown of a run.
 #[derive(Debug, Default)]
-pub(crate) struct Sightings {
+pub struct Sightings {
     /// As [`ScenarioPlan::blocks_above`](synod_scenario::ScenarioPlan::blocks_above).
     blocks_above: Option<usize>,
     /// The tip of each full node, while it answers.
-    pub(crate) tips: Vec<Option<BlockId>>,
+    pub tips: Vec<Option<BlockId>>,
     /// All blocks that have been on a node's chain.
-    pub(crate) blocks: HashMap<BlockId, SeenBlock>,
+    pub blocks: HashMap<BlockId, SeenBlock>,
     /// The transactions that a node has accepted.
-    pub(crate) payments: HashMap<TxId, Payment>,
+    pub payments: HashMap<TxId, Payment>,
     /// The number of transactions that a node has refused.
-    pub(crate) refused: u64,
+    pub refused: u64,
     /// The depth of the deepest reorganisation.
-    pub(crate) reorganisation_depth: u64,
+    pub reorganisation_depth: u64,
     /// The clients that wait until half of the nodes have committed their transactions.
     pub(super) waiting: HashMap<TxId, oneshot::Sender<()>>,
 }
 
+/// A block that has been on a node's chain.
 #[derive(Debug)]
-pub(crate) struct SeenBlock {
+pub struct SeenBlock {
     parent: BlockId,
-    pub(crate) height: u64,
-    pub(crate) payments: Vec<TxId>,
+    /// Its height.
+    pub height: u64,
+    /// Its transactions.
+    pub payments: Vec<TxId>,
     /// When the first node had it.
-    pub(crate) found_at: Time,
+    pub found_at: Time,
     /// When each node had it final, or with all its confirmations.
-    pub(crate) committed_at: BTreeMap<usize, Time>,
+    pub committed_at: BTreeMap<usize, Time>,
     /// When half of the full nodes had.
-    pub(crate) half_at: Option<Time>,
+    pub half_at: Option<Time>,
 }
 
+/// A transaction that a node has accepted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Payment {
+pub struct Payment {
     /// The node that has accepted it.
-    pub(crate) peer: usize,
-    pub(crate) due_at: Time,
-    pub(crate) accepted_at: Time,
+    pub peer: usize,
+    /// When it was due.
+    pub due_at: Time,
+    /// When the node acknowledged it.
+    pub accepted_at: Time,
 }
 
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+/// Locks a mutex, even if a task has panicked while it held it.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Sightings {
-    pub(super) fn new(full_peers: usize, blocks_above: Option<usize>) -> Self {
+    /// Nothing has been seen yet of so many full nodes.
+    pub fn new(full_peers: usize, blocks_above: Option<usize>) -> Self {
         Self { blocks_above, tips: vec![None; full_peers], ..Self::default() }
     }
 
     /// The height of the highest block.
-    pub(crate) fn height(&self) -> u64 {
+    pub fn height(&self) -> u64 {
         self.tips.iter().flatten().map(|tip| self.blocks[tip].height).max().unwrap_or(0)
     }
 
     /// The chain of the highest tip that most nodes have, from there down.
-    pub(crate) fn main_chain(&self) -> impl Iterator<Item = (BlockId, &SeenBlock)> {
+    pub fn main_chain(&self) -> impl Iterator<Item = (BlockId, &SeenBlock)> {
         let holders = |tip: &BlockId| self.tips.iter().filter(|it| **it == Some(*tip)).count();
         let tip =
             self.tips.iter().flatten().max_by_key(|tip| (self.blocks[tip].height, holders(tip)));
@@ -105,14 +114,22 @@ impl Sightings {
 }
 
 /// Follows a node through its restarts, until the task is aborted.
-pub(super) async fn follow(seen: Arc<Mutex<Sightings>>, peer: usize, client: Client, clock: Clock) {
+#[inline(never)]
+pub fn follow(
+    seen: Arc<Mutex<Sightings>>,
+    peer: usize,
+    client: Client,
+    clock: Clock,
+) -> BoxFuture<'static, ()> {
     let follower = Follower { seen, peer, client, clock };
-    loop {
-        // An error means that the node is down.
-        let _ = follower.follow_events().await;
-        lock(&follower.seen).tips[peer] = None;
-        tokio::time::sleep(RETRY).await;
-    }
+    Box::pin(async move {
+        loop {
+            // An error means that the node is down.
+            let _ = follower.follow_events().await;
+            lock(&follower.seen).tips[peer] = None;
+            tokio::time::sleep(RETRY).await;
+        }
+    })
 }
 
 struct Follower {

@@ -13,27 +13,27 @@ use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use super::batches::Queued;
-use super::coins::{CoinPool, CreatedCoins, SelectedCoins};
-use super::follow::ChainStep;
-use super::report::Spending;
-use super::signing::SignedAhead;
-use super::{LoadContext, Schedule, unless_stopped};
+use crate::batches::Queued;
+use crate::coins::{CoinPool, CreatedCoins, SelectedCoins};
+use crate::context::{LoadContext, RETRY_DELAY};
+use crate::follow::ChainStep;
+use crate::signing::SignedAhead;
+use crate::{Schedule, Spending, unless_stopped};
 
 /// A transaction's due time and result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct PaymentOutcome {
+pub(crate) struct PaymentOutcome {
     /// The time at which it was due.
-    pub(super) due: Instant,
+    pub(crate) due: Instant,
     /// Whether it waited for a block, because the client had no UTXO.
-    pub(super) lacked_coin: bool,
+    pub(crate) lacked_coin: bool,
     /// The result.
-    pub(super) result: SubmissionResult,
+    pub(crate) result: SubmissionResult,
 }
 
 /// The result of submitting a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum SubmissionResult {
+pub(crate) enum SubmissionResult {
     /// A node acknowledged it.
     Accepted {
         /// The transaction.
@@ -120,7 +120,7 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Sends the transactions of the client with this index.
-pub(super) async fn run(
+pub(crate) async fn run(
     common: Arc<LoadContext>,
     client_index: usize,
     (pool, signed): (CoinPool, SignedAhead),
@@ -360,7 +360,7 @@ impl LoadContext {
         }
         if matches!(answer, Answer::Unreachable) {
             // No node is reachable: wait before trying again.
-            tokio::time::sleep(super::RETRY_DELAY).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         answer
     }
@@ -373,8 +373,7 @@ impl LoadContext {
             let Ok(result) = answer.await else { return Answer::Unreachable };
             result
         } else {
-            // Boxed, so that transactions in batches need no room for a request each.
-            Box::pin(self.targets[peer].client.submit(tx)).await
+            self.targets[peer].client.submit(tx).await
         };
         match result {
             // Another program has made the same transaction with the same key.

@@ -1,8 +1,7 @@
 //! Counts the results of a running load.
 
 use std::collections::BTreeMap;
-use std::io::Write;
-use std::path::Path;
+use std::io::{self, Write};
 use std::time::{Duration, SystemTime};
 
 use synod_experiment::timeline::Timeline;
@@ -11,14 +10,12 @@ use synod_machine::Time;
 use synod_scenario::measure::{LoggedTx, RunLog, Throughput};
 use tokio::time::Instant;
 
-use super::client::{PaymentOutcome, SubmissionResult};
-use super::follow::ChainStep;
-use super::report::{Counts, LoadLimit, Spending};
-use super::{Acknowledged, LoadPlan, LoadProgress, Target};
-use crate::error::LocalnetError;
+use crate::client::{PaymentOutcome, SubmissionResult};
+use crate::follow::ChainStep;
+use crate::{Acknowledged, Counts, Endpoint, LoadLimit, LoadPlan, LoadProgress, Spending, TICK};
 
 /// The counts so far.
-pub(super) struct LoadTally {
+pub(crate) struct LoadTally {
     /// The start of the schedule.
     start: Instant,
     /// The time from the start to the last acknowledgement.
@@ -46,10 +43,10 @@ struct Accepted {
 
 /// How long a load has run.
 #[derive(Clone, Copy)]
-pub(super) struct Times {
-    pub(super) interrupted_after: Option<Duration>,
+pub(crate) struct Times {
+    pub(crate) interrupted_after: Option<Duration>,
     /// The processor time that the load itself has used.
-    pub(super) processor: Duration,
+    pub(crate) processor: Duration,
 }
 
 /// A load was short of UTXOs if one in this many transactions waited for one.
@@ -58,7 +55,7 @@ const LACKING_ONE_IN: u64 = 20;
 const PROCESSOR_SHARE_MAX: f64 = 0.8;
 
 impl LoadTally {
-    pub(super) fn new(start: Instant) -> Self {
+    pub(crate) fn new(start: Instant) -> Self {
         Self {
             start,
             accepted_until: Duration::ZERO,
@@ -74,12 +71,12 @@ impl LoadTally {
 
     /// Counts a transaction's result. If the transaction was acknowledged, writes that to `out`
     /// first.
-    pub(super) fn count_outcome(
+    pub(crate) fn count_outcome(
         &mut self,
         outcome: PaymentOutcome,
-        targets: &[Target],
+        targets: &[Endpoint],
         out: &mut Option<&mut (dyn Write + Send)>,
-    ) -> Result<(), LocalnetError> {
+    ) -> io::Result<()> {
         self.lacked_coin += match outcome.result {
             _ if !outcome.lacked_coin => 0,
             SubmissionResult::NotSent { count } => count,
@@ -114,7 +111,7 @@ impl LoadTally {
     }
 
     /// Updates the counts for a connected or disconnected block.
-    pub(super) fn apply_step(&mut self, step: &ChainStep) {
+    pub(crate) fn apply_step(&mut self, step: &ChainStep) {
         match step {
             ChainStep::Connected { ids, at } => {
                 for id in ids {
@@ -134,11 +131,11 @@ impl LoadTally {
     }
 
     /// Whether every accepted transaction is in the active chain.
-    pub(super) fn is_settled(&self) -> bool {
+    pub(crate) fn is_settled(&self) -> bool {
         self.unconfirmed.is_empty()
     }
 
-    pub(super) fn progress(&self) -> LoadProgress {
+    pub(crate) fn progress(&self) -> LoadProgress {
         let accepted = self.accepted.len() as u64;
         let refused: u64 = self.refused.values().sum();
         LoadProgress {
@@ -148,19 +145,21 @@ impl LoadTally {
         }
     }
 
-    pub(super) fn counts(
+    pub(crate) fn counts(
         &self,
         plan: &LoadPlan,
         scheduled: Option<u64>,
         Times { interrupted_after, processor }: Times,
     ) -> Counts {
-        let scheduled_for = interrupted_after
-            .map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
+        let scheduled_for =
+            interrupted_after.map_or(plan.duration, |time| time.max(TICK).min(plan.duration));
         let elapsed = scheduled_for.max(self.accepted_until);
         let mut log = self.log();
         // The rate is that within the schedule. All else counts late acknowledgements, too.
-        log.window = Time::ZERO..Time::ZERO + scheduled_for;
+        let warm_up = if plan.warm_up < scheduled_for { plan.warm_up } else { Duration::ZERO };
+        log.window = Time::ZERO + warm_up..Time::ZERO + scheduled_for;
         let confirmed_rate = log.throughput_by(Throughput::InWindow);
+        log.window.start = Time::ZERO;
         let timeline = plan.has_timeline.then(|| {
             // It includes the second of the last commit.
             let commits = log.transactions.iter().flatten().filter_map(|tx| tx.committed);
@@ -218,10 +217,10 @@ impl LoadTally {
     }
 }
 
-fn write_line(out: &mut dyn Write, line: &Acknowledged) -> Result<(), LocalnetError> {
+fn write_line(out: &mut dyn Write, line: &Acknowledged) -> io::Result<()> {
     let mut text = serde_json::to_string(line).expect("the values can be written as JSON");
     text.push('\n');
-    out.write_all(text.as_bytes()).map_err(|error| LocalnetError::io(Path::new("--out"), error))
+    out.write_all(text.as_bytes())
 }
 
 fn unix_ms() -> u64 {
@@ -241,31 +240,7 @@ mod tests {
     }
 
     fn plan() -> LoadPlan {
-        let duration = Duration::from_secs(2);
-        let settle = Duration::ZERO;
-        LoadPlan {
-            rate: Some(2.0),
-            batch_max: 1,
-            coins: 1,
-            duration,
-            clients: 1,
-            payers: None,
-            amount: Amount(5),
-            fee: Amount(1),
-            transaction_bytes: None,
-            settle,
-            patience: None,
-            waits_for_finality: false,
-            has_timeline: false,
-        }
-    }
-
-    fn report_of(
-        tally: &LoadTally,
-        scheduled: Option<u64>,
-        times: Times,
-    ) -> crate::load::LoadReport {
-        tally.counts(&plan(), scheduled, times).report(&plan())
+        LoadPlan::new(Some(2.0), Duration::from_secs(2), Amount(1))
     }
 
     fn times(interrupted_after: Option<Duration>) -> Times {
@@ -273,9 +248,8 @@ mod tests {
     }
 
     fn count(tally: &mut LoadTally, due: Instant, result: SubmissionResult) {
-        let targets = [Target::at("peer1", "127.0.0.1:1")];
         tally
-            .count_outcome(PaymentOutcome { due, lacked_coin: false, result }, &targets, &mut None)
+            .count_outcome(PaymentOutcome { due, lacked_coin: false, result }, &[], &mut None)
             .expect("nothing is written");
     }
 
@@ -295,15 +269,15 @@ mod tests {
         });
         assert!(tally.is_settled());
         assert_eq!(tally.progress(), LoadProgress { done: 4, accepted: 1, confirmed: 1 });
-        let report = report_of(&tally, Some(4), times(None));
-        assert_eq!((report.accepted, report.unknown, report.not_sent), (1, 1, 1));
-        assert_eq!((report.confirmed, report.unknown_confirmed), (1, 1));
-        assert_eq!(report.refused, BTreeMap::from([("tx_pool_full".to_owned(), 1)]));
-        assert!((report.acceptance.p50_ms - 30.0).abs() < 0.1);
-        assert!((report.confirmation.max_ms - 1000.0).abs() < 1.0);
-        assert!((report.accepted_rate - 0.5).abs() < 1e-9);
-        let interrupted = report_of(&tally, Some(4), times(Some(Duration::from_millis(500))));
-        assert!((interrupted.accepted_rate - 2.0).abs() < 1e-9);
+        let counts = tally.counts(&plan(), Some(4), times(None));
+        assert_eq!((counts.accepted, counts.unknown, counts.not_sent), (1, 1, 1));
+        assert_eq!((counts.confirmed, counts.unknown_confirmed), (1, 1));
+        assert_eq!(counts.refused, BTreeMap::from([("tx_pool_full".to_owned(), 1)]));
+        assert!(counts.acceptance.quantile_micros(0.5).is_some_and(|it| (it - 30e3).abs() < 100.0));
+        assert!(counts.confirmation.max_micros().is_some_and(|it| (it - 1e6).abs() < 1e3));
+        assert_eq!(counts.elapsed, Duration::from_secs(2));
+        let interrupted = tally.counts(&plan(), Some(4), times(Some(Duration::from_millis(500))));
+        assert_eq!((interrupted.accepted, interrupted.elapsed), (1, Duration::from_millis(500)));
     }
 
     #[test]
@@ -315,9 +289,8 @@ mod tests {
             count(&mut tally, due, SubmissionResult::Accepted { id: id(number), peer: 0, at });
         }
         for interrupted_after in [None, Some(Duration::from_secs(9))] {
-            let report = report_of(&tally, Some(4), times(interrupted_after));
-            assert_eq!((report.duration_ms, report.elapsed_ms), (2_000, 8_000));
-            assert_eq!(report.accepted_rate, 0.5);
+            let counts = tally.counts(&plan(), Some(4), times(interrupted_after));
+            assert_eq!((counts.accepted, counts.elapsed), (4, Duration::from_secs(8)));
         }
     }
 
@@ -330,12 +303,15 @@ mod tests {
             let at = due + Duration::from_millis(millis);
             tally.apply_step(&ChainStep::Connected { ids: vec![id(number)], at });
         }
-        let report = report_of(&tally, None, times(None));
-        assert_eq!((report.scheduled, report.confirmed_rate, report.limit), (3, 1.0, None));
+        let counts = tally.counts(&plan(), None, times(None));
+        assert_eq!((counts.scheduled, counts.confirmed_rate, counts.limit), (3, 1.0, None));
+        let warmed_up = LoadPlan { warm_up: Duration::from_millis(1_500), ..plan() };
+        let late = tally.counts(&warmed_up, None, times(None));
+        assert_eq!((late.confirmed, late.confirmed_rate), (3, 2.0));
         tally.lacked_coin = 1;
-        assert_eq!(report_of(&tally, None, times(None)).limit, Some(LoadLimit::Coins));
+        assert_eq!(tally.counts(&plan(), None, times(None)).limit, Some(LoadLimit::Coins));
         let busy = Times { processor: Duration::from_millis(1_900), ..times(None) };
-        assert_eq!(report_of(&tally, None, busy).limit, Some(LoadLimit::Processor));
+        assert_eq!(tally.counts(&plan(), None, busy).limit, Some(LoadLimit::Processor));
     }
 
     #[test]
@@ -350,9 +326,9 @@ mod tests {
         );
         tally.apply_step(&ChainStep::Disconnected { ids: vec![id(1)] });
         assert!(!tally.is_settled());
-        let report = report_of(&tally, Some(1), times(None));
-        assert_eq!(report.confirmed, 0);
-        assert_eq!(report.unmeasured, [("confirmation", "no transaction was confirmed")].into());
+        let counts = tally.counts(&plan(), Some(1), times(None));
+        assert_eq!(counts.confirmed, 0);
+        assert_eq!((counts.acceptance.count(), counts.confirmation.count()), (1, 0));
     }
 
     #[test]

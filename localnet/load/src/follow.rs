@@ -13,13 +13,12 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::{LoadContext, LoadPlan};
-use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::ChainRank;
+use crate::context::LoadContext;
+use crate::{ChainRank, LoadPlan, Witness};
 
 /// A change of the active chain by one block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ChainStep {
+pub(crate) enum ChainStep {
     /// A block was connected.
     Connected {
         /// Its transactions.
@@ -55,9 +54,9 @@ fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
 
 /// Sends every step to `listeners` until the task is aborted. Changes to another node whenever the
 /// witness falls behind it.
-pub(super) async fn run(
+pub(crate) async fn run(
     common: Arc<LoadContext>,
-    mut witness: ReachablePeer,
+    mut witness: Witness,
     listeners: Vec<mpsc::UnboundedSender<Arc<ChainStep>>>,
 ) {
     let base = followed_tip(&common.plan, &witness.status);
@@ -68,9 +67,6 @@ pub(super) async fn run(
         witness = followed.follow(&common.plan, witness, &mut tips, &listeners).await;
     }
 }
-
-/// How long the witness may lag. Its lag counts as latency, so this is short.
-const LAG_MAX: Duration = Duration::from_millis(100);
 
 /// Subscribes to a node's events unless that is done, and then requests its status, so that no
 /// change is missed. `None` if the node does not answer, or is still connecting its stored blocks.
@@ -154,15 +150,15 @@ impl FollowedChain {
     async fn follow(
         &mut self,
         plan: &LoadPlan,
-        witness: ReachablePeer,
+        witness: Witness,
         tips: &mut AnnouncedTips,
         listeners: &[mpsc::UnboundedSender<Arc<ChainStep>>],
-    ) -> ReachablePeer {
-        let client = witness.client.clone();
-        let mut first_status = Some(witness.status.clone());
+    ) -> Witness {
+        let client = witness.client;
+        let mut first_status = Some(witness.status);
         // The task ends when the set is dropped.
         let mut successor = JoinSet::new();
-        successor.spawn(async move { witness.successor(LAG_MAX).await });
+        successor.spawn(witness.successor);
         let mut events = None;
         // The last witness may have moved on while this one was chosen.
         let mut has_caught_up = false;

@@ -13,11 +13,11 @@ use synod_ledger::{
 use synod_scenario::padding;
 use tokio::sync::watch;
 
-use super::LoadPlan;
-use super::coins::{CreatedCoins, OwnCoin};
+use crate::LoadPlan;
+use crate::coins::{CreatedCoins, OwnCoin};
 
 /// Up to this many transactions a second, signing takes too little time to matter.
-pub(super) const RATE_MIN: f64 = 1_000.0;
+pub(crate) const RATE_MIN: f64 = 1_000.0;
 /// The maximum number of signatures in advance. They take 256 MB.
 const SIGNATURES_MAX: usize = 4_000_000;
 /// Signing ends after this share of the load's duration. By then it has about as many transactions
@@ -27,7 +27,7 @@ const TIME_SHARE_MAX: f64 = 0.3;
 const RESERVE: f64 = 1.1;
 
 /// The wallets of a load, and what they pay.
-pub(super) struct Payers {
+pub(crate) struct Payers {
     chain: ChainId,
     /// The user's wallets, and then the temporary keys.
     wallets: Vec<(Output, SecretKey)>,
@@ -42,10 +42,10 @@ pub(super) struct Payers {
 
 /// The signatures of chains of transactions, each by the UTXO that its next transaction spends.
 #[derive(Default)]
-pub(super) struct SignedAhead(IdMap<OutPoint, VecDeque<Signature>>);
+pub(crate) struct SignedAhead(IdMap<OutPoint, VecDeque<Signature>>);
 
 impl Payers {
-    pub(super) fn new(chain: ChainId, keys: Vec<SecretKey>, plan: &LoadPlan) -> Self {
+    pub(crate) fn new(chain: ChainId, keys: Vec<SecretKey>, plan: &LoadPlan) -> Self {
         let with_output = |key: SecretKey| (Output::plain(plan.amount, key.address()), key);
         Self {
             chain,
@@ -58,7 +58,7 @@ impl Payers {
     }
 
     /// The transaction that spends these UTXOs of one wallet, and its outputs. They must suffice.
-    pub(super) fn pay(&self, coins: &[OwnCoin], ahead: &mut SignedAhead) -> (Tx, CreatedCoins) {
+    pub(crate) fn pay(&self, coins: &[OwnCoin], ahead: &mut SignedAhead) -> (Tx, CreatedCoins) {
         let (mut payment, created) = self.unsigned(coins).expect("the UTXOs suffice");
         let signed = (coins.len() == 1).then(|| ahead.take(coins[0].point, created.change.point));
         let signature = signed.flatten().unwrap_or_else(|| self.sign(&created));
@@ -67,7 +67,7 @@ impl Payers {
     }
 
     /// Signs transactions for the UTXOs of each client on all cores, as many as the plan needs.
-    pub(super) fn sign_ahead(
+    pub(crate) fn sign_ahead(
         &self,
         clients: &[Vec<OwnCoin>],
         plan: &LoadPlan,

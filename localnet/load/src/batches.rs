@@ -10,12 +10,12 @@ use synod_node::api::client::ClientError;
 use synod_node::api::types::Submitted;
 use tokio::sync::{mpsc, oneshot};
 
-use super::LoadContext;
+use crate::context::LoadContext;
 
 /// A transaction that waits for a request. The reply is dropped if it is not sent.
-pub(super) struct Queued {
-    pub(super) tx: Tx,
-    pub(super) reply: oneshot::Sender<Result<Submitted, ClientError>>,
+pub(crate) struct Queued {
+    pub(crate) tx: Tx,
+    pub(crate) reply: oneshot::Sender<Result<Submitted, ClientError>>,
 }
 
 /// The maximum number of transactions in a request, which is the API's limit.
@@ -25,7 +25,7 @@ const BYTES_MAX: usize = 1 << 20;
 
 /// Sends the transactions of `queue` to the target with this index, until the task is aborted. The
 /// clients bound the queue.
-pub(super) async fn run(
+pub(crate) async fn run(
     common: Arc<LoadContext>,
     peer: usize,
     mut queue: mpsc::UnboundedReceiver<Queued>,

@@ -1,54 +1,51 @@
 //! Runs the clients of a load that are in this process: all of them, or one machine's part.
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 use serde::{Deserialize, Serialize};
+use synod_consensus::engine;
 use synod_ledger::SecretKey;
+use synod_node::api::types::Status;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zeroize::Zeroize as _;
 
-use super::report::Counts;
-use super::signing::{self, Payers, SignedAhead};
-use super::{
-    CoinPool, LoadContext, LoadPlan, LoadProgress, OwnCoin, START_DELAY, TICK, Target, backlog_max,
-    batches, client, follow, tally,
+use crate::context::LoadContext;
+use crate::signing::{self, Payers, SignedAhead};
+use crate::{
+    CoinPool, Counts, Endpoint, LoadPlan, LoadProgress, OwnCoin, Witness, batches, client, follow,
+    tally,
 };
-use crate::error::LocalnetError;
-use crate::nodes::reach::ReachablePeer;
-use crate::pay::wallets::UnlockedWallet;
 
 /// The UTXOs of some clients, and the secret keys of all wallets of the load.
 #[derive(Serialize, Deserialize)]
-pub(super) struct ClientCoins {
+pub struct ClientCoins {
     clients: Range<usize>,
     coins: Vec<Vec<OwnCoin>>,
     keys: Vec<[u8; 32]>,
 }
 
 impl ClientCoins {
-    /// Those of all clients.
-    pub(super) fn new(
-        pools: Vec<CoinPool>,
-        wallets: &[UnlockedWallet],
-        temporary: &[SecretKey],
-    ) -> Self {
-        let keys = wallets.iter().map(|wallet| &wallet.secret).chain(temporary);
+    /// Those of all clients. `keys` are those of the wallets, and then the temporary ones.
+    pub fn new(pools: Vec<CoinPool>, keys: &[&SecretKey]) -> Self {
         Self {
             clients: 0..pools.len(),
             coins: pools.iter().map(CoinPool::confirmed_coins).collect(),
-            keys: keys.map(|key| *key.to_bytes()).collect(),
+            keys: keys.iter().map(|key| *key.to_bytes()).collect(),
         }
     }
 
-    pub(super) fn part(&self, clients: Range<usize>) -> Self {
+    /// Those of some of the clients.
+    pub fn part(&self, clients: Range<usize>) -> Self {
         Self { coins: self.coins[clients.clone()].to_vec(), clients, keys: self.keys.clone() }
     }
 }
@@ -60,21 +57,21 @@ impl Drop for ClientCoins {
 }
 
 /// Clients that can start.
-pub(super) struct ReadyPart {
+pub struct ReadyPart {
     plan: LoadPlan,
     clients: Range<usize>,
     pools: Vec<(CoinPool, SignedAhead)>,
-    payers: Arc<Payers>,
+    payers: Payers,
     /// The witness before the load.
-    witness: ReachablePeer,
+    witness: Witness,
 }
 
 impl ReadyPart {
-    /// Signs transactions in advance.
-    pub(super) async fn sign(
+    /// Signs transactions in advance, on all cores. This can block for a long time.
+    pub fn sign(
         plan: LoadPlan,
-        own: ClientCoins,
-        witness: ReachablePeer,
+        own: &ClientCoins,
+        witness: Witness,
         stop: &watch::Receiver<bool>,
     ) -> Self {
         let mut pools: Vec<CoinPool> = own.coins.iter().cloned().map(CoinPool::new).collect();
@@ -82,33 +79,31 @@ impl ReadyPart {
             pools.iter_mut().for_each(CoinPool::spare_small_coins);
         }
         let keys = own.keys.iter().map(|key| SecretKey::from_bytes(*key)).collect();
-        let payers = Arc::new(Payers::new(witness.status.chain.id, keys, &plan));
+        let payers = Payers::new(witness.status.chain.id, keys, &plan);
         let clients = own.clients.clone();
         let share = clients.len() as f64 / plan.clients as f64;
         let own_plan = LoadPlan { rate: plan.rate.map(|rate| share * rate), ..plan.clone() };
-        let signing = tokio::task::spawn_blocking({
-            let (payers, stop) = (Arc::clone(&payers), stop.clone());
-            move || payers.sign_ahead(&own.coins, &own_plan, &stop)
-        });
-        let pools = pools.into_iter().zip(signing.await.expect("signing does not panic")).collect();
+        let pools = pools.into_iter().zip(payers.sign_ahead(&own.coins, &own_plan, stop)).collect();
         Self { plan, clients, pools, payers, witness }
     }
 
     /// Sends the transactions to the first `preferred` targets, or to others while those are down.
-    pub(super) async fn run(
+    /// Writes each acknowledgement to `out` as a line of JSON, and fails only if it cannot.
+    #[inline(never)]
+    pub fn run<'a, 'out: 'a>(
         self,
-        targets: Vec<Target>,
+        targets: Vec<Endpoint>,
         preferred: usize,
-        out: Option<&mut (dyn Write + Send)>,
+        out: Option<&'out mut (dyn Write + Send)>,
         stop: watch::Receiver<bool>,
-        on_progress: impl FnMut(LoadProgress),
-    ) -> Result<Counts, LocalnetError> {
+        on_progress: &'a mut (dyn FnMut(LoadProgress) + Send),
+    ) -> BoxFuture<'a, io::Result<Counts>> {
         let Self { plan, clients, pools, payers, witness } = self;
         let (queues, queued): (_, Vec<_>) =
             targets.iter().map(|_| mpsc::unbounded_channel()).unzip();
         let common = Arc::new(LoadContext {
             schedule: plan.schedule(),
-            backlog_max: backlog_max(&witness.status),
+            backlog_max: plan.backlog_max.unwrap_or_else(|| backlog_max(&witness.status)),
             queues,
             // Start slightly later, so that the first transaction is not late.
             start: Instant::now() + START_DELAY,
@@ -119,23 +114,38 @@ impl ReadyPart {
             preferred,
             plan,
         });
-        // These tasks end when the set is dropped.
-        let mut senders = JoinSet::new();
-        for (peer, queue) in queued.into_iter().enumerate() {
-            senders.spawn(batches::run(Arc::clone(&common), peer, queue));
-        }
-        run_clients(common, witness, pools, out, stop, on_progress).await
+        Box::pin(async move {
+            // These tasks end when the set is dropped.
+            let mut senders = JoinSet::new();
+            for (peer, queue) in queued.into_iter().enumerate() {
+                senders.spawn(batches::run(Arc::clone(&common), peer, queue).boxed());
+            }
+            run_clients(common, witness, pools, out, stop, on_progress).await
+        })
     }
+}
+
+/// The delay before the first transaction.
+const START_DELAY: Duration = Duration::from_millis(100);
+/// The interval of progress reports.
+pub const TICK: Duration = Duration::from_millis(200);
+
+/// The number of transactions that a load without a rate leaves unconfirmed. Nodes accept
+/// transactions faster than they confirm them, and a longer backlog only slows them down.
+fn backlog_max(status: &Status) -> usize {
+    // These engines make a block as soon as transactions wait. The others take seconds.
+    let is_final = engine::all().any(|it| it.name == status.chain.engine && it.is_final());
+    if is_final { 4_000 } else { 30_000 }
 }
 
 async fn run_clients(
     common: Arc<LoadContext>,
-    witness: ReachablePeer,
+    witness: Witness,
     pools: Vec<(CoinPool, SignedAhead)>,
     mut out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
-    mut on_progress: impl FnMut(LoadProgress),
-) -> Result<Counts, LocalnetError> {
+    on_progress: &mut (dyn FnMut(LoadProgress) + Send),
+) -> io::Result<Counts> {
     let (outcome_sender, mut outcomes) = mpsc::unbounded_channel();
     let (listener, mut steps) = mpsc::unbounded_channel();
     let mut listeners = vec![listener];
@@ -156,7 +166,7 @@ async fn run_clients(
     }
     // Only the clients keep senders, so that the channel closes when the last client ends.
     drop(outcome_sender);
-    let follower = tokio::spawn(follow::run(Arc::clone(&common), witness, listeners));
+    let follower = tokio::spawn(follow::run(Arc::clone(&common), witness, listeners).boxed());
     let mut tally = tally::LoadTally::new(common.start);
     let processor_time = processor_time_used();
     let mut tick = tokio::time::interval(TICK);

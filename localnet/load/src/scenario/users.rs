@@ -2,13 +2,13 @@
 //! same models as in the simulator.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use synod_consensus::Chain;
-use synod_ledger::Tx;
+use synod_ledger::{SecretKey, Tx};
 use synod_machine::{Rng, Time};
 use synod_node::api::client::Client;
-use synod_node::config::load_genesis;
 use synod_scenario::payer::{CONFLICT_DELAY, PEOPLE, Payer, PaymentOrder, SUBMISSION_DRAWS};
 use synod_scenario::real::START_SPREAD;
 use synod_scenario::{ArrivalSchedule, Clients, Load, ScenarioPlan};
@@ -16,19 +16,14 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use super::Clock;
-use super::real_scenario::wallet_name;
 use super::sightings::{Payment, Sightings, lock};
-use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::pay::wallets::Wallets;
 
 /// The transactions that wait for an answer at most, each on a connection of its own. Further ones
 /// are late, which counts as their latency.
 const UNANSWERED_MAX: usize = 4_096;
-/// A paused node answers when it goes on.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
-pub(super) struct Users {
+/// The users of a scenario, who make its transactions.
+pub struct Users {
     load: Load,
     arrivals: ArrivalSchedule,
     chain: Arc<Chain>,
@@ -41,44 +36,41 @@ pub(super) struct Users {
 }
 
 impl Users {
-    pub(super) fn new(
-        network: &Network,
+    /// The users with these keys. `apis` has a client of each node.
+    pub fn new(
         plan: &ScenarioPlan,
+        chain: Arc<Chain>,
+        keys: [SecretKey; PEOPLE as usize],
+        apis: Vec<Client>,
         seen: Arc<Mutex<Sightings>>,
         clock: Clock,
-    ) -> Result<Self, LocalnetError> {
-        let chain = Chain::real(load_genesis(&network.genesis_path())?)
-            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
-        let wallets = Wallets::of(network.dir());
-        let mut keys = Vec::new();
-        for name in (0..PEOPLE).map(wallet_name) {
-            keys.push(
-                wallets.unlock_test(&name)?.ok_or(LocalnetError::UnknownWallet { name })?.secret,
-            );
-        }
-        let keys = keys.try_into().unwrap_or_else(|_| unreachable!("each user has a key"));
+    ) -> Self {
         let payer = Payer::with_keys(keys, plan.seed, &chain, &plan.load);
-        let apis = network.indices().into_iter();
-        Ok(Self {
+        Self {
             load: plan.load.clone(),
             arrivals: ArrivalSchedule::of(plan),
             payer: Mutex::new(payer.padded_to(plan.transaction_bytes())),
             chain,
             rng: Mutex::new(Rng::new(plan.seed, 0, "load")),
-            apis: apis.map(|it| network.client_with_timeout(it, ANSWER_TIME_MAX)).collect(),
+            apis,
             seen,
             clock,
-        })
+        }
     }
 
     /// Pays until the load ends or the task is aborted.
-    pub(super) async fn pay(self: Arc<Self>) {
+    #[inline(never)]
+    pub fn pay(self) -> BoxFuture<'static, ()> {
+        Arc::new(self).pay_all().boxed()
+    }
+
+    async fn pay_all(self: Arc<Self>) {
         let mut tasks = JoinSet::new();
         let start = self.load.from.max(self.clock.now());
         if let Some(clients) = self.load.clients {
             for _ in 0..clients.count {
                 let delay = lock(&self.rng).below(START_SPREAD.as_nanos() as u64);
-                tasks.spawn(Arc::clone(&self).pay_in_turn(clients, Time(start.0 + delay)));
+                tasks.spawn(Arc::clone(&self).pay_in_turn(clients, Time(start.0 + delay)).boxed());
             }
         }
         let mut arrivals = self.arrivals.clone();
@@ -90,7 +82,7 @@ impl Users {
                 let conflicting = conflicting.map(|tx| (tx, due_at + CONFLICT_DELAY));
                 for (tx, due_at) in [(tx, due_at)].into_iter().chain(conflicting) {
                     let users = Arc::clone(&self);
-                    tasks.spawn(async move { _ = users.submit(tx, due_at).await });
+                    tasks.spawn(async move { _ = users.submit(tx, due_at).await }.boxed());
                 }
             }
             while tasks.try_join_next().is_some() {}

@@ -1,0 +1,31 @@
+//! The time of a scenario on real nodes.
+
+use std::time::Duration;
+
+use synod_machine::Time;
+use tokio::time::Instant;
+
+/// A scenario's time, which passes as fast as the machine's.
+#[derive(Clone, Copy, Debug)]
+pub struct Clock {
+    set_at: Instant,
+    set_to: Time,
+}
+
+impl Clock {
+    /// A clock that shows this time now.
+    pub fn new(now: Time) -> Self {
+        Self { set_at: Instant::now(), set_to: now }
+    }
+
+    /// The time that it shows.
+    pub fn now(self) -> Time {
+        self.set_to + self.set_at.elapsed()
+    }
+
+    /// Waits until it shows this time.
+    pub async fn sleep_until(self, time: Time) {
+        let wait = Duration::from_nanos(time.0.saturating_sub(self.set_to.0));
+        tokio::time::sleep_until(self.set_at + wait).await;
+    }
+}

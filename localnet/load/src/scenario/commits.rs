@@ -1,0 +1,61 @@
+//! When the transactions of a real run were committed.
+
+use std::collections::HashMap;
+
+use synod_ledger::TxId;
+use synod_machine::Time;
+use synod_scenario::measure::LoggedTx;
+
+use super::{Payment, Sightings};
+
+impl Sightings {
+    /// Whether all transactions from before a time are committed, also at their own nodes if these
+    /// are up.
+    pub fn are_committed(&self, before: Time) -> bool {
+        let done = self.commits().filter(|commit| {
+            let is_waited_for =
+                commit.at_own_peer.is_none() && self.tips[commit.payment.peer].is_some();
+            commit.payment.accepted_at < before && commit.at_half.is_some() && !is_waited_for
+        });
+        done.count()
+            == self.payments.values().filter(|payment| payment.accepted_at < before).count()
+    }
+
+    /// The log of the accepted transactions. If the mempools `are_drained`, those that are in no
+    /// block count as dropped.
+    pub fn transactions(&self, are_drained: bool) -> Vec<LoggedTx> {
+        let commits: HashMap<TxId, Commit> = self.commits().map(|it| (it.id, it)).collect();
+        let logged = |(id, payment): (&TxId, &Payment)| {
+            let commit = commits.get(id);
+            let at_own_peer = commit.and_then(|commit| commit.at_own_peer);
+            let mut tx = LoggedTx::default();
+            tx.submitted = Some(payment.due_at);
+            tx.accepted = Some(payment.accepted_at);
+            tx.committed = commit.and_then(|commit| commit.at_half);
+            tx.client_latency = at_own_peer.map(|at| at.since(payment.due_at));
+            tx.is_dropped = commit.is_none() && are_drained;
+            tx
+        };
+        self.payments.iter().map(logged).collect()
+    }
+
+    fn commits(&self) -> impl Iterator<Item = Commit> {
+        self.main_chain().flat_map(move |(_, block)| {
+            block.payments.iter().filter_map(move |&id| {
+                let payment = *self.payments.get(&id)?;
+                let at_own_peer = block.committed_at.get(&payment.peer).copied();
+                Some(Commit { id, payment, at_half: block.half_at, at_own_peer })
+            })
+        })
+    }
+}
+
+/// A transaction on the main chain.
+struct Commit {
+    id: TxId,
+    payment: Payment,
+    /// When half of the nodes had committed it.
+    at_half: Option<Time>,
+    /// When the node that had accepted it had.
+    at_own_peer: Option<Time>,
+}

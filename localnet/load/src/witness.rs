@@ -1,0 +1,47 @@
+//! The node whose chain a load follows, and the order by which it is chosen.
+
+use futures::future::BoxFuture;
+use synod_ledger::Height;
+use synod_node::api::client::Client;
+use synod_node::api::types::Status;
+
+/// The node whose chain a load follows.
+pub struct Witness {
+    /// A client of its API.
+    pub client: Client,
+    /// Its status when it was chosen.
+    pub status: Status,
+    /// Completes when another node has got ahead of it.
+    pub successor: BoxFuture<'static, Self>,
+}
+
+/// How good a node's chain is. The order of the fields is their precedence.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ChainRank {
+    /// Whether the node stores blocks.
+    pub is_full: bool,
+    /// A Byzantine node may have blocks that it shows to nobody.
+    pub is_honest: bool,
+    /// Whether it has connected its stored blocks.
+    pub is_settled: bool,
+    /// The height of its last final block.
+    pub final_height: Option<Height>,
+    /// The weight is a hexadecimal number without leading zeros, so its length comes first.
+    pub weight_digits: usize,
+    /// The weight of its chain.
+    pub weight: String,
+}
+
+impl ChainRank {
+    /// The rank of the node with this status.
+    pub fn of(status: &Status) -> Self {
+        Self {
+            is_full: !status.light,
+            is_honest: status.adversary.as_deref().is_none_or(|name| name == "honest"),
+            is_settled: status.settled,
+            final_height: status.last_final.map(|block| block.height),
+            weight_digits: status.work.len(),
+            weight: status.work.clone(),
+        }
+    }
+}
