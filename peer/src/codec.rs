@@ -1,7 +1,7 @@
 //! Encodes and decodes what nodes exchange.
 //!
 //! These functions are not generic, so they are compiled with this crate, which the release profile
-//! builds for speed. Their callers are built for size, where decoding would take twice as long.
+//! builds for speed. Some of their callers are not optimised.
 
 use alloc::vec::Vec;
 
@@ -27,6 +27,13 @@ pub fn decode_message(bytes: &[u8]) -> Result<Message<Contact>, WireError> {
 #[inline(never)]
 pub fn decode_payment(bytes: &[u8]) -> Result<Tx, WireError> {
     wire::decode(bytes)
+}
+
+/// Encodes a block.
+#[doc(hidden)]
+#[inline(never)]
+pub fn encode_block(block: &Block) -> Vec<u8> {
+    wire::encode(block)
 }
 
 /// Encodes a message to another node.

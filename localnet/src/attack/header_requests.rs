@@ -10,12 +10,12 @@ use std::time::Duration;
 use prometheus_client::registry::Registry;
 use synod_consensus::Message as ReplicaMessage;
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
-use synod_machine::{MessageCount, Wire, wire};
+use synod_machine::{MessageCount, Wire};
 use synod_node::config::NetworkConfig;
 use synod_node::net::{
     self, Identity, MessageAcceptance, Multiaddr, NetCommand, NetConfig, NetEvent, Network, PeerId,
 };
-use synod_peer::Message;
+use synod_peer::{Message, codec};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -92,7 +92,7 @@ impl HeaderRequester {
         let genesis = target.genesis().block().id();
         let request =
             Message::<synod_dht::Contact>::Replica(ReplicaMessage::GetHeaders(vec![genesis]));
-        let request = wire::encode(&request).into();
+        let request = codec::encode_message(&request).into();
         let last_dial_at = Instant::now();
         let mut requester = Self {
             network,
@@ -177,7 +177,7 @@ impl HeaderRequester {
             // Count only headers: the node also sends messages that are not answers.
             NetEvent::Frame { bytes, .. } => {
                 if let Ok(Message::<synod_dht::Contact>::Replica(ReplicaMessage::Headers(_))) =
-                    wire::decode(&bytes)
+                    codec::decode_message(&bytes)
                 {
                     counts.answers.messages += 1;
                     counts.answers.bytes += bytes.len() as u64;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use synod_ledger::{Block, PublicKey, Signature, SignatureBatch, Signatures, State};
+use synod_peer::codec;
 
 use super::chain_builder::{ChainBuilder, state_after};
 use super::{BenchReport, median, timed};
@@ -30,8 +31,7 @@ pub fn connect() -> BenchReport {
     for _ in 0..ROUNDS {
         // A decoded block has no cached hashes.
         let built = builder.next(PAYMENTS);
-        let block: Block = synod_machine::wire::decode(&synod_machine::wire::encode(&built))
-            .expect("our own block");
+        let block = codec::decode_block(&codec::encode_block(&built)).expect("our own block");
         let signatures = first_signatures(&block);
         let (is_valid, verify_time) = timed(|| verify_batch(&signatures));
         assert!(is_valid, "the builder's signatures must be valid");

@@ -3,7 +3,6 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use synod_machine::wire;
 use synod_peer::codec;
 
 use super::chain_builder::ChainBuilder;
@@ -19,7 +18,7 @@ const MEGABYTES_MIN: f64 = 100.0;
 /// Measures how many megabytes of a full block a node decodes per second.
 pub fn decode() -> BenchReport {
     let mut builder = ChainBuilder::new(4_000, Duration::from_secs(3_600));
-    let bytes = wire::encode(&builder.next(PAYMENTS));
+    let bytes = codec::encode_block(&builder.next(PAYMENTS));
     let rates = (0..ROUNDS).map(|_| {
         let (block, time) =
             timed(|| codec::decode_block(black_box(&bytes)).expect("our own block"));

@@ -2,7 +2,7 @@
 //! protocol.
 
 use synod_scenario::averaging::average;
-use synod_scenario::{Outcome, Scenario, Watch, bundled};
+use synod_scenario::{Outcome, Scenario, Trial, Watch, bundled};
 use synod_sim::model::{Distribution, LinkModel, Links, Span};
 
 use super::{BenchReport, Figure, timed};
@@ -145,7 +145,9 @@ fn replicas(peers: u32, blocks: u64, seed: u64) -> Outcome {
         .expect("the scenario is valid");
     let mut plan = plan;
     plan.stop.blocks = blocks;
-    synod_scenario::run(plan, None, |_| Watch::GoOn).expect("no invariant is violated").outcome
+    let ended = synod_scenario::run(plan, None, |_| Watch::GoOn).expect("no invariant is violated");
+    Trial::discard(ended.world);
+    ended.outcome
 }
 
 fn links() -> LinkModel {

@@ -13,7 +13,7 @@ use synod_node::api::client::Client;
 use synod_node::driver::writes;
 use synod_node::net::{Identity, public_key_of};
 use synod_node::store::{Store, StoreIdentity};
-use synod_peer::{ChainNodeParams, Peer, Record};
+use synod_peer::{ChainNodeParams, Peer, Record, codec};
 use tokio::task::yield_now;
 
 use super::BenchReport;
@@ -128,8 +128,7 @@ async fn connect_time(builder: &ChainBuilder, blocks: &[Block]) -> Duration {
     let mut total = Duration::ZERO;
     for block in blocks {
         // A decoded block has no cached hashes.
-        let decoded: Block = synod_machine::wire::decode(&synod_machine::wire::encode(block))
-            .expect("our own block");
+        let decoded = codec::decode_block(&codec::encode_block(block)).expect("our own block");
         let started_at = Instant::now();
         let (next, _) = state
             .connect(builder.chain.rules(), &decoded, Signatures::Check)

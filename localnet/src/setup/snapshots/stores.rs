@@ -6,14 +6,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use synod_collections::Collect;
 use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::{Block, BlockId, Height, Tx, TxId};
-use synod_machine::{Bytes, Key, wire};
+use synod_machine::{Bytes, Key};
 use synod_node::api::DROPPED;
 use synod_node::config::load_genesis;
 use synod_node::net::public_key_of;
 use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths};
-use synod_peer::Record;
+use synod_peer::{Record, codec};
 
 use super::STORE;
 use super::folder::store_name;
@@ -30,7 +31,7 @@ impl Network {
         folder: &Path,
     ) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
         let chain = self.chain()?;
-        let mut blocks = BTreeSet::from([(chain.id(), Height::GENESIS)]);
+        let mut blocks = [(chain.id(), Height::GENESIS)].collect_set();
         for (index, entry) in self.peers().iter().enumerate() {
             let store = self.open_store(index, folder.join(store_name(entry)), Store::verify)?;
             blocks.extend(store.blocks);
@@ -81,7 +82,7 @@ impl Network {
             let folder = self.data_path(index).join(DROPPED);
             files::create_dir(&folder)?;
             for (id, block) in &blocks {
-                let written = fs::write(folder.join(id.to_string()), wire::encode(block));
+                let written = fs::write(folder.join(id.to_string()), codec::encode_block(block));
                 written.map_err(|error| LocalnetError::io(&folder, error))?;
             }
         }
@@ -144,8 +145,8 @@ impl PeerStore {
         let mut acknowledged = BTreeSet::new();
         let mut blocks = BTreeMap::new();
         let mut contacts = Vec::new();
-        for record in store.hot()? {
-            match record? {
+        for record in store.hot_of_peer()? {
+            match record {
                 (key, Record::Neighbours(_)) => contacts.push(key),
                 (key, Record::Replica(ReplicaRecord::Header(stored))) => {
                     _ = blocks.insert(BlockId(key.name), stored.header.height)
@@ -161,7 +162,7 @@ impl PeerStore {
 
     /// A block, if it can be read. Of some branches, a node has the headers only.
     fn block(&self, id: BlockId) -> Option<Block> {
-        let record = self.store.record(&ReplicaRecord::body_key(id)).ok()??;
+        let record = self.store.record_of_peer(&ReplicaRecord::body_key(id)).ok()??;
         if let Record::Replica(ReplicaRecord::Body(block)) = record { Some(block) } else { None }
     }
 
