@@ -4,15 +4,18 @@
 //! of the items. The results are therefore the same for any number of threads, and an early stop
 //! yields the first of them.
 //!
+//! Threads and channels see only the numbers of the items. So they are compiled once, and not for
+//! each caller.
+//!
 //! This crate is a part of synod, and its names may change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeSet, VecDeque};
 use std::iter::Enumerate;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -60,17 +63,10 @@ impl ParallelMap {
         self,
         items: impl Iterator<Item = T> + Send,
         work: impl Fn(T, &AtomicBool) -> Option<R> + Sync,
-        on_result: impl FnMut(Option<R>) -> ControlFlow<()>,
+        mut on_result: impl FnMut(Option<R>) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
-        let builders = self.builders(&items);
-        let queue = Queue::new(items);
-        thread::scope(|scope| {
-            let (sender, receiver) = self.channel();
-            start(builders, sender, |builder, sender| {
-                builder.spawn_scoped(scope, || queue.serve(&work, sender)).is_ok()
-            });
-            self.report(receiver, &queue.is_stopped, on_result)
-        })
+        let queue = Queue::new(items, work);
+        self.serve_scoped(&queue, &mut |due| on_result(due.map(|index| queue.take_result(index))))
     }
 
     /// Like [`run`](Self::run), but returns at once when `on_result` breaks. Work that does not
@@ -79,59 +75,79 @@ impl ParallelMap {
         self,
         items: impl Iterator<Item = T> + Send + 'static,
         work: impl Fn(T, &AtomicBool) -> Option<R> + Send + Sync + 'static,
-        on_result: impl FnMut(Option<R>) -> ControlFlow<()>,
+        mut on_result: impl FnMut(Option<R>) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
-        let builders = self.builders(&items);
-        let queue = Arc::new(Queue::new(items));
-        let work = Arc::new(work);
-        let (sender, receiver) = self.channel();
-        start(builders, sender, |builder, sender| {
-            let queue = Arc::clone(&queue);
-            let work = Arc::clone(&work);
-            builder.spawn(move || queue.serve(&*work, sender)).is_ok()
-        });
-        self.report(receiver, &queue.is_stopped, on_result)
+        let queue = Arc::new(Queue::new(items, work));
+        let mut on_due = |due: Option<usize>| on_result(due.map(|index| queue.take_result(index)));
+        self.serve_detached(queue.clone(), &mut on_due)
     }
 
-    /// One builder for each thread. There are no more threads than items.
-    fn builders<I: Iterator>(self, items: &I) -> impl Iterator<Item = thread::Builder> + use<I> {
-        let items_max = items.size_hint().1.unwrap_or(usize::MAX);
-        (0..self.threads_max.min(items_max).max(1)).map(move |_| match self.thread_name {
-            Some(name) => thread::Builder::new().name(name.to_owned()),
-            None => thread::Builder::new(),
+    fn serve_scoped(self, tasks: &(dyn Tasks + Sync), on_due: OnDue<'_>) -> ControlFlow<()> {
+        let is_stopped = &AtomicBool::new(false);
+        thread::scope(|scope| {
+            let results = self.start(tasks, &|builder, sender| {
+                builder.spawn_scoped(scope, move || serve(tasks, is_stopped, sender)).is_ok()
+            });
+            self.report(results, is_stopped, on_due)
         })
     }
 
-    /// The channel that takes the results to the caller's thread.
-    fn channel<M>(self) -> (SyncSender<M>, Receiver<M>) {
-        mpsc::sync_channel(if self.is_ordered { UNREAD_MAX } else { 0 })
+    fn serve_detached(
+        self,
+        tasks: Arc<dyn Tasks + Send + Sync>,
+        on_due: OnDue<'_>,
+    ) -> ControlFlow<()> {
+        let is_stopped = Arc::new(AtomicBool::new(false));
+        let results = self.start(&*tasks, &|builder, sender| {
+            let tasks = Arc::clone(&tasks);
+            let is_stopped = Arc::clone(&is_stopped);
+            builder.spawn(move || serve(&*tasks, &is_stopped, sender)).is_ok()
+        });
+        self.report(results, &is_stopped, on_due)
     }
 
-    /// Passes the results to `on_result`, until it breaks or all threads have ended.
-    fn report<R>(
+    /// Starts the threads with `spawn`, which says whether it could. There are no more threads than
+    /// items. If the system refuses a thread, those that did start do all the work.
+    fn start(
         self,
-        results: Receiver<Finished<R>>,
+        tasks: &dyn Tasks,
+        spawn: &dyn Fn(thread::Builder, SyncSender<Finished>) -> bool,
+    ) -> Receiver<Finished> {
+        let (sender, receiver) = mpsc::sync_channel(if self.is_ordered { UNREAD_MAX } else { 0 });
+        let builder = || match self.thread_name {
+            Some(name) => thread::Builder::new().name(name.to_owned()),
+            None => thread::Builder::new(),
+        };
+        let threads = self.threads_max.min(tasks.items_max()).max(1);
+        let started = (0..threads).take_while(|_| spawn(builder(), sender.clone())).count();
+        assert!(started > 0, "the system can start a thread");
+        receiver
+    }
+
+    /// Tells `on_due` of each result, until it breaks or all threads have ended.
+    fn report(
+        self,
+        results: Receiver<Finished>,
         is_stopped: &AtomicBool,
-        mut on_result: impl FnMut(Option<R>) -> ControlFlow<()>,
+        on_due: OnDue<'_>,
     ) -> ControlFlow<()> {
         let _stop = SetOnDrop(is_stopped);
-        let mut finished = BTreeMap::new();
+        let mut early = BTreeSet::new();
         let mut next_index = 0;
         loop {
             let deadline = Instant::now() + SILENCE_MAX;
-            while !finished.contains_key(&next_index) && Instant::now() < deadline {
+            let mut due = early.take(&next_index);
+            while due.is_none() && Instant::now() < deadline {
                 match results.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
-                    Ok(Finished { result: Err(panic), .. }) => resume_unwind(panic),
-                    Ok(Finished { index, result: Ok(result) }) => {
-                        finished.insert(if self.is_ordered { index } else { next_index }, result);
-                    }
+                    Ok(Err(panic)) => resume_unwind(panic),
+                    Ok(Ok(index)) if index == next_index || !self.is_ordered => due = Some(index),
+                    Ok(Ok(index)) => _ = early.insert(index),
                     Err(RecvTimeoutError::Timeout) => break,
                     Err(RecvTimeoutError::Disconnected) => return ControlFlow::Continue(()),
                 }
             }
-            let due = finished.remove(&next_index);
             next_index += usize::from(due.is_some());
-            on_result(due)?;
+            on_due(due)?;
         }
     }
 }
@@ -141,58 +157,72 @@ const UNREAD_MAX: usize = 256;
 /// The longest time between two calls of `on_result`.
 const SILENCE_MAX: Duration = Duration::from_millis(50);
 
-/// Starts the threads with `spawn`, which says whether it could. If the system refuses a thread,
-/// those that did start do all the work.
-fn start<M>(
-    builders: impl Iterator<Item = thread::Builder>,
-    sender: SyncSender<M>,
-    spawn: impl Fn(thread::Builder, SyncSender<M>) -> bool,
-) {
-    let started = builders.map(|builder| spawn(builder, sender.clone()));
-    assert!(started.take_while(|is_ok| *is_ok).count() > 0, "the system can start a thread");
+/// Receives the number of the item whose result is due, if there is one.
+type OnDue<'a> = &'a mut dyn FnMut(Option<usize>) -> ControlFlow<()>;
+
+/// The number of an item that has its result, or the panic of its work.
+type Finished = thread::Result<usize>;
+
+/// Works on items and sends their numbers, until none is left or the map is stopped.
+fn serve(tasks: &dyn Tasks, is_stopped: &AtomicBool, results: SyncSender<Finished>) {
+    while !is_stopped.load(Ordering::Relaxed) {
+        let outcome = catch_unwind(AssertUnwindSafe(|| tasks.run_next(is_stopped)));
+        let Some(finished) = outcome.transpose() else { return };
+        if results.send(finished).is_err() {
+            return;
+        }
+    }
 }
 
-/// The items that no thread has taken yet.
-struct Queue<I> {
+/// A [`Queue`] of any type.
+trait Tasks {
+    /// An upper bound of the number of items.
+    fn items_max(&self) -> usize;
+
+    /// Works on the next item, stores its result, and returns its number. Returns `None` if no item
+    /// is left, or if the work gave up, which sets the flag.
+    fn run_next(&self, is_stopped: &AtomicBool) -> Option<usize>;
+}
+
+/// The items that no thread has taken yet, and the results that were not reported yet.
+struct Queue<I, W, R> {
     items: Mutex<Enumerate<I>>,
-    is_stopped: AtomicBool,
+    work: W,
+    /// With the numbers of their items, in the order in which they were finished. The one that is
+    /// due is therefore usually near the front.
+    results: Mutex<VecDeque<(usize, R)>>,
 }
 
-impl<I: Iterator> Queue<I> {
-    fn new(items: I) -> Self {
-        Self { items: Mutex::new(items.enumerate()), is_stopped: AtomicBool::new(false) }
+impl<I: Iterator, W, R> Queue<I, W, R> {
+    fn new(items: I, work: W) -> Self {
+        Self { items: Mutex::new(items.enumerate()), work, results: Mutex::default() }
     }
 
-    /// Takes items and sends their results, until none is left or the map is stopped.
-    fn serve<R>(
-        &self,
-        work: &impl Fn(I::Item, &AtomicBool) -> Option<R>,
-        results: SyncSender<Finished<R>>,
-    ) {
-        while let Some((index, item)) = self.next() {
-            let outcome = catch_unwind(AssertUnwindSafe(|| work(item, &self.is_stopped)));
-            let Some(result) = outcome.transpose() else {
-                self.is_stopped.store(true, Ordering::Relaxed);
-                return;
-            };
-            if results.send(Finished { index, result }).is_err() {
-                return;
-            }
-        }
+    fn take_result(&self, index: usize) -> R {
+        let mut results = lock(&self.results);
+        let position = results.iter().position(|(finished, _)| *finished == index);
+        position.and_then(|it| results.remove(it)).expect("a finished item has a result").1
+    }
+}
+
+impl<I: Iterator, W: Fn(I::Item, &AtomicBool) -> Option<R>, R> Tasks for Queue<I, W, R> {
+    fn items_max(&self) -> usize {
+        lock(&self.items).size_hint().1.unwrap_or(usize::MAX)
     }
 
-    fn next(&self) -> Option<(usize, I::Item)> {
-        if self.is_stopped.load(Ordering::Relaxed) {
+    fn run_next(&self, is_stopped: &AtomicBool) -> Option<usize> {
+        let (index, item) = lock(&self.items).next()?;
+        let Some(result) = (self.work)(item, is_stopped) else {
+            is_stopped.store(true, Ordering::Relaxed);
             return None;
-        }
-        self.items.lock().unwrap_or_else(PoisonError::into_inner).next()
+        };
+        lock(&self.results).push_back((index, result));
+        Some(index)
     }
 }
 
-/// The result of one item, or the panic of its work.
-struct Finished<R> {
-    index: usize,
-    result: thread::Result<R>,
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Sets a flag when a function ends, even by a panic.
