@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use synod_collections::Collect;
 use synod_consensus::engine::{EngineEvent, ValidatorId};
 use synod_consensus::{
     Chain, Command as ReplicaCommand, Event as ReplicaEvent, PaymentRoute, SafetyViolation,
@@ -148,6 +149,14 @@ impl Trial {
         Self::world_of(plan.into())
     }
 
+    /// Drops a simulation. `drop` is compiled in its caller's crate, which may not be optimised, and
+    /// takes time for each node, block and transaction.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn discard(world: World<Self>) {
+        drop(world);
+    }
+
     /// Like [`world`](Self::world), but compiled once, in this crate.
     fn world_of(plan: ScenarioPlan) -> World<Self> {
         let setup = Setup {
@@ -199,7 +208,7 @@ impl Trial {
             starts: Starts::new(plan.graph.peer_count()),
             dishonest: (plan.overlays.iter().flat_map(|overlays| overlays.sybils()))
                 .map(|sybil| (sybil, Behaviour::Sabotage))
-                .collect(),
+                .collect_map(),
             resting: BTreeSet::new(),
             roles: Roles::default(),
             twins: Twins::new(&plan),
@@ -337,13 +346,13 @@ impl Trial {
     }
 
     fn begin(&mut self, net: &mut NetOf<Self>) {
-        let absent: BTreeSet<PeerId> = self.plan.absent.iter().copied().collect();
+        let absent: BTreeSet<PeerId> = self.plan.absent.iter().copied().collect_set();
         let offline = self
             .churn
             .iter()
             .filter(|(_, schedule)| !schedule.starts_online())
             .map(|(peer, _)| *peer);
-        let late: BTreeSet<PeerId> = offline.chain(absent).collect();
+        let late: BTreeSet<PeerId> = offline.chain(absent).collect_set();
         for peer in net.peers().filter(|peer| !late.contains(peer)) {
             let start_ns = self.rng.below(START_SPREAD.as_nanos() as u64);
             let start = match self.plan.overlays.as_ref().filter(|it| !it.doubling.is_zero()) {

@@ -67,6 +67,16 @@ pub fn examine_observed(
     prepare: &mut dyn FnMut(&mut World<Trial>),
     watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> CheckedRun {
+    examine_plan(plan.into(), options, prepare, watch)
+}
+
+/// Like [`examine_observed`], but compiled once, in this crate.
+fn examine_plan(
+    plan: ScenarioPlan,
+    options: &RunOptions,
+    prepare: &mut dyn FnMut(&mut World<Trial>),
+    watch: &mut dyn FnMut(Progress) -> Watch,
+) -> CheckedRun {
     let started_at = Instant::now();
     let mut world = Trial::world(plan);
     if options.steps_max.is_some() || options.record.is_some() {
@@ -94,12 +104,12 @@ fn run_with_oracles(
     mut world: World<Trial>,
     options: &RunOptions,
     started_at: Instant,
-    mut watch: impl FnMut(Progress) -> Watch,
+    watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> CheckedRun {
     let mut pending_trace = options.record.clone();
     let mut end = End::World(RunStatus::Until);
     let verdict = oracle::run_world_with_oracles(&mut world, |world, until| {
-        end = drive(world, until, options.steps_max, &mut pending_trace, started_at, &mut watch)?;
+        end = drive(world, until, options.steps_max, &mut pending_trace, started_at, watch)?;
         Ok(if let End::World(status) = end { Some(status) } else { None })
     });
     let (status, failed) = match end {
@@ -137,7 +147,7 @@ fn drive(
     steps_max: Option<u64>,
     pending_trace: &mut Option<TraceOptions>,
     started_at: Instant,
-    mut watch: impl FnMut(Progress) -> Watch,
+    watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> Result<End, Broken> {
     loop {
         let steps = world.net().stats().steps;

@@ -29,7 +29,7 @@ use super::{Finding, Findings, SIGNIFICANCE, theory};
 use crate::direct_replica::{BLOCK_TIME, DirectReplica, chain, exchange_chains, race};
 use crate::stats::{Interval, probability};
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "partition",
     about: "Two sides mine apart, and the one with less work loses its blocks.",
     makers: Makers::Miners,

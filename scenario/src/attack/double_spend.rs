@@ -22,7 +22,7 @@ use super::tally::{SUCCESSES_MIN, Tally};
 use super::{SIGNIFICANCE, theory};
 use crate::private_mining::{DuelSetup, Wait};
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "majority",
     about: "The attacker mines a secret branch, and publishes it when it is longer. THEORY is \
             Rosenfeld's model for this attacker, who may give up. With blocks at fixed times it is \

@@ -36,7 +36,7 @@ use crate::direct_replica::chain;
 use crate::payer::signer;
 use crate::stats::Counts;
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "grinding",
     about: "A staker extends all its branches, and tries VARIANTS of each block. With a seed for \
             each epoch, THEORY is the bound q/(1 − q) on its share of the blocks.",

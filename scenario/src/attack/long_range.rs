@@ -28,7 +28,7 @@ use crate::direct_replica::{DirectReplica, exchange_chains};
 use crate::payer::{key, signer};
 use crate::private_mining::DuelParams;
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "long-range",
     about: "Keys with SHARE of the genesis's stake unlock it and sell the coins, which are not \
             staked again. They then sign another history without the sale, and show it to a new \

@@ -25,7 +25,7 @@ use super::tally::Tally;
 use super::theory;
 use crate::direct_replica::{DirectReplica, chain, race};
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "optimal",
     about: "The pool follows the best policy of the decision process of Sapirshtein, Sompolinsky \
             and Zohar 2016. In a tie, the share GAMMA of the honest miners joins it. THEORY is the \

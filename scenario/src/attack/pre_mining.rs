@@ -17,7 +17,7 @@ use super::theory;
 use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "pre-mining",
     about: "The attacker always mines in secret, and pays at a moment that it cannot choose, with \
             the lead that it has then. In a tie, the share GAMMA of the honest miners joins it. \

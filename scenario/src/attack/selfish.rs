@@ -39,7 +39,7 @@ use crate::direct_replica::{DirectReplica, chain};
 use crate::payer::unspendable_reward_address;
 use crate::stats::Counts;
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "eyal-sirer",
     about: "The pool follows Algorithm 1 of Eyal and Sirer 2014, and THEORY is their equation 8. \
             In a tie, the share GAMMA of the honest miners joins it. It earns more than its share \

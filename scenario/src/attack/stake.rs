@@ -41,7 +41,7 @@ use crate::direct_replica::{BLOCKS_MAX, DirectReplica, LEDGER};
 use crate::payer::{balances, signer};
 use crate::private_mining::{DuelParams, DuelSetup};
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "stake",
     about: "The attacker mints a secret branch, or on both BRANCHES. THEORY is Rosenfeld's model \
             for the rates at which the two branches grow. SLASHED is the share of the runs after \

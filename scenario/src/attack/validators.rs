@@ -16,7 +16,7 @@ use super::script::{Attack, Outcome, Params, Strategy, colluders_needed, simulat
 use super::tally::Tally;
 use crate::Scenario;
 
-pub(super) const MODEL: Model = Model {
+pub(super) static MODEL: Model = Model {
     name: "validators",
     about: "Where blocks are final at once, SHARE of the validators run twice, on both sides of a \
             partition. Elsewhere the merchant waits for confirmations, and a partition suffices.",

@@ -23,6 +23,15 @@ pub fn chrome_trace(
     names: impl Fn(PeerId) -> String,
     mut to: impl io::Write,
 ) -> io::Result<()> {
+    write_trace(recorder, &names, &mut to)
+}
+
+/// Like [`chrome_trace`], but compiled once, in this crate.
+fn write_trace(
+    recorder: &TraceRecorder,
+    names: &dyn Fn(PeerId) -> String,
+    to: &mut dyn io::Write,
+) -> io::Result<()> {
     to.write_all(b"{\"displayTimeUnit\":\"ms\",\"traceEvents\":[\n")?;
     to.write_all(
         metadata(0, "process_name", "name", |json| push_json_string("world", json)).as_bytes(),

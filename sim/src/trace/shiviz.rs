@@ -16,6 +16,11 @@ use super::{TraceEvent, TraceRecorder};
 /// `names` gives each node's name, and all names must differ. Spaces in them become underscores,
 /// because a space ends the host in the regular expression.
 pub fn shiviz_log(recorder: &TraceRecorder, names: impl Fn(PeerId) -> String) -> String {
+    log_of(recorder, &names)
+}
+
+/// Like [`shiviz_log`], but compiled once, in this crate.
+fn log_of(recorder: &TraceRecorder, names: &dyn Fn(PeerId) -> String) -> String {
     let hosts: Vec<String> = recorder.traced().iter().map(|peer| host(&names(*peer))).collect();
     let mut log = format!("{EXPRESSION}\n\n");
     for event in recorder.events() {
@@ -26,7 +31,7 @@ pub fn shiviz_log(recorder: &TraceRecorder, names: impl Fn(PeerId) -> String) ->
         log.push_str(&hosts[index]);
         log.push(' ');
         push_clock(event, &hosts, &mut log);
-        let title = event.title(&names);
+        let title = event.title(names);
         let text = &event.text;
         let line = if text.is_empty() { title } else { format!("{title}: {text}") };
         let line = line.replace(char::is_control, " ");

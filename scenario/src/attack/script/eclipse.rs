@@ -5,7 +5,7 @@ use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 use crate::attack::Model;
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "eclipse",
     about: "Control all connections of the merchant's node and show it a separate branch (Heilman \
             et al. 2015)",

@@ -4,7 +4,7 @@ use super::double_spend::at_limit;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "finney",
     about: "Mine a block with the conflicting transaction before paying the merchant (Hal Finney, \
             2011); not with --sim",

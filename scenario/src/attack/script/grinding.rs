@@ -11,7 +11,7 @@ use super::{Family, Rewards, Script, Strategy, Timeout};
 use crate::attack::Model;
 use crate::stats::probability;
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "grinding",
     about: "Choose each block such that the attacker wins the next one, too",
     family: Family::Grinding,

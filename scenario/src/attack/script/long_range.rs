@@ -3,7 +3,7 @@
 use super::{Family, Script, Strategy};
 use crate::attack::Model;
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "long-range",
     about: "Sell stake, and sign another history with its keys for a new node; with --sim",
     family: Family::DoubleSpend,

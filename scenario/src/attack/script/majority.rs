@@ -7,7 +7,7 @@ use super::stage::{End, Stage};
 use super::{Family, Needs, Params, Script, Spend, Strategy, Target, Timeout};
 use crate::attack::{Case, Model, theory};
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "majority",
     about: "Mine a secret branch and release it when it has more work than the public one \
             (Nakamoto 2008, section 11; Rosenfeld 2014)",

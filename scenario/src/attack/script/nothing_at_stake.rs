@@ -10,7 +10,7 @@ use super::rewards::needs_stake;
 use super::stage::Stage;
 use super::{Family, Rewards, Script, Strategy, Timeout};
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "nothing-at-stake",
     about: "Mint on every branch with the same stake",
     family: Family::NothingAtStake,

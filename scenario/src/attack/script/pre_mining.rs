@@ -8,7 +8,7 @@ use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 use crate::attack::{Model, theory};
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "pre-mining",
     about: "Always mine a secret branch, and pay with the lead that it has at a given moment \
             (Sompolinsky and Zohar 2016)",

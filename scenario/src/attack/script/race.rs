@@ -5,7 +5,7 @@ use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
 use crate::attack::Model;
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "race",
     about: "Send the payment to the merchant's node and, at the same time, the conflicting one to \
             all others (Karame et al. 2012)",

@@ -16,7 +16,7 @@ use crate::attack::Model;
 use crate::attack::theory::selfish_revenue;
 use crate::stats::{self, Counts, Interval};
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "eyal-sirer",
     about: "Algorithm 1 of Eyal and Sirer 2014",
     family: Family::SelfishMining,
@@ -24,7 +24,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     script: Script::Rewards { needs, steps: |stage| Box::pin(steps(stage)) },
 };
 
-pub(super) const OPTIMAL: Strategy = Strategy {
+pub(super) static OPTIMAL: Strategy = Strategy {
     name: "optimal",
     about: "The best policy of the decision process of Sapirshtein, Sompolinsky and Zohar 2016; \
             with --sim",

@@ -1,4 +1,7 @@
 //! The table of all attacks.
+//!
+//! Each strategy and model is a `static`. The code of a constant would be compiled again in every
+//! crate that names it, and some of those are not optimised.
 
 use std::pin::Pin;
 

@@ -12,7 +12,7 @@ use super::stage::{End, Stage};
 use super::{Family, Needs, NodeState, Params, Script, Spend, Strategy, Target, Timeout};
 use crate::attack::{Model, theory};
 
-pub(super) const STRATEGY: Strategy = Strategy {
+pub(super) static STRATEGY: Strategy = Strategy {
     name: "vector76",
     about: "When the others find a block, send a secret block with the payment to the merchant \
             alone (vector76, 2011)",

@@ -19,7 +19,7 @@ use crate::attack::theory;
 use crate::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
 use crate::private_mining::DuelSetup;
 
-pub(in crate::attack) const MODEL: Model = Model {
+pub(in crate::attack) static MODEL: Model = Model {
     name: "eclipse",
     about: "For SPAN block times, the merchant sees only the attacker and those miners that are \
             cut off with it. MAJORITY THEORY is the chance of a plain secret branch.",

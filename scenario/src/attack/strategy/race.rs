@@ -27,7 +27,7 @@ use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplic
 use crate::mining_process::Race;
 use crate::private_mining::DuelSetup;
 
-pub(in crate::attack) const MODEL: Model = Model {
+pub(in crate::attack) static MODEL: Model = Model {
     name: "race",
     about: "The merchant's node gets the payment, and all others get the conflicting one. There is \
             no closed form with a delay. MAJORITY THEORY is the chance of a secret branch.",

@@ -25,7 +25,7 @@ use crate::attack::theory;
 use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
 
-pub(in crate::attack) const MODEL: Model = Model {
+pub(in crate::attack) static MODEL: Model = Model {
     name: "vector76",
     about: "The attacker shows blocks with the payment to the merchant alone, just when the others \
             have found as many. MAJORITY THEORY is the chance of a plain secret branch.",
