@@ -20,8 +20,9 @@ use synod_scenario::input;
 use synod_sim::model::Span;
 use toml::{Table, Value};
 
+pub use self::axis::label;
 pub use self::axis::{AxisConfig, Case};
-pub(crate) use self::axis::{label, matches_rule, parse_label};
+pub(crate) use self::axis::{matches_rule, parse_label};
 pub use self::published::{Published, PublishedPoint};
 pub(crate) use self::size::{RUNS_MAX, check_path};
 use crate::ExperimentError;
@@ -211,7 +212,7 @@ impl Experiment {
             place: error.place(),
             message: error.unplaced().to_string(),
         })?;
-        let experiment: Self = toml::from_str(text).map_err(|error| {
+        let experiment: Self = synod_formats::from_toml(text).map_err(|error| {
             let place = error.span().map(|span| TextPosition::of(text, span.start));
             ExperimentError::Syntax { message: error.message().to_owned(), place }
         })?;
@@ -221,7 +222,7 @@ impl Experiment {
 
     /// The text of the experiment, with all defaults. [`Experiment::parse`] reads it back.
     pub fn to_toml(&self) -> String {
-        toml::to_string(self).expect("an experiment can be written as TOML")
+        synod_formats::to_toml(self).expect("an experiment can be written as TOML")
     }
 
     /// The number of runs that every cell has. With a `precision`, a cell can have more.

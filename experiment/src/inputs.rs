@@ -6,16 +6,17 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use synod_collections::Collect;
+use synod_records::digest;
 use synod_scenario::config::PlanDraft;
 use synod_scenario::{Scenario, ScenarioPlan, input};
 
 use crate::ExperimentError;
-use crate::definition::digest;
 use crate::folder::ExperimentFolder;
 use crate::grid::GridCell;
 
 /// The subdirectory with the copies.
-pub(crate) const INPUTS: &str = "inputs";
+pub const INPUTS: &str = "inputs";
 
 /// Gives the cells the texts of their files. `folder` is that of the experiment's file. A copy in
 /// it counts before the original.
@@ -40,7 +41,7 @@ pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError
 /// Checks the files of all cells with a seed, so that a mistake in one is found before any run.
 /// Returns the warnings about them, and about numbers of validators that a cell does not get.
 pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, ExperimentError> {
-    let mut warnings = BTreeSet::from_iter(cells.iter().filter_map(GridCell::validators_warning));
+    let mut warnings = cells.iter().filter_map(GridCell::validators_warning).collect_set();
     for cell in cells.iter().filter(|cell| !cell.files.is_empty()) {
         let draft = cell.draft(seed, None).map_err(ExperimentError::Empty)?;
         warnings.extend(draft.plan().warnings().to_vec());
@@ -50,7 +51,8 @@ pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, Experime
 
 /// Copies the cells' files into the folder of the results.
 pub fn save(cells: &[GridCell], folder: &ExperimentFolder) -> Result<(), ExperimentError> {
-    let files: BTreeMap<&String, &Arc<str>> = cells.iter().flat_map(|cell| &cell.files).collect();
+    let files: BTreeMap<&String, &Arc<str>> =
+        cells.iter().flat_map(|cell| &cell.files).collect_map();
     files.into_iter().try_for_each(|(name, text)| {
         folder.create_dir(INPUTS)?;
         folder.write(&copy_name(name), text.as_bytes())

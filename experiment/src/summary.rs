@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+pub use synod_records::RunFailure;
 use synod_scenario::measure::waits::Explanation;
 pub use synod_scenario::metrics::Better;
 use synod_scenario::metrics::MetricId;
@@ -43,7 +44,7 @@ pub struct Summary {
 impl Summary {
     /// How often the cells were run, such as `5 times`. After an interruption or with a
     /// `precision` they differ: `2 to 5 times`.
-    pub(crate) fn times_run(&self) -> String {
+    pub fn times_run(&self) -> String {
         let runs = self.cells.iter().map(|cell| cell.runs + cell.failed);
         match (runs.clone().min().unwrap_or(0), runs.max().unwrap_or(0)) {
             (1, 1) => "once".to_owned(),
@@ -58,7 +59,7 @@ impl Summary {
     }
 
     /// Whether a run has this metric of the table.
-    pub(crate) fn has(&self, id: impl Into<MetricId>) -> bool {
+    pub fn has(&self, id: impl Into<MetricId>) -> bool {
         self.metric(id.into().spec().name).is_some()
     }
 
@@ -145,7 +146,7 @@ pub struct Metric {
     pub better: Better,
     /// The metric of this name in the table, if there is one.
     #[serde(skip)]
-    pub(crate) id: Option<MetricId>,
+    pub id: Option<MetricId>,
 }
 
 impl Metric {
@@ -213,7 +214,7 @@ pub struct CellSummary {
 
 impl CellSummary {
     /// The estimate of a metric of the table, if a run has it.
-    pub(crate) fn figure(&self, id: impl Into<MetricId>) -> Option<&Estimate> {
+    pub fn figure(&self, id: impl Into<MetricId>) -> Option<&Estimate> {
         self.figures.get(id.into().spec().name)
     }
 }
@@ -280,17 +281,6 @@ impl Growth {
 /// Exponents that differ by less are considered equal. Rounding errors cause such differences, for
 /// example for a count that is the same in all runs.
 const ROUNDING_ERROR: f64 = 1e-9;
-
-/// A failed run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunFailure {
-    /// The cell's label on each axis.
-    pub cell: Vec<String>,
-    /// The seed.
-    pub seed: u64,
-    /// The reason for the failure.
-    pub reason: String,
-}
 
 #[cfg(test)]
 mod tests {

@@ -10,8 +10,7 @@ const bench = new Bench();
 let page, url;
 
 before(async () => {
-  // At the default hash rate, the miners of a debug build leave the browser too little of two cores.
-  const mining = ["--block-time", "1s", "--hash-rate", "2k"];
+  const mining = ["--block-time", "1s"];
   ({ url } = await bench.serve("up", "--with-parent", ...mining, "--dht", "all", "--search", "all"));
   page = await bench.open(url);
 });

@@ -81,7 +81,7 @@ try {
   const lesson = await bench.serve("tour", "view-change");
   await watch("the lesson on a view change", lesson.url, stepOn);
   await lesson.stop();
-  const network = await bench.serve("up", "--with-parent", "--nodes", "25", "--hash-rate", "2000");
+  const network = await bench.serve("up", "--with-parent", "--nodes", "25");
   await until("the chain has blocks", async () => (await bench.synod("status")).height_max >= 3);
   const paying = bench.synod("load", "--rate", "20", "--duration", `${SECONDS * (2 * PAIRS + 1) + 8 * PAIRS + 15}s`);
   await watch("25 real nodes at 20 tx/s", network.url);

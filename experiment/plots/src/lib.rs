@@ -8,11 +8,13 @@ mod dots;
 mod drawing;
 mod ends;
 mod font;
+pub mod labels;
 mod numbers;
 mod pdf;
 mod scale;
 mod style;
 mod text;
+pub mod uplot;
 
 #[cfg(test)]
 mod tests;
@@ -29,13 +31,11 @@ use self::pdf::PdfBackend;
 use self::scale::Scale;
 use self::style::{Marker, Style, VERTICAL};
 use self::text::LINE;
-use crate::Summary;
-use crate::summary_plots::{self, styles};
 
 /// The width of a plot on paper: a column of the ACM's or the IEEE's format.
 const WIDTH_MM: f64 = 85.0;
 /// The maximum number of curves in a panel.
-pub(crate) const CURVES_MAX: usize = 6;
+pub const CURVES_MAX: usize = 6;
 /// A warning names at most this many letters.
 const LETTERS_NAMED_MAX: usize = 12;
 
@@ -65,7 +65,6 @@ pub struct Series {
 
 /// A value that others have measured. It is drawn as a hollow marker.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct PublishedMarker {
     /// The index of the series whose colour and shape it has.
     pub series: usize,
@@ -162,9 +161,9 @@ impl Plot {
         let mut plot = self.escaped();
         if plot.styles.is_empty() && plot.categories.is_empty() {
             let names = Vec::from_iter(self.series.iter().map(|series| series.name.as_str()));
-            plot.styles = styles::of_labels(&names);
+            plot.styles = labels::styles_of(&names);
             if plot.groups.is_empty() {
-                plot.groups = names.into_iter().map(styles::group_of).collect();
+                plot.groups = names.into_iter().map(labels::group_of).collect();
             }
         }
         let mut drawing = Drawing::default();
@@ -250,12 +249,8 @@ const fn published_name(is_missed: bool) -> &'static str {
     if is_missed { "published, not matched" } else { "published" }
 }
 
-/// A warning if the PDF files of an experiment's figures cannot show all their letters.
-pub fn figures_warning(summary: &Summary) -> Option<String> {
-    letters_warning(&summary_plots::figures(summary))
-}
-
-fn letters_warning(plots: &[Plot]) -> Option<String> {
+/// A warning if the PDF files of these plots cannot show all their letters.
+pub fn letters_warning(plots: &[Plot]) -> Option<String> {
     let mut missing = BTreeSet::new();
     for mut plot in plots.iter().map(Plot::escaped) {
         missing.extend(plot.texts().flat_map(|text| text.chars()).filter(|it| !font::has(*it)));

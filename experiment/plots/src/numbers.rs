@@ -1,7 +1,6 @@
 //! The numbers of a plot as CSV.
 
 use super::{Plot, Point};
-use crate::table;
 
 impl Plot {
     /// All that the plot shows, with a row for each value. The column `kind` says how it is drawn.
@@ -38,6 +37,6 @@ impl Plot {
             add(series, kind, x, &[]);
         }
         let header = ["series", "kind", &self.x, &self.y, "low", "high"];
-        table::csv(header.map(String::from).to_vec(), rows.into_iter())
+        synod_text::csv(header.map(String::from).to_vec(), rows.into_iter())
     }
 }

@@ -11,11 +11,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_collections::{Collect, SharedSort};
 use synod_machine::Time;
 use synod_scenario::config::Action;
 use synod_scenario::measure::RunLog;
 
-pub(crate) use self::plots::{csv_of_cells, figures};
+pub use self::plots::{COLUMNS, plots};
 
 /// The whole seconds of a measurement window, of one run or of several runs together.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -72,18 +73,18 @@ impl Timeline {
     pub fn with_faults(mut self, actions: &[Action]) -> Self {
         for action in actions.iter().filter(|it| self.span.contains(&it.at().duration().as_secs()))
         {
-            let fields = serde_json::to_value(action).expect("all keys are strings");
+            let fields = synod_formats::to_json_value(action).expect("all keys are strings");
             let kind = fields["do"].as_str().expect("an action has a tag");
             self.faults.push((action.at().secs(), kind.to_owned()));
         }
-        self.faults.sort_by(|one, other| one.0.total_cmp(&other.0));
+        self.faults.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
         self
     }
 
     /// Adds the transactions of other clients in the same run.
     pub fn add(&mut self, other: &Self) {
         self.span = self.span.start.min(other.span.start)..self.span.end.max(other.span.end);
-        let mut seconds = BTreeMap::from_iter(self.seconds.iter().copied());
+        let mut seconds = self.seconds.iter().copied().collect_map();
         for (second, counts) in &other.seconds {
             seconds.entry(*second).or_default().add(counts);
         }
@@ -96,7 +97,7 @@ impl Timeline {
     }
 
     /// The mean of runs with the same faults, over the seconds that all of them have.
-    pub(crate) fn mean_of<'a>(mut runs: impl Iterator<Item = &'a Self>) -> Option<Self> {
+    pub fn mean_of<'a>(mut runs: impl Iterator<Item = &'a Self>) -> Option<Self> {
         let mut mean = runs.next()?.clone();
         for run in runs {
             let common = mean.span.start.max(run.span.start)..mean.span.end.min(run.span.end);
@@ -189,7 +190,8 @@ mod tests {
     fn an_outage_has_no_throughput_and_the_latency_of_the_transactions_that_waited() {
         let times = [(500, Some(1_000)), (1_500, Some(3_500)), (1_500, Some(4_500)), (2_000, None)];
         let actions = ["at = '2.5 s'\ndo = 'heal'", "at = '4 s'\ndo = 'reconnect'"];
-        let actions = actions.map(|text| toml::from_str(text).expect("the action is valid"));
+        let actions =
+            actions.map(|text| synod_formats::from_toml(text).expect("the action is valid"));
         let timeline = timeline(500..4_900, &times).with_faults(&actions);
         assert_eq!(rows(&timeline), ["1,1,2,1,0,2.5,3,", "2,1,1,0,1,,,heal", "3,1,0,1,0,,,"]);
         let [throughput, latency] = timeline.plots();

@@ -1,14 +1,14 @@
 //! Writes a report with made-up data, for `scripts/suites/reports` and for manual checks. Usage:
-//! `cargo run -p synod-experiment --example report OUT.html
+//! `cargo run -p synod-report --example report OUT.html
 //! [SUFFIX]`. SUFFIX is appended to every name, to test special characters.
 
 use std::collections::BTreeMap;
 
 use synod_experiment::answer::Answer;
-use synod_experiment::page;
 use synod_experiment::summary::{
     Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary,
 };
+use synod_report::page;
 
 const PEERS: [u32; 5] = [50, 100, 200, 500, 1000];
 const GOSSIPS: [&str; 3] = ["mesh", "flood", "rumour & pull"];

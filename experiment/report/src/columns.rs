@@ -9,8 +9,7 @@ use parquet::data_type::{ByteArray, ByteArrayType, DoubleType, Int64Type};
 use parquet::errors::Result;
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::types::Type;
-
-use crate::folder::Results;
+use synod_experiment::folder::Results;
 
 /// The metrics of all runs, one row per run.
 pub(crate) fn records(results: &Results) -> Vec<u8> {
@@ -84,17 +83,17 @@ fn field(
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
     use std::io::Write as _;
 
     use parquet::file::reader::{FileReader as _, SerializedFileReader};
     use parquet::record::Field;
+    use synod_experiment::Experiment;
+    use synod_experiment::folder::{ComputerInfo, Manifest};
+    use synod_experiment::record::RunRecord;
+    use synod_experiment::summary::{Better, Metric, Platform};
 
     use super::*;
-    use crate::folder::{ComputerInfo, Manifest};
-    use crate::record::RunRecord;
-    use crate::summary::{Better, Metric, Platform};
-    use crate::{Experiment, table};
+    use crate::table;
 
     fn results() -> Results {
         let text = "name = \"two\"\nsearch = { mode = \"chord\", queries = 5 }\n\
@@ -104,11 +103,7 @@ mod tests {
             cell: vec![peers.to_owned()],
             seed,
             figures: figures.iter().map(|(name, figure)| ((*name).to_owned(), *figure)).collect(),
-            sent: BTreeMap::new(),
-            payments: Vec::new(),
-            curve: Vec::new(),
-            carried: Vec::new(),
-            explanations: Vec::new(),
+            ..RunRecord::default()
         };
         let manifest = Manifest {
             version: "0".into(),

@@ -1,10 +1,9 @@
 //! A table of a report in LaTeX. It needs the package `booktabs`.
 
+use synod_experiment::Summary;
+use synod_experiment::answer::{ColumnKind, Entry, Row, Table};
 use synod_text::capitalised;
 use synod_text::escape::{self, latex_letters};
-
-use crate::Summary;
-use crate::answer::{ColumnKind, Entry, Row, Table};
 
 /// The table as floats over all columns of a page: one, unless it is longer than a page.
 pub(crate) fn table(table: &Table) -> String {
@@ -65,7 +64,7 @@ fn float(table: &Table) -> String {
 
 /// A heading, in several lines if it is long.
 fn heading(title: &str, alignment: char) -> String {
-    let lines = crate::words::heading_lines(&capitalised(title));
+    let lines = synod_experiment::words::heading_lines(&capitalised(title));
     let lines = Vec::from_iter(lines.iter().map(|line| escape::latex(line)));
     format!(r"\shortstack[{alignment}]{{{}}}", lines.join(r"\\"))
 }

@@ -3,13 +3,12 @@
 //! matplotlib.
 
 use serde_json::{Value, json};
+use synod_experiment::summary::Summary;
 use synod_text::escape::markdown;
-
-use crate::summary::Summary;
 
 /// Renders the notebook as JSON in nbformat 4.5. Texts from the summary cannot add markup or code:
 /// they are escaped in Markdown cells, and string literals in code cells.
-pub fn render_notebook(summary: &Summary) -> String {
+pub(crate) fn render_notebook(summary: &Summary) -> String {
     let mut cells = vec![
         prose(
             "about",

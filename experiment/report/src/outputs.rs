@@ -2,14 +2,18 @@
 
 use std::path::Path;
 
-use crate::answer::Table;
-use crate::folder::{EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, SUMMARY_FILE, to_json};
-use crate::grid::GridCell;
-use crate::inputs::INPUTS;
+use synod_experiment::answer::Table;
+use synod_experiment::folder::{
+    EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, SUMMARY_FILE, to_json,
+};
+use synod_experiment::grid::GridCell;
+use synod_experiment::inputs::INPUTS;
+use synod_experiment::recordings::recordable_runs;
+use synod_experiment::{ExperimentError, Summary, summarise};
+
 use crate::notebook::render_notebook;
 use crate::page::page_in_folder;
-use crate::recordings::recordable_runs;
-use crate::{ExperimentError, Summary, summarise, summary_plots, table};
+use crate::{summary_plots, table};
 
 /// Writes the tables, the summary, the report, the notebook and the plots of all runs so far.
 /// Existing files are replaced, so this function can be called at any time.

@@ -14,14 +14,12 @@ mod text;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
-use synod_text::escape;
-
-use crate::summary::{Platform, Summary};
-use crate::uplot::{LICENCE as PLOT_LICENCE, SCRIPT as PLOT_SCRIPT, STYLE as PLOT_STYLE};
-use crate::words::title;
-
 use grid::ReportGrid;
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use synod_experiment::summary::{Platform, Summary};
+use synod_experiment::words::title;
+use synod_plots::uplot::{LICENCE as PLOT_LICENCE, SCRIPT as PLOT_SCRIPT, STYLE as PLOT_STYLE};
+use synod_text::escape;
 use table::{cell_row, headings, number, sortable};
 use text::{format_value, script_json};
 

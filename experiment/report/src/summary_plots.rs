@@ -2,19 +2,19 @@
 //! axis.
 
 mod published;
-pub(crate) mod styles;
+mod styles;
 
+use synod_collections::SharedSort;
+use synod_experiment::summary::{Axis, CellSummary, Estimate, Metric, Summary};
+use synod_experiment::words::{self, PAYMENTS_PER_SECOND, title};
+use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 use synod_text::capitalised;
-
-use crate::plot::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
-use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
-use crate::words::{self, PAYMENTS_PER_SECOND, title};
 
 /// The plots that carry the result. Each has a line for each rival, and holds the other axes at the
 /// reference. Only latency by load is also plotted for their other values, at the end, and so are
 /// the curves that have published points.
-pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
+pub fn figures(summary: &Summary) -> Vec<Plot> {
     let figure = |(metric, along): &(String, String)| {
         let metric = summary.metric(metric)?;
         match axis_index(summary, along) {
@@ -179,13 +179,13 @@ fn by_axis(
     if theory.is_some() {
         series
             .iter_mut()
-            .for_each(|series| series.line.sort_by(|one, other| one.0.total_cmp(&other.0)));
+            .for_each(|series| series.line.shared_sort_by(|one, other| one.0.total_cmp(&other.0)));
     } else if numbers.is_some() {
         series.iter_mut().for_each(connect);
     }
     let (mut styles, groups) = styles::of_lines(summary, &first_cells, lines);
     if numbers.is_none() && series.len() == 1 {
-        styles = styles::of_labels(&axis.values);
+        styles = synod_plots::labels::styles_of(&axis.values);
     }
     let lacks_line = |series: &Series| series.line.is_empty() && !series.points.is_empty();
     let lines = match theory {
@@ -303,7 +303,7 @@ fn point(x: f64, figure: &Estimate, factor: f64) -> Point {
 }
 
 fn connect(series: &mut Series) {
-    series.points.sort_by(|one, other| one.x.total_cmp(&other.x));
+    series.points.shared_sort_by(|one, other| one.x.total_cmp(&other.x));
     series.line = series.points.iter().map(|point| (point.x, point.y)).collect();
 }
 
@@ -328,7 +328,7 @@ fn is_log(series: &[Series], ratio_min: f64) -> bool {
 /// Whether the values of an axis span a wide range, and do not crowd its upper half as the loads
 /// around a saturation do.
 fn grows_by_factors(mut values: Vec<f64>) -> bool {
-    values.sort_by(f64::total_cmp);
+    values.shared_sort_by(f64::total_cmp);
     let [lowest, .., highest] = values[..] else { return false };
     let median = values[(values.len() - 1) / 2];
     ratio(values.into_iter()) >= LOG_X_RATIO_MIN && median <= lowest.midpoint(highest)
@@ -365,3 +365,8 @@ const LOG_X_RATIO_MIN: f64 = 4.0;
 const LOG_RATIO_MIN: f64 = 20.0;
 /// The same for shares, which are easier to read from a linear axis.
 const LOG_SHARE_RATIO_MIN: f64 = 100.0;
+
+/// A warning if the PDF files of an experiment's figures cannot show all their letters.
+pub fn figures_warning(summary: &Summary) -> Option<String> {
+    synod_plots::letters_warning(&figures(summary))
+}

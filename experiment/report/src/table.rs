@@ -1,16 +1,17 @@
 //! Results as tables: CSV and JSON for programs, Markdown for people.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
-use synod_text::{decimals_for_three_digits, escape, list};
+use synod_collections::Collect;
+use synod_experiment::answer::{ColumnKind, Table, published_tables};
+use synod_experiment::config::AxisConfig;
+use synod_experiment::folder::Results;
+use synod_experiment::summary::{Estimate, Metric, Platform, Summary};
+use synod_text::{csv, decimals_for_three_digits, escape, list};
 
-use crate::answer::{ColumnKind, Table, published_tables};
-use crate::config::AxisConfig;
-use crate::folder::Results;
 use crate::outputs::figure_file;
-use crate::summary::{Estimate, Metric, Platform, Summary};
 use crate::summary_plots;
 
 /// The metrics of all runs as CSV, one line per run: its labels on the axes, its seed, and its
@@ -36,12 +37,12 @@ pub fn json_lines(results: &Results) -> String {
     let mut text = String::new();
     for record in &results.records {
         let cell: BTreeMap<&str, &String> =
-            axes.iter().map(|axis| axis.name.as_str()).zip(&record.cell).collect();
+            axes.iter().map(|axis| axis.name.as_str()).zip(&record.cell).collect_map();
         let values: BTreeMap<&str, Value> = axes
             .iter()
             .zip(&record.cell)
             .map(|(axis, label)| (axis.name.as_str(), axis_value(axis, label)))
-            .collect();
+            .collect_map();
         let line = json!({
             "cell": cell,
             "values": values,
@@ -60,7 +61,7 @@ pub fn json_lines(results: &Results) -> String {
 
 /// The value of an axis that has this label.
 fn axis_value(axis: &AxisConfig, label: &str) -> Value {
-    match axis.values.iter().find(|value| crate::config::label(value) == label) {
+    match axis.values.iter().find(|value| synod_experiment::config::label(value) == label) {
         Some(toml::Value::Integer(number)) => json!(number),
         Some(toml::Value::Float(number)) => json!(number),
         Some(_) => json!(label),
@@ -92,23 +93,9 @@ pub fn traffic(results: &Results) -> String {
     csv(header.collect(), rows)
 }
 
-/// The transactions of the measurement window as CSV, one line per transaction. `at` is the time at
-/// which a node acknowledged the transaction, and `took` is the time from then until it was
-/// committed, both in seconds. `took` is empty if the transaction was not committed.
+/// The transactions of the measurement window as CSV.
 pub fn payments(results: &Results) -> String {
-    let header = axes(results).chain(["seed", "at", "took"].map(str::to_owned));
-    let rows = results.records.iter().flat_map(|record| {
-        record.payments.iter().map(|(at, took)| {
-            let took = took.map_or_else(String::new, |took| took.to_string());
-            record
-                .cell
-                .iter()
-                .cloned()
-                .chain([record.seed.to_string(), at.to_string(), took])
-                .collect()
-        })
-    });
-    csv(header.collect(), rows)
+    synod_records::payments_csv(axes(results).collect(), &results.records)
 }
 
 /// The computing time of each run, and the energy of simulating it, as CSV. Real nodes have no such
@@ -286,7 +273,7 @@ fn published(summary: &Summary) -> Vec<String> {
 fn definition(summary: &Summary, metric: &Metric) -> String {
     let mut text = format!("- **{}**: {}.", title(metric), escape::markdown(&metric.about));
     let reasons = summary.cells.iter().filter_map(|cell| cell.unmeasured.get(&metric.name));
-    let reasons = Vec::from_iter(BTreeSet::from_iter(reasons));
+    let reasons = Vec::from_iter(reasons.collect_set());
     if !reasons.is_empty() {
         text += &format!(" Not measured where {}.", escape::markdown(&list(&reasons, "or")));
     }
@@ -338,16 +325,6 @@ fn row(cells: Vec<String>) -> String {
     format!("| {} |", cells.join(" | "))
 }
 
-pub(crate) fn csv(header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> String {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    for line in std::iter::once(header).chain(rows) {
-        let cells = line.iter().map(|cell| escape::csv(cell).into_owned());
-        writer.write_record(cells).expect("writing to memory does not fail");
-    }
-    let bytes = writer.into_inner().expect("writing to memory does not fail");
-    String::from_utf8(bytes).expect("all fields are UTF-8")
-}
-
 const WRITE_TO_STRING: &str = "writing to a string does not fail";
 
 #[cfg(test)]
@@ -358,8 +335,8 @@ mod tests {
     fn cases_have_numbers_as_values_if_all_their_names_are_numbers() {
         let value = |names: [&str; 2], label: &str| {
             let cases = names.map(|name| format!("[[cases]]\nname = \"{name}\"\n")).concat();
-            let axis: AxisConfig =
-                toml::from_str(&format!("name = \"peers\"\n{cases}")).expect("a valid axis");
+            let axis: AxisConfig = synod_formats::from_toml(&format!("name = \"peers\"\n{cases}"))
+                .expect("a valid axis");
             axis_value(&axis, label)
         };
         assert_eq!(value(["4", "0.5"], "4"), json!(4));

@@ -8,7 +8,6 @@ use crate::words;
 
 /// A table whose entries are already in words.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Table {
     /// The name of its file, without the extension.
     pub name: String,
@@ -24,7 +23,6 @@ pub struct Table {
 
 /// A column of a [`Table`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Column {
     /// Its heading.
     pub title: String,
@@ -35,7 +33,6 @@ pub struct Column {
 /// What a [`Column`] holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum ColumnKind {
     /// Numbers.
     Figure,
@@ -47,7 +44,6 @@ pub enum ColumnKind {
 
 /// A row of a [`Table`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Row {
     /// The family of its engine, if the table is grouped by these.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,7 +54,6 @@ pub struct Row {
 
 /// An entry of a [`Row`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Entry {
     /// Its words, or a mean with its interval.
     pub text: String,
@@ -82,7 +77,7 @@ impl Table {
     }
 
     /// The means of the metrics in `show`, or of all if it is empty, in tables that fit on a page.
-    pub(crate) fn of_means(summary: &Summary, show: &[String]) -> Vec<Self> {
+    pub fn of_means(summary: &Summary, show: &[String]) -> Vec<Self> {
         let is_shown = |metric: &&Metric| show.is_empty() || show.contains(&metric.name);
         let metrics = Vec::from_iter(summary.metrics.iter().filter(is_shown));
         let table = |metrics| Self::of_metrics(summary, "means", "Means of all cells", metrics);

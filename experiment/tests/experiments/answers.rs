@@ -3,14 +3,14 @@
 use std::fs;
 use std::sync::atomic::AtomicBool;
 
+use synod_experiment::grid::GridCell;
+use synod_experiment::record::{RunCost, RunRecord, Runner, SimulationRunner};
+use synod_experiment::summary::{Better, Metric, Platform};
+use synod_experiment::{Experiment, Summary};
 use synod_machine::Rng;
 
 use super::SMALL;
 use super::runs::run;
-use crate::grid::GridCell;
-use crate::record::{RunCost, RunRecord, Runner, SimulationRunner};
-use crate::summary::{Better, Metric, Platform};
-use crate::{Experiment, Summary};
 
 fn summary_of(text: &str, runner: &dyn Runner) -> Summary {
     run(tempfile::tempdir().expect("a temporary directory can be created").path(), text, runner).2
@@ -166,7 +166,7 @@ fn a_diff_of_runs_with_the_same_seeds_finds_a_change_far_below_their_luck() {
     };
     let before = results(Formula(|_, rng| 100.0 + 10.0 * noise(rng)));
     let after = results(Formula(|_, rng| 100.5 + 10.0 * noise(rng) + 0.01 * noise(rng)));
-    assert_eq!(crate::diff::compare(&before, &after, 0.05).changes.len(), 4);
+    assert_eq!(synod_experiment::diff::compare(&before, &after, 0.05).changes.len(), 4);
 }
 
 #[test]

@@ -7,15 +7,16 @@ use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use synod_experiment::folder::ExperimentFolder;
+use synod_experiment::grid::GridCell;
+use synod_experiment::pool::{Progress, RunShare};
+use synod_experiment::record::{RunCost, RunOutcome, RunRecord, SimulationRunner};
+use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
+use synod_experiment::summary::{Platform, RunFailure};
+use synod_experiment::{Experiment, ExperimentError, grid, pool};
+
 use super::SMALL;
 use super::runs::manifest;
-use crate::folder::ExperimentFolder;
-use crate::grid::GridCell;
-use crate::pool::{Progress, RunShare};
-use crate::record::{RunCost, RunOutcome, RunRecord, SimulationRunner};
-use crate::slurm::{PollTimes, SlurmCluster, SlurmJob};
-use crate::summary::{Platform, RunFailure};
-use crate::{Experiment, ExperimentError, grid, pool};
 
 /// Writes an executable shell script with this name into a directory.
 fn write_command(folder: &Path, name: &str, script: &str) {

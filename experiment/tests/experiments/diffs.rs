@@ -1,10 +1,11 @@
 //! What a comparison of two executions passes, and what it names as not compared.
 
+use synod_experiment::diff::compare;
+use synod_experiment::folder::Results;
+use synod_experiment::summary::{Platform, RunFailure};
+
 use super::SMALL;
 use super::verdicts::made_up;
-use crate::diff::compare;
-use crate::folder::Results;
-use crate::summary::{Platform, RunFailure};
 
 /// The small experiment with times that depend on the seed.
 fn results(text: &str) -> Results {

@@ -5,11 +5,12 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value;
+use synod_experiment::folder::ExperimentFolder;
+use synod_experiment::{Summary, pool};
+use synod_report::write_results;
 
 use super::SMALL;
 use super::runs::{FakeRunner, run};
-use crate::folder::ExperimentFolder;
-use crate::{Summary, pool, write_results};
 
 /// Replaces the folder's experiment and resumes it. Returns the number of new runs and the summary.
 fn resume(path: &Path, text: &str) -> Result<(usize, Summary), String> {
@@ -156,7 +157,7 @@ fn a_field_that_an_earlier_release_did_not_have_counts_as_its_default() {
     let error = resume(folder.path(), SMALL).map(|(new_runs, _)| new_runs);
     assert_eq!(error, Ok(0), "the digest is still that of the experiment");
     change_saved_runs(&folder, |saved| {
-        let definition: crate::definition::RunDefinition =
+        let definition: synod_records::RunDefinition =
             serde_json::from_value(saved["definition"].clone()).expect("any JSON is one");
         saved["digest"] = definition.digest().into();
     });

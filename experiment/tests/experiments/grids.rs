@@ -1,11 +1,11 @@
 //! Parsing experiments, and making the cells of their grids.
 
+use synod_experiment::presets::{self, CONSENSUS, FAULTS, GOSSIP};
+use synod_experiment::{Experiment, grid};
 use synod_scenario::config::EngineConfig;
 use synod_sim::model::Span;
 
 use super::SMALL;
-use crate::presets::{self, CONSENSUS, FAULTS, GOSSIP};
-use crate::{Experiment, grid};
 
 fn scenario(cell: &grid::GridCell) -> &synod_scenario::Scenario {
     cell.scenario().expect("the cell runs a scenario")

@@ -2,12 +2,13 @@
 
 use std::fs;
 
+use synod_experiment::folder::Results;
+use synod_experiment::record::SimulationRunner;
+use synod_experiment::{Summary, grid, summarise};
+
 use super::SMALL;
 use super::runs::run;
 use super::verdicts::made_up;
-use crate::folder::Results;
-use crate::record::SimulationRunner;
-use crate::{Summary, grid, summarise};
 
 /// The results of searches with the axes `peers` and `rival`, from the time in each cell. The times
 /// of five runs differ by up to 4 %, and not in the same way in each cell.
@@ -87,7 +88,7 @@ fn a_summary_from_before_tables_and_letters_opens() {
         assert!(parent.and_then(|it| it.remove(field)).is_some(), "{field}");
     }
     let summary: Summary = serde_json::from_value(stored).expect("it can be read");
-    assert!(crate::page(&[("old".to_owned(), summary)]).contains("Headline figures"));
+    assert!(synod_report::page(&[("old".to_owned(), summary)]).contains("Headline figures"));
 }
 
 #[test]

@@ -3,12 +3,14 @@
 use std::fs;
 use std::sync::atomic::AtomicBool;
 
+use synod_experiment::answer::{PointVerdict, published_tables};
+use synod_experiment::grid::GridCell;
+use synod_experiment::record::{RunCost, RunRecord, Runner};
+use synod_experiment::summary::{Better, Metric, Platform};
+use synod_experiment::{Experiment, Summary};
+use synod_report::summary_plots;
+
 use super::runs::run;
-use crate::answer::{PointVerdict, published_tables};
-use crate::grid::GridCell;
-use crate::record::{RunCost, RunRecord, Runner};
-use crate::summary::{Better, Metric, Platform};
-use crate::{Experiment, Summary, summary_plots};
 
 const GRID: &str = "
 name = 'curve'

@@ -4,13 +4,15 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use synod_experiment::diff::compare;
+use synod_experiment::folder::{ComputerInfo, ExperimentFolder, MODELS, Manifest, Origin, now};
+use synod_experiment::grid::GridCell;
+use synod_experiment::record::{RunCost, RunOutcome, RunRecord, Runner, SimulationRunner};
+use synod_experiment::summary::{Better, Growth, Metric, Platform};
+use synod_experiment::{Experiment, Summary, grid, pool};
+use synod_report::write_results;
+
 use super::SMALL;
-use crate::diff::compare;
-use crate::folder::{ComputerInfo, ExperimentFolder, MODELS, Manifest, Origin, now};
-use crate::grid::GridCell;
-use crate::record::{RunCost, RunOutcome, RunRecord, Runner, SimulationRunner};
-use crate::summary::{Better, Growth, Metric, Platform};
-use crate::{Experiment, Summary, grid, pool, write_results};
 
 pub(super) fn manifest(runner: &dyn Runner, experiment: &Experiment) -> Manifest {
     Manifest {
@@ -472,7 +474,7 @@ fn each_group_of_rivals_gets_its_curves_of_latency_by_load() {
         + "[[axes]]\nname = 'peers'\nfields = ['peers']\nvalues = [4, 5]\n";
     let (_, _, summary) = run(runs.path(), &text, &SimulationRunner);
     assert!(summary.answer.notes.iter().any(|note| note.contains("`knee.committed`")));
-    let mut plots = crate::summary_plots::figures(&summary);
+    let mut plots = synod_report::summary_plots::figures(&summary);
     plots.retain(|plot| plot.title.starts_with("Latency by load"));
     plots.sort_by(|one, other| one.title.cmp(&other.title));
     assert_eq!(plots.len(), 2);
@@ -484,7 +486,7 @@ fn each_group_of_rivals_gets_its_curves_of_latency_by_load() {
 
 #[test]
 fn the_processor_and_the_memory_of_this_computer_are_known() {
-    let computer = crate::folder::ComputerInfo::this();
+    let computer = synod_experiment::folder::ComputerInfo::this();
     assert_ne!(computer.processor, "unknown");
     assert!(computer.memory_bytes > Some(100_000_000), "{computer:?}");
 }

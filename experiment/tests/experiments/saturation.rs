@@ -1,9 +1,10 @@
 //! What reports say was saturated.
 
+use synod_experiment::Summary;
+use synod_experiment::record::SimulationRunner;
+
 use super::SMALL;
 use super::runs::run;
-use crate::Summary;
-use crate::record::SimulationRunner;
 
 /// pBFT with a limit only on the uplinks. The long timeout keeps a busy leader in office, and the
 /// long wait lets its uplink fill.

@@ -2,12 +2,14 @@
 
 use std::sync::atomic::AtomicBool;
 
+use synod_experiment::folder::Results;
+use synod_experiment::grid::{self, GridCell};
+use synod_experiment::record::{RunCost, RunRecord, Runner};
+use synod_experiment::summary::{Better, Estimate, Growth, Metric, Platform};
+use synod_experiment::{Experiment, summarise};
+use synod_report::table;
+
 use super::runs::run;
-use crate::folder::Results;
-use crate::grid::{self, GridCell};
-use crate::record::{RunCost, RunRecord, Runner};
-use crate::summary::{Better, Estimate, Growth, Metric, Platform};
-use crate::{Experiment, summarise, table};
 
 /// The results of an experiment whose figures follow from the cell's number and the seed.
 pub(super) fn made_up(

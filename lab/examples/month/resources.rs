@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use synod_consensus::Limits;
-use synod_experiment::plot::{Plot, Series};
 use synod_ledger::BLOCK_BYTES_MAX;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::nodes::process::ResourceUsage;
 use synod_node::api::client::Client;
+use synod_plots::{Plot, Series};
 
 /// Measures all peers at an interval.
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{self, Component, Path, PathBuf};
 
 use clap::ArgMatches;
-use synod_experiment::is_part_of_results;
 use synod_localnet::setup::create::is_part_of_network;
+use synod_report::is_part_of_results;
 use synod_scenario::input::split_table_name;
 
 use super::timeline::TimelineFiles;

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, Mutex, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
-use futures::future::{FutureExt as _, select_all};
+use futures::future::{FutureExt as _, LocalBoxFuture, select_all};
 use synod_localnet::LocalnetError;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
@@ -54,8 +54,15 @@ pub(crate) fn wait_for_signal() -> impl Future<Output = ()> {
 
 /// Runs a command that cleans up when it is dropped. On a signal, drops it and returns
 /// [`LocalnetError::Interrupted`].
-pub(super) async fn unless_interrupted<T>(
-    command: impl Future<Output = Result<T, CommandError>>,
+pub(super) fn unless_interrupted<'a, T>(
+    command: impl Future<Output = Result<T, CommandError>> + 'a,
+) -> impl Future<Output = Result<T, CommandError>> {
+    until_signal(Box::pin(command))
+}
+
+/// Like [`unless_interrupted`], but compiled once for all commands with the same result.
+async fn until_signal<T>(
+    command: LocalBoxFuture<'_, Result<T, CommandError>>,
 ) -> Result<T, CommandError> {
     tokio::select! {
         biased;

@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
+use synod_collections::SharedSort;
 use synod_localnet::attack::{AttackStep, journal_path, running_attacker};
 use synod_localnet::nodes::network::PeerState;
 use synod_localnet::search::overlays::table_entries;
@@ -48,17 +49,20 @@ pub(super) struct Merged {
 impl RealNetwork {
     /// Follows everything, until the future is dropped.
     pub(super) async fn follow_all(&self) {
-        let inbox = Inbox::default();
-        lock(&self.read_ms).clear();
-        let peers =
-            join_all(self.network.indices().into_iter().map(|node| self.follow_peer(node, &inbox)));
-        tokio::join!(
-            peers,
-            self.follow_attacker(&inbox),
-            self.merge(&inbox),
-            self.follow_states(),
-            self.follow_tables()
-        );
+        tokio::join!(self.follow_observations(), self.follow_states(), self.follow_tables());
+    }
+
+    /// It works on each message of each node. The future is boxed so that it is compiled in this
+    /// crate, which is optimised, and not in the one that polls it.
+    #[inline(never)]
+    fn follow_observations(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let inbox = Inbox::default();
+            lock(&self.read_ms).clear();
+            let nodes = self.network.indices().into_iter();
+            let peers = join_all(nodes.map(|node| self.follow_peer(node, &inbox)));
+            tokio::join!(peers, self.follow_attacker(&inbox), self.merge(&inbox));
+        })
     }
 
     async fn follow_peer(&self, node: usize, inbox: &Inbox) {
@@ -117,7 +121,7 @@ impl RealNetwork {
             until_ms = until_ms.max(self.now_ms() - delay_ms);
             let mut due: Vec<_> =
                 lock(inbox).extract_if(.., |observed| observed.time_ms <= until_ms).collect();
-            due.sort_by(|one, other| one.time_ms.total_cmp(&other.time_ms));
+            due.shared_sort_by(|one, other| one.time_ms.total_cmp(&other.time_ms));
             if blocks.len() > BLOCKS_MAX {
                 blocks.clear();
             }

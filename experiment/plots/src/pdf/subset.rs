@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use pdf_writer::types::{CidFontType, FontFlags, SystemInfo, UnicodeCmap};
 use pdf_writer::{Name, Pdf, Rect, Ref, Str};
 use subsetter::GlyphRemapper;
+use synod_collections::SharedSort;
 
-use crate::plot::font;
+use crate::font;
 
 /// The letters of a PDF. Each has a code of its own, so that a reader can copy and search even
 /// those that are drawn as the replacement character.
@@ -32,7 +33,7 @@ impl Subset {
             [1, 2, 3, 4, 5].map(|offset| Ref::new(id.get() + offset));
         let mut letters: Vec<(u16, char)> =
             self.codes.iter().map(|(letter, code)| (*code, *letter)).collect();
-        letters.sort_unstable();
+        letters.shared_sort();
         let name = format!("{}+{}", self.tag(), font::NAME);
         let name = Name(name.as_bytes());
 

@@ -1,11 +1,9 @@
 //! The plots and the table of timelines.
 
-use std::collections::{BTreeMap, BTreeSet};
+use synod_collections::{Collect, SharedSort};
+use synod_plots::{Plot, Series};
 
 use super::{Counts, Step, Timeline};
-use crate::plot::{Plot, Series};
-use crate::summary::{CellSummary, Summary};
-use crate::{table, words};
 
 /// A plot has at most this many points on a line, about three in two millimetres of a column.
 const POINTS_MAX: u64 = 120;
@@ -16,7 +14,8 @@ const LINEAR_RATIO_MAX: f64 = 30.0;
 /// So does throughput whose bursts pass its median by more than this factor. On a linear axis they
 /// would hide the outage that caused them.
 const BURST_RATIO_MAX: f64 = 10.0;
-const COLUMNS: [&str; 8] = [
+/// The header of [`Timeline::rows`].
+pub const COLUMNS: [&str; 8] = [
     "time_s",
     "step_s",
     "sent_per_second",
@@ -35,11 +34,12 @@ impl Timeline {
 
     /// Its numbers as CSV, with a row for each second.
     pub fn csv(&self) -> String {
-        table::csv(COLUMNS.map(str::to_owned).into(), self.rows())
+        synod_text::csv(COLUMNS.map(str::to_owned).into(), self.rows())
     }
 
-    fn rows(&self) -> impl Iterator<Item = Vec<String>> {
-        self.steps(self.step_for(ROWS_MAX)).map(|step| {
+    /// The rows of its table.
+    pub fn rows(&self) -> Box<dyn Iterator<Item = Vec<String>> + '_> {
+        Box::new(self.steps(self.step_for(ROWS_MAX)).map(|step| {
             let Counts { committed, sent, completed, latency_max, .. } = step.counts;
             let rate = |count| step.rate(count).to_string();
             let latency = |seconds: Option<f64>| {
@@ -57,50 +57,17 @@ impl Timeline {
                 latency(step.latency_mean().map(|_| latency_max)),
                 Vec::from_iter(faults.map(|(_, kind)| kind.as_str())).join(" "),
             ]
-        })
+        }))
     }
 }
 
-/// The timelines of an experiment: two plots for each setting, with a line for each rival.
-pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
-    let compared = summary.answer.compared.as_ref();
-    let rivals = summary.axes.iter().position(|axis| Some(&axis.name) == compared);
-    let mut others = summary.varied_axes();
-    others.retain(|axis| Some(*axis) != rivals);
-    let mut order = Vec::new();
-    let mut settings: BTreeMap<String, Vec<(&str, &Timeline)>> = BTreeMap::new();
-    for (cell, timeline) in timelines(summary) {
-        let setting = words::place(&summary.axes, &cell.values, &others);
-        if !settings.contains_key(&setting) {
-            order.push(setting.clone());
-        }
-        let name = rivals.map_or("", |axis| &cell.values[axis]);
-        settings.entry(setting).or_default().push((name, timeline));
-    }
-    order.iter().flat_map(|setting| plots(setting, &settings[setting])).collect()
-}
-
-/// The timelines of all cells as CSV, if the experiment has any.
-pub(crate) fn csv_of_cells(summary: &Summary) -> Option<String> {
-    timelines(summary).next()?;
-    let axes = summary.axes.iter().map(|axis| axis.name.clone());
-    let rows = timelines(summary).flat_map(|(cell, timeline)| {
-        timeline.rows().map(|row| [cell.values.clone(), row].concat())
-    });
-    Some(table::csv(axes.chain(COLUMNS.map(str::to_owned)).collect(), rows))
-}
-
-fn timelines(summary: &Summary) -> impl Iterator<Item = (&CellSummary, &Timeline)> {
-    let all = summary.cells.iter().filter_map(|cell| Some((cell, cell.timeline.as_ref()?)));
-    all.filter(|(_, timeline)| !timeline.is_empty())
-}
-
-fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
+/// The plots of throughput and of latency in a setting, with a line for each named timeline.
+pub fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
     let length = timelines.iter().map(|(_, it)| it.step_for(POINTS_MAX)).max().unwrap_or(1);
     let mut faults = Vec::from_iter(timelines.iter().flat_map(|(_, timeline)| &timeline.faults));
-    faults.sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
+    faults.shared_sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
     faults.dedup();
-    let kinds = BTreeSet::from_iter(faults.iter().map(|(_, kind)| kind.as_str()));
+    let kinds = faults.iter().map(|(_, kind)| kind.as_str()).collect_set();
     let plot = |what: &str, y: &str, value: fn(&Step) -> Option<f64>| {
         let point =
             |step: Step| Some((step.start as f64 + step.length.as_secs_f64() / 2.0, value(&step)?));
@@ -140,6 +107,6 @@ fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
 fn positive_values(plot: &Plot) -> Vec<f64> {
     let points = plot.series.iter().flat_map(|series| &series.line);
     let mut values = Vec::from_iter(points.map(|(_, y)| *y).filter(|y| *y > 0.0));
-    values.sort_by(f64::total_cmp);
+    values.shared_sort_by(f64::total_cmp);
     values
 }

@@ -2,17 +2,17 @@
 //! the headline figures.
 
 use maud::{Markup, PreEscaped, html};
+use synod_experiment::answer::Table;
+use synod_experiment::summary::{Metric, Summary};
+use synod_experiment::words::title;
+use synod_plots::Plot;
 use synod_text::capitalised;
 
 use super::opening::opening;
 use super::published::published;
 use super::table::answer_table;
-use crate::answer::Table;
 use crate::outputs::figure_file;
-use crate::plot::Plot;
-use crate::summary::{Metric, Summary};
 use crate::summary_plots;
-use crate::words::title;
 
 /// The answer of an execution, under its label if it has one. `has_files` says whether the plots'
 /// files lie beside the page.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::summary::{CellSummary, Growth, Metric, Summary};
+use synod_experiment::summary::{CellSummary, Growth, Metric, Summary};
 
 /// Identifies a cell in the merged grid: for each axis, the index of the cell's label, or `None` if
 /// its experiment does not have the axis.

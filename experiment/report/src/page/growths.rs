@@ -1,11 +1,11 @@
 //! The table of growths: a row for each metric and axis, and four columns for each execution.
 
 use maud::{Markup, html};
+use synod_experiment::summary::Growth;
 
 use super::table::{dashes, headings, sortable, with_interval};
 use super::text::{format_interval, format_value};
 use super::{Page, section};
-use crate::summary::Growth;
 
 const COLUMNS: [&str; 4] = ["Exponent", "Fitted over", "Theory", "Comparison"];
 

@@ -1,13 +1,13 @@
 //! The table of means: a row for each cell, and a column for each metric and execution.
 
 use maud::{Markup, html};
+use synod_experiment::summary::{CellSummary, Metric};
+use synod_experiment::words::title;
 use synod_text::counted;
 
 use super::table::{cell_row, sortable, with_interval};
 use super::text::format_estimate;
 use super::{Page, section};
-use crate::summary::{CellSummary, Metric};
-use crate::words::title;
 
 impl Page<'_> {
     pub(super) fn means(&self) -> Markup {

@@ -1,10 +1,10 @@
 //! The first screen of a report: one sentence and one table.
 
 use maud::{Markup, html};
+use synod_experiment::answer::Opening;
+use synod_experiment::summary::Summary;
 
 use super::table::answer_table;
-use crate::answer::Opening;
-use crate::summary::Summary;
 
 /// The opening. Without competing values, it has `plot` in place of the table.
 pub(super) fn opening(summary: &Summary, plot: Option<Markup>, has_files: bool) -> Markup {

@@ -1,10 +1,10 @@
 //! The tables that compare the results with published points.
 
 use maud::{Markup, html};
+use synod_experiment::answer::published_tables;
+use synod_experiment::summary::Summary;
 
 use super::table::headings;
-use crate::answer::published_tables;
-use crate::summary::Summary;
 
 pub(super) fn published(summary: &Summary) -> Markup {
     let tables = published_tables(summary);

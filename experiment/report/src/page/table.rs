@@ -1,9 +1,9 @@
 //! The parts that the report's tables share. The script sorts a column by its `data-value`.
 
 use maud::{Markup, Render, html};
+use synod_experiment::answer::{ColumnKind, Table};
 
 use super::grid::{CellKey, ReportGrid};
-use crate::answer::{ColumnKind, Table};
 use crate::outputs::table_file;
 
 /// A table of the answer with its notes. `has_files` says whether its LaTeX lies beside the page.

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use super::page;
-use crate::summary::{
+use synod_experiment::summary::{
     Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary,
 };
+
+use super::page;
 
 /// A suffix that would end an HTML element, an attribute, a script or a string literal if it were
 /// not escaped.

@@ -2,9 +2,8 @@
 //! interval supports.
 
 use maud::{Markup, PreEscaped};
+use synod_experiment::summary::Estimate;
 use synod_text::escape::script;
-
-use crate::summary::Estimate;
 
 /// Smaller numbers, except 0, are written with an exponent.
 const DECIMAL_MIN: f64 = 1e-4;

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_collections::Collect;
+use synod_experiment::answer::{ComparedPoint, PointVerdict, Reproduction, with_label};
+use synod_experiment::summary::{Axis, CellSummary, Metric, Summary};
+use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker};
+
 use super::{axis_index, by_axis, with_place};
-use crate::answer::{ComparedPoint, PointVerdict, Reproduction, with_label};
-use crate::plot::{CURVES_MAX, Plot, Point, PublishedMarker};
-use crate::summary::{Axis, CellSummary, Metric, Summary};
 
 /// The plots that have all published points, each on its curve. A curve follows the axis of a
 /// saturation, or else the last axis that varies.
@@ -19,7 +21,7 @@ pub(super) fn figures(summary: &Summary) -> Vec<Plot> {
         let Some(along) = saturated.or(last).filter(|_| !groups.is_empty()) else { continue };
         let curve_of = |labels: &[String]| with_label(labels, along, "");
         let points = groups.iter().flat_map(|group| &group.points);
-        let published = BTreeSet::from_iter(points.map(|point| curve_of(&point.cell)));
+        let published = points.map(|point| curve_of(&point.cell)).collect_set();
         let mut seen = BTreeSet::new();
         let mut curves = Vec::from_iter(summary.cells.iter().map(|cell| curve_of(&cell.values)));
         curves.retain(|curve| seen.insert(curve.clone()));

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
-use synod_experiment::plot::Plot;
 use synod_localnet::setup::files;
+use synod_plots::Plot;
 use synod_scenario::Watch;
 use synod_scenario::attack::script::Strategy;
 use synod_scenario::attack::{Axis, Grid, GridProgress, Model};

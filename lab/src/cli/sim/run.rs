@@ -316,6 +316,7 @@ fn run_one(
         Timeline::of(&Measurement::so_far(&run.world).log).with_faults(actions)
     });
     let written = write_files(file, args, &report, &run.world);
+    synod_scenario::Trial::discard(run.world);
     FinishedRun { report, timeline, written }
 }
 

@@ -112,7 +112,11 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
 fn failure_reason(file: ScenarioFile, seed: u64) -> Result<Option<String>, CommandError> {
     let options = RunOptions { checks: file.scenario.checks.clone(), ..RunOptions::default() };
     let run = move |seed| {
-        file.plan(seed).map(|plan| examine(plan, &options, |_| workers::watch()).broken)
+        file.plan(seed).map(|plan| {
+            let run = examine(plan, &options, |_| workers::watch());
+            synod_scenario::Trial::discard(run.world);
+            run.broken
+        })
     };
     let broken = match single(seed, run) {
         Some(Ok(broken)) => broken?,

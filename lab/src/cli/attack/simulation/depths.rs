@@ -1,6 +1,6 @@
 //! The depths of reorganisations, after a partition or a secret branch.
 
-use synod_experiment::plot::{Plot, Point, Series};
+use synod_plots::{Plot, Point, Series};
 use synod_scenario::attack::depth::{EXPECTED_MIN, ReorgDepth};
 use synod_scenario::attack::{Findings, Parameter};
 

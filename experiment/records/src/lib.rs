@@ -1,0 +1,16 @@
+//! What each run of an experiment leaves: its [`RunRecord`], its [`timeline`], and the file that
+//! stores them.
+//!
+//! Records list every transaction, so this crate is optimised, unlike those that plan runs and
+//! report on them. Its names may change.
+
+mod definition;
+mod payments;
+mod record;
+mod saved;
+pub mod timeline;
+
+pub use definition::{RunDefinition, digest};
+pub use payments::payments_csv;
+pub use record::{RunCost, RunFailure, RunOutcome, RunRecord, SentMessages};
+pub use saved::SavedRun;

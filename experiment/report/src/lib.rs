@@ -1,0 +1,18 @@
+//! The files that present the results of an experiment: tables, figures, a web page and a notebook.
+//! [`write_results`] writes them all. The crate `synod-plots` draws the figures.
+//!
+//! This crate is a part of synod, and its names may change.
+
+#[cfg(feature = "parquet")]
+mod columns;
+mod latex;
+mod notebook;
+mod outputs;
+mod page;
+pub mod summary_plots;
+pub mod table;
+mod timeline;
+
+pub use latex::tables_warning;
+pub use outputs::{REPORT_FILE, is_part_of_results, run_label, write_results};
+pub use page::page;
