@@ -391,8 +391,8 @@ fn cautions(
         }),
         overloaded.map(|place| {
             format!(
-                "More than 5 % of the transactions were refused or never confirmed{place}. Latencies \
-                 leave them out."
+                "More than 5 % of the transactions were refused or never confirmed{place}. \
+                 Latencies leave them out."
             )
         }),
         cut_short.map(|place| {

@@ -149,8 +149,8 @@ impl Trial {
         Self::world_of(plan.into())
     }
 
-    /// Drops a simulation. `drop` is compiled in its caller's crate, which may not be optimised, and
-    /// takes time for each node, block and transaction.
+    /// Drops a simulation. `drop` is compiled in its caller's crate, which may not be optimised,
+    /// and takes time for each node, block and transaction.
     #[doc(hidden)]
     #[inline(never)]
     pub fn discard(world: World<Self>) {
