@@ -83,8 +83,6 @@ async fn main() -> ExitCode {
         dht: DhtKind::ALL.to_vec(),
         search: SearchKind::ALL.to_vec(),
         adversaries: hostile.map(|name| (name, SABOTEUR.to_owned())).collect(),
-        // The same work in total, for any number of nodes.
-        hash_rate: 200_000 / options.nodes as u64,
         ..Settings::default()
     };
     let run = async {

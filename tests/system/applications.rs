@@ -12,7 +12,7 @@ use crate::support::{synod_in, wait};
 /// One peer with quick blocks, once it has reached `height`, and the address of its API.
 async fn peer_at(height: u64) -> (NetDir, String) {
     let net = NetDir::new();
-    let api = net.up("--nodes 1 --block-time 100ms --hash-rate 2k").remove(0);
+    let api = net.up("--nodes 1 --block-time 100ms").remove(0);
     wait("the chain to grow", async || get(&api, "/v1/status")["height"].as_u64() >= Some(height))
         .await;
     (net, api)

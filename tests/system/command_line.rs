@@ -11,8 +11,7 @@ async fn a_payment_survives_a_restart_of_the_network() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let dir = folder.path().join("net");
     let _guard = DownOnDrop(dir.clone());
-    let up =
-        ["up", "--nodes", "5", "--block-time", "1s", "--hash-rate", "2k", "--detach", "--json"];
+    let up = ["up", "--nodes", "5", "--block-time", "1s", "--detach", "--json"];
     json(&up, &synod_in(&dir, &up));
 
     let send = [

@@ -10,7 +10,7 @@ const MANUAL: &str = include_str!("../../docs/concepts/engines.md");
 
 #[test]
 fn proof_of_work_conforms() {
-    conforms("pow", &["--block-time", "500ms", "--hash-rate", "2k"]);
+    conforms("pow", &["--block-time", "500ms"]);
 }
 
 #[test]

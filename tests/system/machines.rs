@@ -193,7 +193,7 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
         Running(started.expect("the program starts"))
     };
     let succeeds = |line: &str| racks.command(line).output().is_ok_and(|it| it.status.success());
-    let up = start("up --hosts hosts.txt --block-time 500ms --hash-rate 2k");
+    let up = start("up --hosts hosts.txt --block-time 500ms");
     wait("a block", async || succeeds("block show 1")).await;
 
     let invitation = racks.run("invite").to_string();

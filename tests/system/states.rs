@@ -24,6 +24,35 @@ fn an_edited_manifest_is_not_believed() {
 }
 
 #[test]
+fn a_stored_network_keeps_its_hash_rate_unless_it_is_given_another() {
+    let net = NetDir::new();
+    let file = net.path.with_file_name("settings.toml");
+    for (line, option, rate) in [
+        ("", "", 2_000),
+        ("", "--hash-rate 3k", 3_000),
+        ("", "", 3_000),
+        ("hash_rate = '2k'", "", 2_000),
+    ] {
+        fs::write(&file, format!("nodes = 1\n{line}")).expect("a writable folder");
+        net.up(&format!("--config {} {option}", file.display()));
+        net.run("down");
+        let config = fs::read_to_string(net.path.join("peer1/node.toml")).expect("a configuration");
+        assert!(config.contains(&format!("hash_rate = {rate}\n")), "{line}{option}: {config}");
+    }
+}
+
+#[test]
+fn the_ids_of_a_seed_do_not_depend_on_the_hash_rate() {
+    let tip = |option: &str| {
+        let net = NetDir::new();
+        net.up(&format!("--nodes 1 --seed 1 {option}"));
+        net.run("tx send --from alice --to bob --amount 1 --wait 1");
+        net.run("status")["peers"][0]["status"]["tip"].as_str().expect("an id").to_owned()
+    };
+    assert_eq!(tip(""), tip("--hash-rate 50k"));
+}
+
+#[test]
 fn a_node_that_stays_ahead_of_its_healed_clock_is_named_until_it_restarts() {
     let net = NetDir::new();
     net.up("--nodes 1 --hash-rate 0");

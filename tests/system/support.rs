@@ -21,8 +21,6 @@ use tempfile::TempDir;
 /// The longest that a test waits for a state. Generous, because other tests may keep the machine
 /// busy.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
-/// The hashes a second of a miner. At the default rate, the miners of a few tests fill a core.
-const HASH_RATE: u64 = 2_000;
 /// The time between two polls of a state.
 const POLL: Duration = Duration::from_millis(50);
 
@@ -56,8 +54,7 @@ impl Net {
     pub(crate) fn create(nodes: usize, configure: impl FnOnce(&mut Settings)) -> Self {
         let folder = tempfile::tempdir().expect("the folder can be created");
         let block_time = Duration::from_secs(1);
-        let mut settings =
-            Settings { nodes, block_time, hash_rate: HASH_RATE, ..Settings::default() };
+        let mut settings = Settings { nodes, block_time, ..Settings::default() };
         configure(&mut settings);
         let dir = folder.path().join("net");
         let network = Network::create(&dir, &settings, program()).expect("the settings are valid");
