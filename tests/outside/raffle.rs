@@ -31,7 +31,12 @@ fn a_partition_takes_a_payment_back() {
     let program = Program::new(RAFFLE, "attacked");
     program.run("up --consensus raffle --nodes 5 --block-time 1s --detach");
     let told = program.run("attack double-spend --timeout 1m");
-    assert_has(&told, &["needs no validator", "The merchant has lost 1 coin."]);
+    assert_has(&told, &["needs no validator"]);
+    // Tickets are drawn, so the merchant's side may win. In the simulator, the seed decides that.
+    assert!(told.contains("has lost 1 coin.") || told.contains("has lost nothing."), "{told}");
+    let report =
+        program.run("attack double-spend --sim --consensus raffle --nodes 5 --runs 5 --json");
+    assert_has(&report, &[r#""outcome": "undone""#]);
 }
 
 #[test]

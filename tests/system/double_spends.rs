@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use synod_localnet::setup::settings::{Consensus, Settings};
 
+use crate::outside::NetDir;
 use crate::support::{Net, Running, synod_in, wait};
 
 async fn network(engine: &str, nodes: usize) -> Net {
@@ -74,20 +75,26 @@ async fn one_of_three_forks_raft_and_a_partition_alone_does_not() {
 /// get ten blocks ahead, or catch up before the sides have met again. And if the partition begins
 /// while votes are under way, that side alone may justify a checkpoint.
 #[tokio::test(flavor = "multi_thread")]
-async fn slots_loses_confirmations_to_a_partition() {
-    const TRIES_MAX: usize = 4;
-    let net = network("slots", 5).await;
-    let mut report = double_spend(&net, &[]);
-    for _ in 1..TRIES_MAX {
-        if !matches!(report["runs"][0]["outcome"].as_str(), Some("gave_up" | "kept")) {
-            break;
-        }
-        assert_eq!(report["lost"], 0, "{report:#}");
-        report = double_spend(&net, &[]);
-    }
+async fn a_partition_of_slots_costs_the_merchant_its_coin_only_by_a_reorganisation() {
+    let report = double_spend(&network("slots", 5).await, &[]);
     assert_eq!((&report["strategy"], &report["turned"]), (&json!("partition"), &json!([])));
-    assert_eq!(report["lost"], 100_000_000, "{report:#}");
-    assert!(report["runs"][0]["reorganisation"].as_u64() >= Some(2), "{report:#}");
+    let run = &report["runs"][0];
+    if run["outcome"] == "undone" {
+        assert_eq!(report["lost"], 100_000_000, "{report:#}");
+        assert!(run["reorganisation"].as_u64() >= Some(2), "{report:#}");
+    } else {
+        assert!(run["outcome"] == "gave_up" || run["outcome"] == "kept", "{report:#}");
+        assert_eq!(report["lost"], 0, "{report:#}");
+    }
+}
+
+/// The same script as on real nodes, with a seed that makes its outcome certain.
+#[test]
+fn simulated_slots_loses_confirmations_to_a_partition() {
+    let report =
+        NetDir::new().run("attack double-spend --sim --consensus slots --nodes 5 --seed 1");
+    assert_eq!(report["strategy"], "partition", "{report:#}");
+    assert_eq!(report["undone"], 1, "{report:#}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

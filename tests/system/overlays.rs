@@ -59,22 +59,27 @@ async fn find(net: &Net, index: usize, mode: FindMode, question: FindQuestion) -
     net.client(index).find(&request).await.expect("an answer with hits or a reason")
 }
 
-/// Searches until there is a hit. A superpeer may not have registered all of its leaves yet, and on
-/// a busy machine a lookup may give up on a slow peer.
-async fn wait_found(
+/// Asks once at each of three peers that lack the item with this number, and returns the answers
+/// with hits by the peer's index. A single search may give up on a slow peer, and must say why.
+async fn find_at_three(
     net: &Net,
-    index: usize,
+    number: usize,
     mode: FindMode,
-    question: &FindQuestion,
-) -> FindAnswer {
-    let mut found = None;
-    wait(&format!("{} to find {question:?}", mode.name()), async || {
-        let answer = find(net, index, mode, question.clone()).await;
-        found = answer.failure.is_none().then_some(answer);
-        found.is_some()
-    })
-    .await;
-    found.expect("the last search has succeeded")
+    question: FindQuestion,
+) -> Vec<(usize, FindAnswer)> {
+    let mut found = Vec::new();
+    let mut failures = Vec::new();
+    for offset in [2, 4, 7] {
+        let searcher = (number + offset) % net.network.peers().len();
+        let answer = find(net, searcher, mode, question.clone()).await;
+        assert_eq!(answer.failure.is_some(), answer.hits.is_empty(), "{answer:?}");
+        match answer.failure {
+            Some(failure) => failures.push(failure),
+            None => found.push((searcher, answer)),
+        }
+    }
+    assert!(!found.is_empty(), "{} must find {question:?}: {failures:?}", mode.name());
+    found
 }
 
 /// Returns the content of the item with this number.
@@ -135,31 +140,20 @@ async fn check_items_are_found(peers: usize, item_count: usize, killed: &[usize]
     wait_settled(&net, &all_peers).await;
     for mode in FindMode::ALL {
         for (number, item) in items.iter().enumerate() {
-            let searcher = (number * 7 + 4) % peers;
             let question = FindQuestion::Name(item.name.clone());
-            let answer = wait_found(&net, searcher, mode, &question).await;
-            assert_eq!(
-                fetch(&net, searcher, &answer, item).await,
-                content(number),
-                "{}",
-                mode.name()
-            );
+            let (searcher, answer) = find_at_three(&net, number, mode, question).await.remove(0);
+            let fetched = fetch(&net, searcher, &answer, item).await;
+            assert_eq!(fetched, content(number), "{}", mode.name());
         }
-        let answer = wait_found(&net, 0, mode, &FindQuestion::Words("item kind1".into())).await;
-        let names: BTreeSet<&str> = answer.hits.iter().map(|hit| hit.item.name.as_str()).collect();
-        assert!(
-            names.iter().all(|name| ["item 1", "item 4", "item 7"].contains(name)),
-            "{}: {names:?}",
-            mode.name()
-        );
-        assert!(!names.is_empty(), "{}: {answer:?}", mode.name());
-        let answer = wait_found(&net, 0, mode, &FindQuestion::Hash(items[2].hash)).await;
-        assert_eq!(
-            answer.hits.first().map(|hit| hit.item.hash),
-            Some(items[2].hash),
-            "{}",
-            mode.name()
-        );
+        let words = FindQuestion::Words("item kind1".into());
+        for (_, answer) in find_at_three(&net, 1, mode, words).await {
+            let names = BTreeSet::from_iter(answer.hits.iter().map(|hit| hit.item.name.as_str()));
+            let matching = BTreeSet::from(["item 1", "item 4", "item 7"]);
+            assert!(names.is_subset(&matching), "{}: {names:?}", mode.name());
+        }
+        for (_, answer) in find_at_three(&net, 2, mode, FindQuestion::Hash(items[2].hash)).await {
+            assert_eq!(answer.hits[0].item.hash, items[2].hash, "{}", mode.name());
+        }
         let answer = find(&net, 0, mode, FindQuestion::Words("nobody shares this".into())).await;
         assert!(answer.failure.is_some_and(|failure| !failure.is_empty()), "{}", mode.name());
     }

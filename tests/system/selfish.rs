@@ -1,13 +1,14 @@
 //! Selfish mining on networks of real processes: the pool's revenue, the network's state
 //! afterwards, and invalid options.
 
+use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
 use synod_localnet::setup::settings::{Consensus, Settings};
 
-use crate::support::{Net, program, wait};
+use crate::support::{Net, Running, program, wait};
 
 /// Configures fast blocks with a constant difficulty.
 fn configure_fast_blocks(settings: &mut Settings) {
@@ -80,33 +81,30 @@ async fn an_interrupted_attack_reports_the_blocks_until_then() {
     let net = Net::up(2, configure_fast_blocks).await;
     net.wait_same_tip(12).await;
     let height = async || net.status(0).await.height.0;
-    // On a busy machine, the signal may come before the attack has counted a block.
-    wait("an attack that is interrupted after its first block", async || {
-        let before = height().await;
-        let mut command = Command::new(program());
-        command.args(["attack", "selfish-mining", "--share", "0.3", "--blocks", "10000", "--json"]);
-        command.env("SYNOD_DIR", net.network.dir()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let attack = command.spawn().expect("the program runs");
-        wait("the attacker's node to join", async || net.status(0).await.peers == 2).await;
-        let joined = height().await;
-        wait("eight blocks during the attack", async || height().await > joined + 8).await;
-        let pid = nix::unistd::Pid::from_raw(attack.id().cast_signed());
-        nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGINT).expect("a running process");
-        let output = attack.wait_with_output().expect("an exit status");
-        let report: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
-        assert_eq!(output.status.code(), Some(8), "{report:#}");
-        check_healthy(&net, joined + 8).await;
-        if report["error"]["code"] == "interrupted" {
-            return false;
-        }
-        assert_eq!(report["is_complete"], false, "{report:#}");
-        let counted = u64_field(&report, "own_main") + u64_field(&report, "others_main");
-        // The first peer may lag a few blocks behind the attacker's node.
-        let grown = height().await - before + 8;
-        assert!(counted <= grown, "blocks from before the attack must not count: {report:#}");
-        counted > 0
-    })
-    .await;
+    let mut command = Command::new(program());
+    command.args(["attack", "selfish-mining", "--share", "0.3", "--blocks", "10000"]);
+    command.env("SYNOD_DIR", net.network.dir()).stdout(Stdio::piped());
+    let mut attack = Running(command.spawn().expect("the program runs"));
+    let output = BufReader::new(attack.0.stdout.take().expect("a pipe"));
+    let mut lines = output.lines().map_while(Result::ok);
+    // Blocks count from this line on.
+    let joined = lines.find_map(|line| number_after(&line, "has joined at height "));
+    let joined = joined.expect("the attack begins");
+    wait("eight blocks during the attack", async || height().await > joined + 8).await;
+    let pid = nix::unistd::Pid::from_raw(attack.0.id().cast_signed());
+    nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGINT).expect("a running process");
+    let report = Vec::from_iter(lines).join(" ");
+    assert_eq!(attack.0.wait().expect("an exit status").code(), Some(8), "{report}");
+    assert!(report.contains("interrupted before its end"), "{report}");
+    check_healthy(&net, joined + 8).await;
+    let (_, conclusion) = report.split_once("The pool is paid for ").expect(&report);
+    let counted = number_after(conclusion, " of ").expect(&report);
+    let grown = height().await - joined;
+    assert!((1..=grown).contains(&counted), "only the blocks of the attack must count: {report}");
+}
+
+fn number_after(text: &str, words: &str) -> Option<u64> {
+    text.split_once(words)?.1.split(' ').next()?.parse().ok()
 }
 
 /// A peer can be configured as a selfish miner. Its status shows this behaviour, and the peers
