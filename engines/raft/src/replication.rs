@@ -4,7 +4,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine::{Block, Context, Height, ValidatorId};
+use synod_consensus::engine::{Block, Context, Height, ValidatorId, seal_of};
 
 use crate::log::{Entry, Position};
 use crate::members::ServerSet;
@@ -161,6 +161,8 @@ impl Raft {
             return None;
         }
         let Some(block) = &append.entry else { return Some(append.previous.index) };
+        // A block with another engine's seal has no place for the signature that applies it.
+        seal_of::<Entry>(block.header())?;
         if !self.log.has(self.log.position(block.shared_header())) {
             self.log
                 .before(block.height())
