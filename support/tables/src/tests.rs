@@ -6,6 +6,7 @@ mod columns;
 mod edges;
 mod history;
 mod latencies;
+mod properties;
 mod stakes;
 
 use synod_machine::Rng;
