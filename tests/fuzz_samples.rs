@@ -1,29 +1,25 @@
-//! Checks that the fuzz targets have a sample of each variant of all messages and records.
-//!
-//! The fuzz targets are a separate workspace and are rarely built. This test fails as soon as a new
-//! variant has no sample.
+//! Compiles and runs the fuzz targets without the fuzzer, which is a separate workspace and is
+//! rarely built. Also fails as soon as a new variant of a message or record has no sample.
 
-#![expect(unreachable_pub, reason = "the fuzz targets share these modules")]
+#![expect(unreachable_pub, reason = "the module is the root of a library")]
 
-#[path = "../fuzz/src/agreement.rs"]
-mod agreement;
-#[path = "../fuzz/src/overlays.rs"]
-mod overlays;
-#[path = "../fuzz/src/peers.rs"]
-mod peers;
-#[path = "../fuzz/src/samples.rs"]
-#[expect(dead_code, reason = "some samples are used only by the fuzz targets")]
-mod samples;
+#[path = "../fuzz/src/lib.rs"]
+mod fuzz;
 
 use std::any::type_name;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
+use std::fs;
+use std::path::Path;
 
 use serde::de::value::Error;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error as _, Visitor};
 use serde::forward_to_deserialize_any;
-use synod_machine::{Wire, wire};
+use synod_machine::{PeerId, Rng, Wire, wire};
+
+// The modules of the library look for each other at the root of the crate.
+use self::fuzz::*;
 
 /// A deserializer that only stores the names of an enum's variants.
 struct VariantNames<'a>(&'a Cell<&'static [&'static str]>);
@@ -96,4 +92,55 @@ fn each_record_variant_has_a_sample_for_the_fuzz_targets() {
     assert_complete(&overlays::records());
     assert_complete(&peers::records());
     assert_complete(&samples::records());
+}
+
+#[test]
+fn each_target_takes_its_samples_its_seeds_and_some_random_bytes() {
+    assert_eq!(targets::ALL.len(), files_in("src/targets").len(), "each file must be listed");
+    for (name, run) in targets::ALL {
+        println!("{name}");
+        run(&[]);
+        for text in files_in(&format!("seeds/{name}")) {
+            run(text.as_bytes());
+        }
+        // The first byte chooses each of the engines once.
+        for seed in 0..validators::CHAINS.len() as u8 {
+            println!("{name}, seed {seed}");
+            let mut rng = Rng::new(seed.into(), 0, "fuzz");
+            let mut data = [0; 120].map(|_| rng.next_u64() as u8);
+            data[0] = seed;
+            run(&data);
+        }
+    }
+}
+
+#[test]
+fn the_seeds_of_scenarios_and_of_a_subprocess_are_valid() {
+    synod_engines::register_all();
+    for text in files_in("seeds/scenario") {
+        synod_scenario::Scenario::parse(&text).expect(&text);
+    }
+    for line in files_in("seeds/subprocess_line") {
+        synod_subprocess::fuzzing::read_answer(&line).expect(&line);
+    }
+}
+
+#[test]
+fn the_fuzzed_validators_of_each_plugin_engine_confirm_a_transaction() {
+    assert_eq!(validators::CHAINS.len(), 9);
+    for sample in &*validators::CHAINS {
+        let mut network = validators::Validators::start(sample);
+        let has_confirmed = (0..5_000).any(|_| {
+            network.advance();
+            network.tip(PeerId(0)).is_some_and(|tip| !tip.payments().is_empty())
+        });
+        assert!(has_confirmed, "{}", sample.chain.about().name);
+    }
+}
+
+/// The texts of the files in a folder of `fuzz`, if it exists.
+fn files_in(folder: &str) -> Vec<String> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz").join(folder);
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.map(|entry| fs::read_to_string(entry.path()).expect("a readable text")).collect()
 }

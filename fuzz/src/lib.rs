@@ -1,8 +1,8 @@
-//! What the fuzz targets share: checks, and valid samples.
+//! The fuzz targets, and what they share: checks, and valid samples.
 //!
 //! Most targets use the fuzzer's bytes twice: as input for the decoder, and as a list of edits to
 //! valid samples. Decoders reject most random bytes at the first length or tag; edited samples
-//! reach the code behind it without a corpus.
+//! reach the code behind it without a corpus. Targets for longer texts start from `fuzz/seeds`.
 //!
 //! The samples contain numbers whose encodings differ in length, such as 5, 300, 70,000 and 2^40.
 
@@ -10,6 +10,8 @@ pub mod agreement;
 pub mod overlays;
 pub mod peers;
 pub mod samples;
+pub mod targets;
+pub mod validators;
 
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
@@ -73,7 +75,7 @@ pub fn check_display<T: PartialEq + Debug + Display + FromStr>(data: &[u8], samp
 /// Applies the edits in `data` to `bytes`. Each edit flips bits of one byte, or appends a byte if
 /// its position is beyond the end. If `data` ends with an incomplete edit, the first byte of that
 /// edit is the number of bytes to remove from the end of the result.
-fn edited(mut bytes: Vec<u8>, data: &[u8]) -> Vec<u8> {
+pub fn edited(mut bytes: Vec<u8>, data: &[u8]) -> Vec<u8> {
     let edits = data.chunks_exact(EDIT_BYTES);
     let removed_count = edits.remainder().first().copied();
     for edit in edits {

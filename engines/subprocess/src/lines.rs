@@ -1,10 +1,11 @@
 //! The lines of JSON, as `docs/reference/protocol-lines.md` defines them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::de::{self, DeserializeOwned};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
+use synod_collections::Collect;
 use synod_consensus::engine::EngineFields;
 use synod_ordering::{Ref, ValidatorId};
 
@@ -175,7 +176,9 @@ impl Request<'_> {
 impl Description {
     pub(crate) fn parse(line: &str) -> Result<Self, String> {
         let any = serde_json::from_str::<Json>(line).unwrap_or_default();
-        if let Some(version) = any.get("version").filter(|version| **version != VERSION) {
+        // serde also reads a struct from the list of its fields.
+        let version = any.get("version").or(any.get(0).filter(|first| first.is_number()));
+        if let Some(version) = version.filter(|version| **version != VERSION) {
             return Err(format!("it speaks version {version} of the lines, and synod {VERSION}"));
         }
         let description: Self = parse(line)?;
@@ -279,7 +282,7 @@ fn check_names(
     joiner: char,
     count_max: usize,
 ) -> Result<(), String> {
-    if names.len() > count_max || BTreeSet::from_iter(names).len() < names.len() {
+    if names.len() > count_max || names.collect_set().len() < names.len() {
         return Err(format!("`{field}` may have at most {count_max} entries, and each only once"));
     }
     let is_plain = |name: &str| {
@@ -294,5 +297,17 @@ fn check_names(
             shorten(name)
         )),
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_version_is_refused_even_in_a_list_of_fields() {
+        let line = r#"[2,"a","chain",[],"",[],"",null,{},{},[],false,false,null,null,null]"#;
+        let error = Description::parse(line).expect_err("another version");
+        assert_eq!(error, "it speaks version 2 of the lines, and synod 1");
     }
 }

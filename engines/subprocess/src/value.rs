@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
+use synod_collections::SharedSort;
 use synod_consensus::engine::{
     Bytes, Context, Reject, Signature, SignatureList, ValidatorId, Verified, digest, wire,
 };
@@ -36,7 +37,7 @@ struct Content {
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-enum Token {
+pub(crate) enum Token {
     Null,
     Bool(bool),
     Integer(i64),
@@ -128,14 +129,14 @@ fn digest_of(statement: &[Token], cx: &Context<'_>) -> Bytes<32> {
 
 /// Whether a child could have made these tokens. Otherwise a plain object could pass for a signed
 /// statement, or one statement could have two digests.
-fn is_canonical(tokens: &[Token]) -> bool {
+pub(crate) fn is_canonical(tokens: &[Token]) -> bool {
     let json = build(&mut tokens.iter(), DEPTH_MAX);
     let again = json.and_then(|json| flatten(&json, &mut |_, _| Err(String::new())).ok());
     again.is_some_and(|again| again == tokens)
 }
 
 /// The tokens of the first value among canonical ones.
-fn first_value(tokens: &[Token]) -> &[Token] {
+pub(crate) fn first_value(tokens: &[Token]) -> &[Token] {
     let mut missing = 1;
     let mut length = 0;
     while missing > 0 {
@@ -179,7 +180,7 @@ fn build(tokens: &mut std::slice::Iter<'_, Token>, depth: usize) -> Option<Json>
     })
 }
 
-fn flatten(json: &Json, signer: Signer<'_>) -> Result<Vec<Token>, String> {
+pub(crate) fn flatten(json: &Json, signer: Signer<'_>) -> Result<Vec<Token>, String> {
     let mut tokens = Vec::new();
     append(json, &mut tokens, signer, DEPTH_MAX)?;
     match wire::encoded_len(&tokens) {
@@ -222,7 +223,7 @@ fn append(
         Json::Object(object) => {
             tokens.push(Token::Object(object.len()));
             let mut fields = Vec::from_iter(object);
-            fields.sort_by_key(|(key, _)| *key);
+            fields.shared_sort_by_key(|(key, _)| *key);
             for (key, value) in fields {
                 tokens.push(Token::Text(key.clone()));
                 append(value, tokens, signer, depth)?;
@@ -252,7 +253,7 @@ fn signatures(
         };
         votes.push((ValidatorId(by), signature));
     }
-    votes.sort_by_key(|(by, _)| *by);
+    votes.shared_sort_by_key(|(by, _)| *by);
     if !votes.is_sorted_by(|one, other| one.0 < other.0) {
         return Err(wrong());
     }

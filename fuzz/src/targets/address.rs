@@ -1,12 +1,13 @@
 //! Parses addresses.
-#![no_main]
 
 use std::sync::LazyLock;
 
-use libfuzzer_sys::fuzz_target;
-use synod_fuzz::{check_display, samples};
 use synod_ledger::Address;
+
+use crate::{check_display, samples};
 
 static SAMPLE: LazyLock<String> = LazyLock::new(|| samples::address().to_string());
 
-fuzz_target!(|data: &[u8]| check_display::<Address>(data, &SAMPLE));
+pub(super) fn run(data: &[u8]) {
+    check_display::<Address>(data, &SAMPLE);
+}

@@ -1,12 +1,11 @@
 //! Decodes blocks and connects them to the genesis. The supply must be right after each block that
 //! is not rejected.
-#![no_main]
 
 use std::sync::LazyLock;
 
-use libfuzzer_sys::fuzz_target;
-use synod_fuzz::{check_wire, samples};
 use synod_ledger::{Block, Rules, Signatures, State};
+
+use crate::{check_wire, samples};
 
 static BLOCKS: LazyLock<[Block; 1]> = LazyLock::new(|| {
     let block = samples::block();
@@ -16,7 +15,9 @@ static BLOCKS: LazyLock<[Block; 1]> = LazyLock::new(|| {
 static STATE: LazyLock<State> = LazyLock::new(samples::state);
 static RULES: LazyLock<Rules> = LazyLock::new(samples::rules);
 
-fuzz_target!(|data: &[u8]| check_wire(data, &*BLOCKS, inspect));
+pub(super) fn run(data: &[u8]) {
+    check_wire(data, &*BLOCKS, inspect);
+}
 
 fn inspect(block: &Block) {
     if block.header().parent != STATE.tip() {

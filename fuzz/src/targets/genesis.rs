@@ -1,13 +1,12 @@
 //! Parses genesis files. A valid genesis has a state with the right supply.
-#![no_main]
 
 use std::path::Path;
 use std::sync::LazyLock;
 
-use libfuzzer_sys::fuzz_target;
-use synod_fuzz::{check_text, samples};
 use synod_ledger::VersionedGenesis;
-use synod_node::config::parse_genesis;
+use synod_node_config::parse_genesis;
+
+use crate::{check_text, samples};
 
 /// The supply is checked only if the genesis has at most this number of coins. A genesis may have
 /// millions, which would take too long, and far fewer suffice to find errors in sums.
@@ -15,10 +14,10 @@ const COINS_MAX: u64 = 10_000;
 
 static SAMPLE: LazyLock<String> = LazyLock::new(|| samples::with_address(samples::GENESIS));
 
-fuzz_target!(|data: &[u8]| {
+pub(super) fn run(data: &[u8]) {
     let parse = |text: &str| parse_genesis(text, Path::new("genesis.toml")).ok();
     check_text(data, &SAMPLE, parse, write);
-});
+}
 
 /// Returns the text of the genesis file, after checking the supply.
 fn write(genesis: &VersionedGenesis) -> String {
@@ -31,5 +30,5 @@ fn write(genesis: &VersionedGenesis) -> String {
             "the supply must equal the balances"
         );
     }
-    toml::to_string(genesis).expect("a genesis can be serialised")
+    synod_formats::to_toml(genesis).expect("a genesis can be serialised")
 }

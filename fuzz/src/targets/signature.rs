@@ -1,13 +1,12 @@
 //! Edits a valid signature and its public key. Single and batch verification must agree on whether
 //! it is still valid.
-#![no_main]
 
-use libfuzzer_sys::fuzz_target;
-use synod_fuzz::samples;
 use synod_ledger::{PublicKey, Signature, SignatureBatch};
 use synod_machine::Bytes;
 
-fuzz_target!(|data: &[u8]| {
+use crate::samples;
+
+pub(super) fn run(data: &[u8]) {
     let secret = samples::secret();
     let mut key = secret.public().0.0;
     let mut signature = secret.sign(b"message").0.0;
@@ -28,4 +27,4 @@ fuzz_target!(|data: &[u8]| {
     batch.queue(secret.public(), secret.sign(b"another"), b"another");
     batch.queue(key, signature, b"message");
     assert_eq!(batch.verify(), is_valid, "single and batch verification must agree");
-});
+}

@@ -1,12 +1,11 @@
 //! Decodes payments and validates them with the coins of the genesis. A valid payment must not
 //! create money.
-#![no_main]
 
 use std::sync::LazyLock;
 
-use libfuzzer_sys::fuzz_target;
-use synod_fuzz::{check_wire, samples};
 use synod_ledger::{Height, Rules, State, Tx, check_payment};
+
+use crate::{check_wire, samples};
 
 static RULES: LazyLock<Rules> = LazyLock::new(samples::rules);
 static STATE: LazyLock<State> = LazyLock::new(samples::state);
@@ -16,7 +15,9 @@ static TXS: LazyLock<[Tx; 1]> = LazyLock::new(|| {
     [tx]
 });
 
-fuzz_target!(|data: &[u8]| check_wire(data, &*TXS, inspect));
+pub(super) fn run(data: &[u8]) {
+    check_wire(data, &*TXS, inspect);
+}
 
 fn inspect(tx: &Tx) {
     let Ok(fee) = check_payment(&*STATE, &RULES, tx, Height(1)) else { return };

@@ -1,12 +1,13 @@
 //! Decodes undo data of blocks.
-#![no_main]
 
 use std::sync::LazyLock;
 
-use libfuzzer_sys::fuzz_target;
-use synod_fuzz::{check_wire, samples};
 use synod_ledger::Undo;
+
+use crate::{check_wire, samples};
 
 static UNDOS: LazyLock<[Undo; 1]> = LazyLock::new(|| [samples::undo()]);
 
-fuzz_target!(|data: &[u8]| check_wire(data, &*UNDOS, |_| {}));
+pub(super) fn run(data: &[u8]) {
+    check_wire(data, &*UNDOS, |_| {});
+}
