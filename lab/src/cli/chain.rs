@@ -3,13 +3,13 @@
 
 mod tree;
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use serde_json::{Value, json};
+use synod_collections::Collect;
 use synod_ledger::Height;
 use synod_localnet::inspect::block_tree::BlockTree;
 use synod_localnet::inspect::status::SafetyViolation;
@@ -128,7 +128,7 @@ async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandE
         None => context.reachable().await?,
     };
     let tree = BlockTree::of(&peers, args.depth.or(args.limit).unwrap_or(LIMIT)).await?;
-    let tips: BTreeMap<_, _> = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect();
+    let tips = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect_map();
     let violation = SafetyViolation::find(peers.iter().map(|peer| &peer.status));
     let value = json!({ "tips": tips, "nodes": tree.blocks() });
     Ok(show(context, value, violation.as_ref(), || tree::draw(&tree)))
@@ -164,7 +164,7 @@ pub(super) async fn mempool(context: &Context, args: MempoolArgs) -> Result<(), 
     let peer = context.reach(&args.peer).await?;
     let query = MempoolQuery { limit: Some(args.limit) };
     let info = peer.client.mempool(query).await.map_err(|error| peer.error(error))?;
-    let mut value = serde_json::to_value(&info).expect("the value can be serialised");
+    let mut value = synod_formats::to_json_value(&info).expect("the value can be serialised");
     value["peer"] = json!(peer.name);
     context.shell.result(&value, || mempool_text(context, &peer.name, &info));
     Ok(())

@@ -15,6 +15,7 @@ use std::time::SystemTime;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use synod_collections::{Collect, SharedSort};
 use synod_node::fault_files::{CHANGES_FILE, FaultChange};
 use synod_scenario::Scenario;
 use synod_scenario::config::{Action, Tail};
@@ -95,11 +96,11 @@ impl Network {
             }
             signals.extend(signal.map(|(time, action)| (index, (ours(time), action))));
         }
-        timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+        timed.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
         let explained = halted_by(&timed, never_started);
         signals.retain(|(index, _)| !explained.contains(index));
         timed.extend(signals.into_iter().map(|(_, signal)| signal));
-        timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+        timed.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
         let origin = origin.or(timed.first().map(|(time, _)| *time)).unwrap_or_default();
         let spread_ms = START_SPREAD.as_millis() as u64;
         // A repair gives a real adversary its configured behaviour back, and a simulated one none.
@@ -188,7 +189,7 @@ impl Network {
 
     fn append(&self, entry: &Entry) -> Result<(), LocalnetError> {
         let path = self.episode_path();
-        let line = serde_json::to_string(entry).expect("all keys are strings") + "\n";
+        let line = synod_formats::to_json(entry).expect("all keys are strings") + "\n";
         let file = File::options().create(true).append(true).open(&path);
         let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
         written.map_err(|error| LocalnetError::io(&path, error))
@@ -230,7 +231,7 @@ impl Network {
 
 /// The nodes that are dead or paused after these actions, if the `absent` ones were before.
 fn halted_by(timed: &[(u64, Action)], absent: Vec<usize>) -> BTreeSet<usize> {
-    let mut halted = BTreeSet::from_iter(absent);
+    let mut halted = absent.collect_set();
     for (_, action) in timed {
         match action {
             Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
@@ -253,7 +254,7 @@ fn read_lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, LocalnetError>
         read => read.map_err(|error| LocalnetError::io(path, error))?,
     };
     let lines = bytes.split(|byte| *byte == b'\n');
-    Ok(lines.filter_map(|line| serde_json::from_slice(line).ok()).collect())
+    Ok(lines.filter_map(|line| synod_formats::from_json_bytes(line).ok()).collect())
 }
 
 #[cfg(test)]

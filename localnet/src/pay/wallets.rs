@@ -12,6 +12,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use synod_collections::{Collect, SharedSort};
 use synod_ledger::{Address, KdfCost, KeyFile, KeyFileError, SecretKey, encrypt_key};
 use synod_machine::{Bytes, text};
 use unicode_normalization::UnicodeNormalization as _;
@@ -83,7 +84,7 @@ impl Wallets {
             let stem = name.to_str().and_then(|name| name.strip_suffix(".json"));
             names.extend(stem.filter(|stem| check_name(stem).is_ok()).map(str::to_owned));
         }
-        names.sort_unstable();
+        names.shared_sort();
         Ok(names)
     }
 
@@ -133,7 +134,7 @@ impl Wallets {
     /// The name of the wallet with each address. Wallets that cannot be read are left out.
     pub fn names_by_address(&self) -> BTreeMap<Address, String> {
         let names = self.names().unwrap_or_default().into_iter();
-        names.filter_map(|name| Some((self.load(&name).ok()?.address, name))).collect()
+        names.filter_map(|name| Some((self.load(&name).ok()?.address, name))).collect_map()
     }
 
     /// Stores a key as a new wallet, encrypted with `passphrase`.
@@ -176,7 +177,7 @@ impl Wallets {
         check_name(name)?;
         let _lock = self.lock()?;
         self.check_new(name)?;
-        let text = serde_json::to_string_pretty(file).expect("a key file can be written as JSON");
+        let text = synod_formats::to_json_pretty(file).expect("a key file can be written as JSON");
         files::write_secret(&self.path(name), format!("{text}\n").as_bytes())
     }
 
@@ -261,7 +262,7 @@ pub fn new_key_file(
 pub fn parse_key_file(path: &Path, bytes: &[u8]) -> Result<KeyFile, LocalnetError> {
     let invalid = |reason| LocalnetError::KeyFormat { path: path.to_owned(), reason };
     let text = text::decode(bytes).map_err(|error| invalid(error.to_string()))?;
-    serde_json::from_str(&text).map_err(|error| invalid(format!("not a key file: {error}")))
+    synod_formats::from_json(&text).map_err(|error| invalid(format!("not a key file: {error}")))
 }
 
 /// Whether a key file is that of a test wallet.

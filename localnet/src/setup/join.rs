@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use synod_collections::Collect;
 use synod_consensus::{Chain, light};
 use synod_ledger::{ChainId, VersionedGenesis};
 use synod_node::config::{
@@ -87,7 +88,7 @@ impl JoinTarget {
             gossip: settings.gossip,
             payments: settings.payments,
             overlays: overlays_config(network.manifest()),
-            reserved_ports: network.manifest().ports().collect(),
+            reserved_ports: network.manifest().ports().collect_set(),
         })
     }
 
@@ -164,7 +165,8 @@ pub fn create_peer(
     }
     target.check()?;
     let chain_id = target.genesis.chain_id();
-    let genesis = toml::to_string(&target.genesis).expect("a genesis can be written as TOML");
+    let genesis =
+        synod_formats::to_toml(&target.genesis).expect("a genesis can be written as TOML");
     let genesis_path = dir.join(GENESIS);
     if genesis_path.exists()
         && !load_genesis(&genesis_path).is_ok_and(|it| it.chain_id() == chain_id)
@@ -208,7 +210,7 @@ pub fn create_peer(
 /// Refuses a configuration with which the node would not start.
 fn check_config(config: &Config, genesis: &VersionedGenesis) -> Result<(), LocalnetError> {
     let refusal = |reason| LocalnetError::Toml { path: CONFIG.into(), reason };
-    let text = toml::to_string(config).expect("a configuration can be written as TOML");
+    let text = synod_formats::to_toml(config).expect("a configuration can be written as TOML");
     if let Some(mistake) = mistake_in(&text) {
         return Err(refusal(format!("not written, because of {mistake}")));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use synod_collections::{Collect, SharedSort};
 use synod_node::api::types::{ClockError, Faults, Shape};
 use synod_scenario::config::{Action, Direction, PeerSelection};
 use synod_sim::model::{Rate, Span};
@@ -65,7 +66,7 @@ impl<'a> Effect<'a> {
         Self {
             action,
             ids: manifest.peers.iter().map(|entry| entry.peer_id.as_str()).collect(),
-            named: indices_in(action).into_iter().collect(),
+            named: indices_in(action).collect_set(),
             has_gossipsub: manifest.settings.gossip == Gossip::Gossipsub,
             now_unix_ms: now_unix_ms(),
         }
@@ -177,7 +178,7 @@ fn reconnect(faults: &mut Faults) {
 /// Adds ids to a list, which stays sorted and has each once.
 fn add(list: &mut Vec<String>, ids: &[&str]) {
     list.extend(ids.iter().map(|id| (*id).to_owned()));
-    list.sort_unstable();
+    list.shared_sort();
     list.dedup();
 }
 
@@ -198,7 +199,7 @@ mod tests {
         for action in actions {
             let mut action = action.clone();
             action["at"] = "0 s".into();
-            let action: Action = serde_json::from_value(action).expect("a valid action");
+            let action: Action = synod_formats::from_json_value(&action).expect("a valid action");
             let named = indices_in(&action).into_iter().collect();
             let ids = vec!["a", "b", "c"];
             let effect =

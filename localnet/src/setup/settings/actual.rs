@@ -3,9 +3,9 @@
 //! `net.toml` only records them, and people edit it. The nodes follow the genesis and their own
 //! configurations, so these count wherever the record differs.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_ledger::{
     Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget, RulesVersion,
@@ -32,7 +32,7 @@ impl Manifest {
         actual.ledger =
             LedgerSettings { subsidy, halving_interval, maturity, block_bytes_max, fee_min };
         actual.follow_engine(genesis);
-        let miners = BTreeSet::from_iter((0..actual.nodes).map(|it| miner_wallet(&peer_name(it))));
+        let miners = (0..actual.nodes).map(|it| miner_wallet(&peer_name(it))).collect_set();
         let (stakes, wallets): (Vec<&Balance>, Vec<&Balance>) =
             genesis.balances.iter().partition(|balance| miners.contains(&balance.name));
         actual.wallets = wallets.into_iter().map(|it| self.settings.wallet_of(it)).collect();
@@ -71,7 +71,7 @@ impl Manifest {
         actual.light = all().rev().take_while(|config| config.light).count();
         actual.adversaries = (self.peers.iter().zip(configs))
             .filter_map(|(entry, config)| Some((entry.name.clone(), config.adversary.clone()?)))
-            .collect();
+            .collect_map();
         // People may configure nodes in ways that no option of `up` allows.
         if self.settings.check_change(&actual).is_err() {
             return Vec::new();
@@ -85,7 +85,7 @@ impl Manifest {
             return Vec::new();
         }
         let [recorded, actual] = [&recorded, &self.settings]
-            .map(|settings| toml::Table::try_from(settings).unwrap_or_default());
+            .map(|settings| synod_formats::to_toml_table(settings).unwrap_or_default());
         let none = toml::Value::from("none");
         let warning = |name: &String| {
             let [left, right] = [&recorded, &actual].map(|table| table.get(name).unwrap_or(&none));
@@ -95,7 +95,7 @@ impl Manifest {
                  it, {remedy}"
             ))
         };
-        let names = BTreeSet::from_iter(recorded.keys().chain(actual.keys()));
+        let names = recorded.keys().chain(actual.keys()).collect_set();
         names.into_iter().filter_map(warning).collect()
     }
 }

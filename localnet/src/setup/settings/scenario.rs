@@ -1,6 +1,7 @@
 //! Converts the settings of `synod up` to the scenario and the deployment that make a network.
 
 use serde_json::json;
+use synod_collections::Collect;
 use synod_consensus::PaymentRoute as Route;
 use synod_consensus::engine::EngineError;
 use synod_ledger::{EngineFields, Lottery as Draw};
@@ -96,7 +97,7 @@ impl Settings {
         };
         let defaults = defaults.iter().map(|&(name, value)| (name.to_owned(), value.into()));
         let set = self.params.iter().map(|(name, value)| (name.replace('-', "_"), value.clone()));
-        defaults.chain(set).collect()
+        defaults.chain(set).collect_map()
     }
 
     pub(super) fn chain(&self) -> Result<ChainConfig, LocalnetError> {
@@ -147,7 +148,8 @@ impl Settings {
             }
             Consensus::Pow => return EngineConfig::Pow,
         };
-        let mut engine = serde_json::from_value(section).expect("the other fields have defaults");
+        let mut engine =
+            synod_formats::from_json_value(&section).expect("the other fields have defaults");
         if let EngineConfig::Pos { stake, .. } = &mut engine {
             *stake = Coins(self.stake);
         }
@@ -164,7 +166,7 @@ fn add_adversary(scenario: &mut Scenario, index: usize, adversary: &str) {
         SELFISH_MINER => PeerBehaviour::Selfish,
         _ => {
             let validator = json!({ "peers": peers, "behaviour": adversary });
-            return scenario.adversaries.extend(serde_json::from_value(validator).ok());
+            return scenario.adversaries.extend(synod_formats::from_json_value(&validator).ok());
         }
     };
     scenario.actions.push(Action::Turn { at: Span::ZERO, peers, behaviour });
