@@ -19,19 +19,18 @@ use std::process::{Command, Output};
 
 use synod_scenario::swarm::{Swarm, SwarmTest};
 
-/// The crates that are copied.
-const CRATES: [&str; 11] = [
+/// The folders whose crates are copied.
+const FOLDERS: [&str; 10] = [
+    "attack-search",
     "consensus",
     "dht",
     "engines",
     "ledger",
     "machine",
-    "parallel",
     "peer",
     "scenario",
-    "search",
     "sim",
-    "tables",
+    "support",
 ];
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
@@ -169,7 +168,8 @@ fn check_search_forks(patch: &Patch, tree: &Path, engine: &str) -> Result<(), St
 fn build_example(patch: &Patch, tree: &Path, package: &str, example: &str) -> PathBuf {
     let target = tree.parent().expect("a parent folder").join("target");
     let cargo = Command::new(env!("CARGO"))
-        .args(["build", "--offline", "--quiet", "-p", package, "--example", example])
+        .args(["build", "--offline", "--quiet", "--profile", "test"])
+        .args(["-p", package, "--example", example])
         .current_dir(tree)
         .env("CARGO_TARGET_DIR", &target)
         .output();
@@ -283,7 +283,7 @@ fn patches() -> Vec<Patch> {
 fn write_patched_copy(patch: &Patch) -> PathBuf {
     let tree = Path::new(env!("CARGO_TARGET_TMPDIR")).join("planted/tree");
     let mut files: BTreeMap<PathBuf, Vec<u8>> = BTreeMap::new();
-    for part in CRATES.iter().chain(&["tests"]) {
+    for part in FOLDERS.iter().chain(&["tests"]) {
         collect_files(&root().join(part), &mut files);
     }
     files
@@ -320,11 +320,10 @@ fn collect_files(folder: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) {
 /// Returns the workspace's manifest with only the copied crates as members. They are compiled
 /// incrementally, because a patch changes only a few lines.
 fn trim_manifest(manifest: &str) -> String {
-    let members = format!("members = {CRATES:?}").replace("engines", "engines/*");
-    let line = |line: &str| match line.split(" = ").next() {
-        Some("members") => members.clone(),
-        Some("default-members") => String::new(),
-        Some(_) | None => line.replace(", codegen-units = 1, incremental = false", ""),
-    };
-    manifest.lines().map(line).collect::<Vec<_>>().join("\n")
+    let (head, rest) = manifest.split_once("\nmembers = ").expect("it lists its members");
+    let (_, tables) = rest.split_once("\n\n").expect("an empty line ends the table");
+    // Cargo adds the crates that these depend on.
+    let members = r#"members = ["attack-search", "engines/*", "scenario"]"#;
+    let tables = tables.replace(", codegen-units = 1, incremental = false", "");
+    format!("{head}\n{members}\n\n{tables}")
 }
