@@ -31,6 +31,7 @@ mod protocols;
 mod scenario;
 pub(crate) mod signals;
 mod sim;
+mod slow_build;
 #[cfg(test)]
 mod spelling_tests;
 mod stake;
@@ -71,6 +72,8 @@ struct Cli {
     command: Command,
     #[arg(skip)]
     outputs: Outputs,
+    #[arg(skip)]
+    needs_speed: bool,
 }
 
 const EXAMPLES: &str = "\
@@ -280,6 +283,9 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         Ok(cli) => cli,
         Err(error) => return usage(error, &arguments),
     };
+    if cli.needs_speed && !synod_sim::IS_OPTIMISED {
+        write_remark("note", slow_build::NOTE);
+    }
     let shell = Shell::new(cli.global.json, cli.global.color);
     protocols::catch_failure(|| dispatch(cli, shell)).unwrap_or_else(|error| fail(shell, &error))
 }
@@ -305,9 +311,10 @@ fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
     let mut program = definition();
     let mut matches = program.try_get_matches_from_mut(arguments)?;
     let outputs = Outputs::of(&matches);
+    let needs_speed = slow_build::needs_speed(&matches);
     let cli =
         Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))?;
-    Ok(Cli { outputs, ..cli })
+    Ok(Cli { outputs, needs_speed, ..cli })
 }
 
 fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {

@@ -36,3 +36,7 @@ pub use processors::Work;
 pub use simulation::{Network, Simulation};
 pub use trace::{TraceEvent, TraceEventKind, TraceFilter, TraceRecorder};
 pub use world::{RunStatus, World};
+
+/// Whether the simulator was compiled with optimisation.
+#[doc(hidden)]
+pub const IS_OPTIMISED: bool = !matches!(env!("SYNOD_OPT_LEVEL").as_bytes(), b"0");
