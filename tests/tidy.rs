@@ -2,6 +2,8 @@
 
 #[path = "tidy/book.rs"]
 mod book;
+#[path = "tidy/versions.rs"]
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
