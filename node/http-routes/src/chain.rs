@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use synod_consensus::Chain;
@@ -36,7 +35,7 @@ use synod_node::handle::{ChainView, View};
 pub(crate) async fn chain(
     State(api): State<Api>,
     QueryParams(query): QueryParams<ChainQuery>,
-) -> Result<(HeaderMap, Json<Vec<BlockSummary>>), Failure> {
+) -> Result<(HeaderMap, LongAnswer), Failure> {
     let limit = query.limit.unwrap_or(CHAIN_DEFAULT).min(CHAIN_MAX) as usize;
     let before = query.before.map(Height);
     let read_view = move |view: &View<'_>| match view.chain_view {
@@ -66,7 +65,7 @@ pub(crate) async fn chain(
                 summary => summaries.push(summary?),
             }
         }
-        Ok((headers, Json(summaries)))
+        Ok((headers, LongAnswer::Chain(summaries)))
     });
     summaries.await
 }
@@ -86,9 +85,9 @@ pub(crate) async fn chain(
 pub(crate) async fn tree(
     State(api): State<Api>,
     QueryParams(query): QueryParams<TreeQuery>,
-) -> Result<Json<Vec<TreeNode>>, Failure> {
+) -> Result<LongAnswer, Failure> {
     let depth = query.depth.unwrap_or(TREE_DEFAULT).min(TREE_MAX);
-    Ok(Json(api.handle.query(move |view| views::tree(view, u64::from(depth))).await?))
+    Ok(LongAnswer::Tree(api.handle.query(move |view| views::tree(view, u64::from(depth))).await?))
 }
 
 /// Returns a block, by its id on any branch or by its height on the main chain.
