@@ -139,13 +139,14 @@ impl Dag {
         history
     }
 
-    /// Adds a vertex that is not here yet.
+    /// Adds a vertex, or replaces the one with its reference.
     pub(crate) fn insert(&mut self, vertex: SharedVertex, record: u64) -> Handle {
         let reference = vertex.reference();
         if !vertex.batches().is_empty() && !self.decided.covers(&reference) {
             self.carriers.insert(reference);
         }
-        let handle = self.free.pop().unwrap_or(Handle(self.stored.len()));
+        let handle = self.find(&reference).or_else(|| self.free.pop());
+        let handle = handle.unwrap_or(Handle(self.stored.len()));
         if handle.0 == self.stored.len() {
             self.stored.push(None);
         }
