@@ -11,7 +11,7 @@ use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
 /// Every crate may depend on `collections`.
-const EDGES: [(&str, &[&str]); 41] = [
+const EDGES: [(&str, &[&str]); 42] = [
     ("engines/subprocess", &["consensus", "ordering"]),
     (
         "classics",
@@ -72,6 +72,7 @@ const EDGES: [(&str, &[&str]); 41] = [
     (
         "lab",
         &[
+            "allocator",
             "attack-search",
             "classics",
             "consensus",
@@ -144,6 +145,7 @@ const EDGES: [(&str, &[&str]); 41] = [
         "node/startup",
         &["consensus", "dht", "ledger", "machine", "node", "node-http-routes", "peer"],
     ),
+    ("support/allocator", &[]),
     ("support/collections", &[]),
     ("support/formats", &[]),
     ("support/parallel", &[]),

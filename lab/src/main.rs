@@ -3,12 +3,8 @@
 
 use std::process::ExitCode;
 
+use synod_allocator as _;
 use synod_lab::Program;
-
-/// Busy nodes and simulations are a tenth faster than with the system's allocator. It uses no huge
-/// pages, with which an idle node would take half as much memory again.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     program().run()
