@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# What the tests on scripts/support/cluster share. A script that sources this file is run again in a new
-# cluster, unless it is in one.
+# What the tests on scripts/support/cluster share. A script that sources this file is run again in a
+# new cluster, unless it is in one.
 [[ -n ${SYNOD_CLUSTER:-} ]] || exec "$(dirname "$0")/../support/cluster" "$(realpath "$0")" "$@"
 
 fail() {
