@@ -16,7 +16,9 @@ use std::path::Path;
 use serde::de::value::Error;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error as _, Visitor};
 use serde::forward_to_deserialize_any;
-use synod_machine::{PeerId, Rng, Wire, wire};
+use synod_consensus::Message;
+use synod_ledger::{Block, Header};
+use synod_machine::{Input, PeerId, Rng, Wire, wire};
 
 // The modules of the library look for each other at the root of the crate.
 use self::fuzz::*;
@@ -136,6 +138,39 @@ fn the_fuzzed_validators_of_each_plugin_engine_confirm_a_transaction() {
         });
         assert!(has_confirmed, "{}", sample.chain.about().name);
     }
+}
+
+#[test]
+fn rafts_followers_refuse_an_entry_with_another_engines_seal() {
+    let raft = validators::CHAINS.iter().find(|sample| sample.chain.about().name == "raft");
+    let mut network = validators::Validators::start(raft.expect("it is a plugin"));
+    let mut forgeries = 0;
+    for _ in 0..1_000 {
+        let Some((to, mut input)) = network.next_input() else { continue };
+        if let Input::Message { message, .. } = &mut input
+            && let Some(forged) = with_seal_of_work(message)
+        {
+            *message = forged;
+            forgeries += 1;
+        }
+        network.step(to, input);
+    }
+    assert!(forgeries > 0);
+    for validator in (0..validators::COUNT).map(PeerId) {
+        assert!(network.tip(validator).is_none_or(|tip| tip.height().0 == 0), "{validator:?}");
+    }
+}
+
+/// Replaces the seal of the entry, if the message is Raft's `AppendEntries`.
+fn with_seal_of_work(message: &Message) -> Option<Message> {
+    let Message::Other(other) = message else { return None };
+    let (tag, bytes): ([u8; 2], Vec<u8>) = samples::recast(other);
+    // The variant, the term, and the previous entry's term and index come first.
+    let (head, entry, commit): ([u64; 4], Option<Block>, u64) = wire::decode_value(&bytes).ok()?;
+    let entry = entry?;
+    let header = Header { seal: samples::header().seal, ..entry.header().clone() };
+    let entry = Block::new(header, entry.coinbase().clone(), entry.payments().to_vec());
+    Some(Message::Other(samples::recast(&(tag, wire::encode(&(head, Some(entry), commit))))))
 }
 
 /// The texts of the files in a folder of `fuzz`, if it exists.
