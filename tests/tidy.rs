@@ -351,8 +351,11 @@ fn comments_and_the_prose_of_the_manual_are_wrapped() {
 fn no_crate_includes_a_file_from_outside_its_folder() {
     let mut includes = 0;
     for (path, text) in our_files("rs") {
-        let mut folders = EDGES.iter().map(|(krate, _)| root().join(krate));
-        let Some(folder) = folders.find(|folder| path.starts_with(folder)) else { continue };
+        // Crates may be nested, and a file belongs to the innermost.
+        let folders = EDGES.iter().map(|(krate, _)| root().join(krate));
+        let Some(folder) = folders.filter(|folder| path.starts_with(folder)).max() else {
+            continue;
+        };
         for opening in ["include!(", "include_bytes!(", "include_str!(", "#[path ="] {
             for rest in text.split(opening).skip(1) {
                 if rest.starts_with("concat!(env!(\"OUT_DIR\")") {

@@ -520,9 +520,9 @@ mod tests {
     /// Gives each option and argument of each command every one of these values.
     #[test]
     fn no_value_makes_the_parser_panic() {
-        fn check(command: &clap::Command, path: &[&str]) {
+        fn check(program: &mut clap::Command, command: &clap::Command, path: &[&str]) {
             for sub in command.get_subcommands() {
-                check(sub, &[path, &[sub.get_name()]].concat());
+                check(program, sub, &[path, &[sub.get_name()]].concat());
             }
             for argument in
                 command.get_arguments().filter(|argument| argument.get_action().takes_values())
@@ -533,11 +533,13 @@ mod tests {
                     let line = line.chain([OsStr::from_bytes(value).to_owned()]);
                     // Most lines are refused, because other arguments are missing. A message is
                     // made for them, too.
-                    let _ = Cli::try_parse_from(line).map_err(|error| usage_message(&error));
+                    let matches = program.try_get_matches_from_mut(line);
+                    let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
+                    let _ = parsed.map_err(|error| usage_message(&error));
                 }
             }
         }
-        check(&Cli::command(), &["synod"]);
+        check(&mut Cli::command(), &Cli::command(), &["synod"]);
     }
 
     const VALUES: [&[u8]; 16] = [

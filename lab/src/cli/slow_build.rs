@@ -53,6 +53,7 @@ mod tests {
     #[test]
     fn the_note_names_the_command_of_the_readme() {
         let (_, command) = super::NOTE.rsplit_once(": ").expect("it ends with a command");
-        assert!(include_str!("../../../README.md").contains(command));
+        let readme = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md"));
+        assert!(readme.expect("it can be read").contains(command));
     }
 }
