@@ -324,6 +324,6 @@ fn trim_manifest(manifest: &str) -> String {
     let (_, tables) = rest.split_once("\n\n").expect("an empty line ends the table");
     // Cargo adds the crates that these depend on.
     let members = r#"members = ["attack-search", "engines/*", "scenario"]"#;
-    let tables = tables.replace(", codegen-units = 1, incremental = false", "");
+    let tables = tables.replace(", codegen-units = 1", ", codegen-units = 64, incremental = true");
     format!("{head}\n{members}\n\n{tables}")
 }
