@@ -8,6 +8,7 @@ mod choices;
 mod classic;
 mod conformance;
 mod context;
+mod down;
 mod discover;
 mod experiment;
 mod fault;
@@ -376,7 +377,7 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Tour(args) => tour::run(context.shell, args).await,
         Command::Logs(args) => logs::run(context, args).await,
         Command::Block(command) => chain::block(context, command).await,
-        Command::Down => unless_interrupted(up::down(context)).await,
+        Command::Down => unless_interrupted(down::run(context)).await,
         Command::Fault(command) => unless_interrupted(fault::run(context, command)).await,
         Command::Overlay(args) => overlay::overlay(context, args).await,
         Command::Peers(args) => overlay::peers(context, args).await,
