@@ -65,6 +65,7 @@ impl From<&LocalnetError> for Exit {
                 Self::Generic
             }
             E::PeerList(_)
+            | E::RemovedPeer { .. }
             | E::UnknownPeer { .. }
             | E::InvalidRequest { .. }
             | E::SnapshotExists { .. }

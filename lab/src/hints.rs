@@ -105,6 +105,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::Setting { .. }
         | E::Slurm { .. }
         | E::Toml { .. }
+        | E::RemovedPeer { .. }
         | E::UnknownPeer { .. }
         | E::UnknownSnapshot { .. }
         | E::InvalidRequest { .. }

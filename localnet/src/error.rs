@@ -384,6 +384,14 @@ pub enum LocalnetError {
         /// The reason.
         reason: String,
     },
+    /// The node with this name was removed.
+    #[error("{peer} was removed; the nodes are {known}")]
+    RemovedPeer {
+        /// The name.
+        peer: String,
+        /// The names of all nodes.
+        known: String,
+    },
     /// No node has this name.
     #[error("no node is called {peer}; the nodes are {known}")]
     UnknownPeer {
@@ -519,7 +527,7 @@ impl LocalnetError {
             Self::MachinesLate { .. } | Self::TimedOut { .. } => "timed_out",
             Self::TooFewPeers { .. } => "too_few_peers",
             Self::TransactionFile { .. } => "transaction_file",
-            Self::UnknownPeer { .. } => "unknown_peer",
+            Self::RemovedPeer { .. } | Self::UnknownPeer { .. } => "unknown_peer",
             Self::UnknownResult { .. } => "unknown_result",
             Self::UnknownWallet { .. } => "unknown_wallet",
             Self::Unreal { .. } => "unreal",

@@ -14,6 +14,7 @@
 pub mod attack;
 pub mod bench;
 pub mod control;
+pub mod description;
 mod error;
 pub mod inspect;
 pub mod load;

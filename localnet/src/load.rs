@@ -75,7 +75,7 @@ impl Target {
     /// All full nodes of a network, but for those on failed machines. Light clients have no UTXO
     /// set and only relay transactions.
     pub fn all(network: &Network) -> Vec<Self> {
-        let full = Vec::from_iter(0..network.manifest().settings.full_count());
+        let full = network.nodes().full();
         network.within_reach(&full).into_iter().map(|index| Self::of(network, index)).collect()
     }
 }

@@ -97,7 +97,7 @@ impl Network {
 
     /// The machine of a node, unless this process runs it itself.
     pub fn machine_of(&self, index: usize) -> Option<&str> {
-        let place = self.peers().get(index)?.place.as_ref();
+        let place = self.nodes().get(index)?.place.as_ref();
         place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
     }
 

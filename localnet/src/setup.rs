@@ -2,7 +2,6 @@
 
 pub mod behaviours;
 pub mod create;
-pub(crate) mod deployment;
 pub mod files;
 pub mod invitation;
 pub mod join;

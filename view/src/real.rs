@@ -64,7 +64,8 @@ impl RealNetwork {
         program: PathBuf,
         command_line: impl Fn(&[OsString]) -> String + Send + Sync + 'static,
     ) -> Arc<Self> {
-        let indices = network.peers().iter().map(|peer| peer.peer_id.clone()).zip(0..).collect();
+        let indices =
+            network.nodes().ever().map(|(index, node)| (node.peer_id.clone(), index)).collect();
         Arc::new(Self {
             feed: Feed::new(&header(&network)),
             network,
@@ -110,7 +111,7 @@ impl RealNetwork {
 
     /// What the page shows of a selected node beside the records.
     pub(crate) async fn details(&self, node: usize) -> Option<Value> {
-        let peer = self.network.peers().get(node)?;
+        let peer = self.network.nodes().get(node)?;
         let status =
             tokio::time::timeout(Duration::from_secs(1), self.network.client(node).status()).await;
         Some(json!({
@@ -147,28 +148,29 @@ fn unix_ms() -> f64 {
 }
 
 fn modes(network: &Network) -> impl Iterator<Item = FindMode> + use<> {
-    let settings = &network.manifest().settings;
-    let names: Vec<&str> = settings
+    let description = network.description();
+    let names: Vec<&str> = description
+        .overlays
         .dht
         .iter()
         .map(|dht| dht.name())
-        .chain(settings.search.iter().map(|it| it.name()))
+        .chain(description.overlays.search.iter().map(|it| it.name()))
         .collect();
     FindMode::all().into_iter().filter(move |mode| names.contains(&mode.name()))
 }
 
 fn header(network: &Network) -> Header {
-    let settings = &network.manifest().settings;
-    let full = settings.nodes - settings.light;
-    let validators = settings.validator_count();
-    let node = |(index, peer): (usize, &synod_localnet::setup::manifest::PeerEntry)| NodeFacts {
+    let description = network.description();
+    let full = network.nodes().full().len();
+    let validators = network.validators();
+    let node = |(index, peer): (usize, &synod_localnet::description::Node)| NodeFacts {
         name: peer.name.clone(),
         address: Some(peer.miner),
-        share: (index < full && validators == 0).then_some(1.0 / full as f64),
-        role: if index < validators {
+        share: (!peer.light && validators.is_empty()).then_some(1.0 / full as f64),
+        role: if validators.contains(index) {
             Some("validator")
         } else {
-            (index >= full).then_some("light")
+            peer.light.then_some("light")
         },
     };
     let attacker =
@@ -177,19 +179,21 @@ fn header(network: &Network) -> Header {
     let mut payers = wallets.names().unwrap_or_default();
     payers.retain(|name| wallets.load(name).is_ok_and(|file| is_test(&file)));
     // Those that were funded come first.
-    payers.shared_sort_by_key(|name| settings.wallets.iter().all(|wallet| wallet.name != *name));
-    let block_time_ms = settings.block_time.as_millis() as u64;
-    let about = settings.consensus.about();
+    payers.shared_sort_by_key(|name| {
+        description.chain.wallets.iter().all(|wallet| wallet.name != *name)
+    });
+    let block_time_ms = description.chain.block_time.as_millis() as u64;
+    let about = description.chain.consensus.about();
     Header {
         format: FORMAT,
-        name: settings.name.clone(),
+        name: description.chain.name.clone(),
         about: String::new(),
         is_simulated: false,
         engine: about.name,
         votes: about.votes,
         block_time_ms,
         speed: 1.0,
-        nodes: network.peers().iter().enumerate().map(node).chain([attacker]).collect(),
+        nodes: network.nodes().ever().map(node).chain([attacker]).collect(),
         wallets: payers,
         modes: modes(network).map(FindMode::name).collect(),
         behaviours: behaviours(),

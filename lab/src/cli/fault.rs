@@ -242,7 +242,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
             if let Some(index) = indices.iter().find(|it| network.state(**it) == PeerState::Stopped)
             {
                 network.check_machine(*index)?;
-                let peer = network.peers()[*index].name.clone();
+                let peer = network.nodes()[*index].name.clone();
                 return Err(LocalnetError::NotRunning { peer }.into());
             }
         }
@@ -251,7 +251,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
     }
     network.execute(&action).await?;
     warn_of_silent(&network);
-    let has_gossipsub = network.manifest().settings.gossip == Gossip::Gossipsub;
+    let has_gossipsub = network.description().deployment.gossip == Gossip::Gossipsub;
     if has_gossipsub && matches!(action, Action::Omit { .. } | Action::Turn { .. }) {
         write_remark(
             "note",
@@ -285,7 +285,7 @@ async fn warn_of_clock_leads(context: &Context, network: &Network, indices: &[us
 impl FaultCommand {
     /// The fault's name in JSON, what it needs, and the start of the text that reports it.
     fn describe(&self, network: &Network) -> (&'static str, Need, String) {
-        let has_validators = network.manifest().settings.consensus.has_validators();
+        let has_validators = network.description().chain.consensus.has_validators();
         let (name, need, message) = match self {
             Self::Bandwidth { .. } => ("bandwidth", Need::Shaping, "bandwidth limit changed:"),
             Self::Clock { .. } => ("clock", Need::Nothing, "clock changed:"),
@@ -334,7 +334,7 @@ impl FaultCommand {
             Self::Clock { ref peers, ahead, behind, drift_ppm } => {
                 let [ahead, behind] = [ahead, behind].map(span);
                 let action = Action::Clock { at, peers: named(peers)?, ahead, behind, drift_ppm };
-                let checked = action.draw(network.peers().len() as u32, 0);
+                let checked = action.draw(network.nodes().index_end() as u32, 0);
                 checked.map_err(|error| CommandError::usage(error.to_string()))?
             }
             Self::Delay { ref peers, delay, jitter } => {
@@ -414,7 +414,7 @@ async fn partition(
 
 async fn show(context: &Context, network: &Network) -> Result<(), CommandError> {
     let peers = network.faults().await?;
-    let has_validators = network.manifest().settings.consensus.has_validators();
+    let has_validators = network.description().chain.consensus.has_validators();
     context.shell.result(&json!({ "peers": peers }), || {
         let header = [
             "NODE",
@@ -429,7 +429,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
         ];
         let mut table = context.shell.table(&header);
         for PeerFaults { peer, faults, clock_lead_ms } in &peers {
-            let cut = network.peers().iter().filter(|entry| faults.cut.contains(&entry.peer_id));
+            let cut = network.nodes().values().filter(|entry| faults.cut.contains(&entry.peer_id));
             let cut: Vec<&str> = cut.map(|entry| entry.name.as_str()).collect();
             let Shape { delay_ms, jitter_ms, loss, bandwidth_bytes_per_s } = faults.default;
             table.add_row([
@@ -465,7 +465,7 @@ fn other_faults(faults: &Faults, clock_lead_ms: Option<u64>) -> String {
 
 fn report(context: &Context, network: &Network, fault: &str, indices: &[usize], message: &str) {
     let names: Vec<&str> =
-        indices.iter().map(|index| network.peers()[*index].name.as_str()).collect();
+        indices.iter().map(|index| network.nodes()[*index].name.as_str()).collect();
     context.shell.result(&json!({ "fault": fault, "peers": names }), || {
         format!("{message} {}", names.join(", "))
     });

@@ -16,7 +16,6 @@ use synod_localnet::load::{
 };
 use synod_localnet::nodes::network::Network;
 use synod_localnet::pay::wallets::UnlockedWallet;
-use synod_node::config::MineWhen;
 use synod_scenario::config::Action;
 use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
@@ -241,7 +240,7 @@ fn own_network(context: &Context, peer: &PeerArg) -> Result<Option<Network>, Com
 }
 
 fn mines_on_demand(network: &Network) -> bool {
-    network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
+    network.description().mines_on_demand()
 }
 
 /// The actions of the network's journal.
@@ -273,7 +272,7 @@ fn wallets(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, Co
     if names.is_empty() {
         let network = context.network()?;
         names =
-            network.manifest().settings.wallets.iter().map(|wallet| wallet.name.clone()).collect();
+            network.description().chain.wallets.iter().map(|wallet| wallet.name.clone()).collect();
     }
     names.shared_sort();
     names.dedup();

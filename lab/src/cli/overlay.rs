@@ -108,7 +108,7 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
 /// Asks a node of the network for its height. Its peers cannot tell: it announces its tip seconds
 /// late and not to all, and validators decide blocks without sending them.
 async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
-    if let Some(index) = network.peers().iter().position(|entry| entry.peer_id == peer.peer_id)
+    if let Some(index) = network.nodes().find_id(&peer.peer_id)
         && let Ok(reached) = network.reach(index).await
     {
         peer.height = Some(reached.status.height);
@@ -118,7 +118,7 @@ async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
 /// The nodes' names by peer id. Empty if there is no network directory.
 fn peer_names(context: &Context) -> BTreeMap<String, String> {
     let Ok(network) = context.network() else { return BTreeMap::new() };
-    network.peers().iter().map(|entry| (entry.peer_id.clone(), entry.name.clone())).collect_map()
+    network.nodes().values().map(|entry| (entry.peer_id.clone(), entry.name.clone())).collect_map()
 }
 
 fn table_text(

@@ -80,7 +80,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         }
     };
     if created && real_scenario.is_none() {
-        warn_once(network.manifest().settings.validators_warning());
+        warn_once(network.description().validators_warning());
     }
     let signal = wait_for_signal();
     if args.with_parent {
@@ -101,7 +101,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             return Err(error.into());
         }
     };
-    for peer in network.peers() {
+    for peer in network.nodes().values() {
         view::warn_if_blocked(peer.api_port, &format!("the API of {}", peer.name), "in net.toml");
     }
     // The network is of use without its page.

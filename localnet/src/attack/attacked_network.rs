@@ -16,11 +16,11 @@ use synod_node::config::load_genesis;
 use synod_scenario::attack::script::Target;
 
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, PeerState};
 use crate::pay::wallets::UnlockedWallet;
 use crate::setup::lock::NetworkLock;
-use crate::setup::settings::{Settings, peer_name};
 
 /// The pause between two polls.
 pub(super) const POLL: Duration = Duration::from_millis(50);
@@ -52,8 +52,8 @@ pub struct AttackedNetwork {
     pub merchant_peer: usize,
     /// The indices of the nodes whose miners are paused.
     paused_miners: BTreeSet<usize>,
-    /// The settings before nodes were corrupted, while they are.
-    honest_settings: Option<Settings>,
+    /// The network before nodes were corrupted, while they are.
+    honest: Option<Description>,
     roles: Roles,
     genesis: VersionedGenesis,
 }
@@ -62,14 +62,14 @@ impl AttackedNetwork {
     /// Opens a network for an attack. Fails unless it has at least two full nodes, all of them run
     /// and none is partitioned, and all nodes listen only where `synod up` has put them.
     pub async fn open(network: Network, roles: Roles) -> Result<Self, LocalnetError> {
-        network.manifest().check_protocol()?;
+        network.description().check_protocol()?;
         let genesis = load_genesis(&network.genesis_path())?;
-        let full_peers: Vec<usize> = (0..network.manifest().settings.full_count()).collect();
+        let full_peers = network.nodes().full();
         let mut target = Self {
             merchant_peer: 0,
             full_peers,
             paused_miners: BTreeSet::new(),
-            honest_settings: None,
+            honest: None,
             roles,
             genesis,
             network,
@@ -127,7 +127,7 @@ impl AttackedNetwork {
             full_peers: self.full_peers.clone(),
             merchant_peer: self.merchant_peer,
             paused_miners: self.paused_miners.clone(),
-            honest_settings: None,
+            honest: None,
             roles: self.roles.clone(),
             genesis: self.genesis.clone(),
         }
@@ -174,19 +174,19 @@ impl AttackedNetwork {
         indices: &[usize],
         behaviour: &str,
     ) -> Result<(), LocalnetError> {
-        let mut settings = self.network.manifest().settings.clone();
-        self.honest_settings.get_or_insert_with(|| settings.clone());
-        settings
-            .adversaries
-            .extend(indices.iter().map(|&it| (peer_name(it), behaviour.to_owned())));
-        self.network.reconfigure_for_now(settings)?;
+        let mut corrupted = self.network.description().clone();
+        self.honest.get_or_insert_with(|| corrupted.clone());
+        for &index in indices {
+            corrupted.nodes[index].adversary = Some(behaviour.to_owned());
+        }
+        self.network.reconfigure_for_now(corrupted)?;
         self.network.restart(indices, RESTART_TIMEOUT).await
     }
 
     /// Restarts these nodes as they were before [`Self::corrupt`], if that was called.
     pub(super) async fn restore(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let Some(settings) = self.honest_settings.take() else { return Ok(()) };
-        self.network.reconfigure(settings)?;
+        let Some(honest) = self.honest.take() else { return Ok(()) };
+        self.network.reconfigure(honest)?;
         self.network.restart(indices, RESTART_TIMEOUT).await
     }
 
@@ -217,7 +217,7 @@ impl AttackedNetwork {
 
     /// A node's name.
     pub fn name(&self, index: usize) -> &str {
-        &self.network.peers()[index].name
+        &self.network.nodes()[index].name
     }
 
     /// A node's status.
@@ -292,7 +292,7 @@ impl AttackedNetwork {
         witness: usize,
         index: usize,
     ) -> Result<Option<StakeInfo>, LocalnetError> {
-        let address = self.network.peers()[index].miner;
+        let address = self.network.nodes()[index].miner;
         let info = self.client(witness).address(address, AddressQuery { coins: Some(1) }).await;
         Ok(info.map_err(|error| LocalnetError::api(self.name(witness), error))?.stake)
     }
@@ -320,15 +320,12 @@ impl AttackedNetwork {
             let set = set_faults(self.client(index), |faults| faults.cut.clear());
             set.await.map_err(|error| LocalnetError::api(self.name(index), error))
         };
-        join_all((0..self.network.manifest().settings.full_count()).map(heal))
-            .await
-            .into_iter()
-            .collect()
+        join_all(self.network.nodes().full().into_iter().map(heal)).await.into_iter().collect()
     }
 
     /// The libp2p peer id of a node.
     pub fn peer_id(&self, index: usize) -> String {
-        self.network.peers()[index].peer_id.clone()
+        self.network.nodes()[index].peer_id.clone()
     }
 }
 

@@ -99,7 +99,7 @@ impl Attacker {
             client: target.client(index),
             peer_index: Some(index),
         };
-        let payees = indices.iter().map(|&index| target.network.peers()[index].miner).collect_set();
+        let payees = indices.iter().map(|&index| target.network.nodes()[index].miner).collect_set();
         Self {
             nodes: indices.iter().map(controlled).collect(),
             payees,

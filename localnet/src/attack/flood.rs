@@ -142,7 +142,7 @@ async fn flood_until(
     Ok(FloodReport {
         attack: "flood",
         dir: target.network.dir().display().to_string(),
-        chain_id: target.network.manifest().chain_id.clone(),
+        chain_id: target.network.description().chain.id.clone(),
         peer: target.name(target.merchant_peer).to_owned(),
         params,
         is_complete: during.as_ref().is_some_and(|during| !during.interrupted),
@@ -258,8 +258,9 @@ async fn spend(
 
 /// The address at which the flooded node listens for its peers.
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
-    let peer = &target.network.peers()[target.merchant_peer];
-    if target.network.manifest().settings.transport == crate::setup::settings::Transport::Quic {
+    let peer = &target.network.nodes()[target.merchant_peer];
+    if target.network.description().deployment.transport == crate::setup::settings::Transport::Quic
+    {
         let message =
             "a flood of connections needs TCP; create a network with `synod up --transport tcp`"
                 .to_owned();

@@ -118,7 +118,7 @@ pub(super) async fn send(
 ) -> Result<LoadReport, LocalnetError> {
     let wallets = Wallets::of(network.dir());
     let mut payers = Vec::new();
-    for wallet in &network.manifest().settings.wallets {
+    for wallet in &network.description().chain.wallets {
         payers.extend(wallets.unlock_test(&wallet.name)?);
     }
     let reservations = Reservations::of(network.dir());

@@ -91,7 +91,7 @@ impl Network {
             let signal = signal.filter(|_| is_running || !has_shut_down);
             let ours = |time: u64| time.saturating_add_signed(-self.clock_ahead_ms(index) as i64);
             for change in changes {
-                let actions = changes::actions(self.peers(), index, &change);
+                let actions = changes::actions(self.nodes(), index, &change);
                 timed.extend(actions.into_iter().map(|action| (ours(change.time_unix_ms), action)));
             }
             signals.extend(signal.map(|(time, action)| (index, (ours(time), action))));

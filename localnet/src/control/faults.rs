@@ -23,11 +23,11 @@ use synod_node::store::log_paths;
 use synod_scenario::config::{Action, PeerSelection};
 
 use crate::control::episode::now_unix_ms;
+use crate::description::Nodes;
 use crate::error::LocalnetError;
 use crate::machines::Request;
 use crate::nodes::network::{Network, POLL, PeerState};
 use crate::setup::create::STORE;
-use crate::setup::manifest::PeerEntry;
 use crate::setup::settings::Transport;
 
 pub use self::peer_list::PeerListError;
@@ -102,12 +102,12 @@ impl Network {
     pub fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         // A node cannot delay or limit QUIC connections, so it closes them. In a network that uses
         // only QUIC, this would cut all links.
-        if self.manifest().settings.transport == Transport::Quic {
+        if self.description().deployment.transport == Transport::Quic {
             return Err(LocalnetError::FaultsNeedTcp);
         }
         for &index in indices {
             self.check_machine(index)?;
-            let peer = || self.peers()[index].name.clone();
+            let peer = || self.nodes()[index].name.clone();
             match self.state(index) {
                 PeerState::Ready(_) => {}
                 PeerState::Paused { .. } => return Err(LocalnetError::Paused { peer: peer() }),
@@ -122,7 +122,7 @@ impl Network {
     /// The faults of all running nodes.
     pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
         let requests = self.ready(&self.indices()).into_iter().map(async |index| {
-            let peer = self.peers()[index].name.clone();
+            let peer = self.nodes()[index].name.clone();
             let client = self.client(index);
             match futures::try_join!(client.faults(), client.status()) {
                 Ok((faults, status)) => {
@@ -143,7 +143,7 @@ impl Network {
     /// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
     /// have cut their links themselves, and should be connected by now.
     pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let has_snapshots = self.manifest().settings.play.is_some();
+        let has_snapshots = self.description().is_play();
         self.send_faults(if has_snapshots { indices } else { &[] }).await
     }
 
@@ -211,7 +211,7 @@ impl Network {
 
     /// Changes the faults of all nodes as an action says, even if one of them fails.
     async fn change_faults(&self, action: &Action) -> Result<(), LocalnetError> {
-        let effect = effects::Effect::new(action, self.manifest());
+        let effect = effects::Effect::new(action, self.description());
         let changes = self.own(&self.indices()).into_iter().map(async |index| {
             if !effect.concerns(index) {
                 return Ok(());
@@ -244,7 +244,7 @@ impl Network {
                 return Ok(());
             }
             let sent = self.client(index).set_faults(&read(&path)?).await;
-            sent.map(drop).map_err(|error| LocalnetError::api(&self.peers()[index].name, error))
+            sent.map(drop).map_err(|error| LocalnetError::api(&self.nodes()[index].name, error))
         });
         join_all(sends).await.into_iter().collect()
     }
@@ -285,7 +285,7 @@ pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
 /// Those nodes in `faults` whose link to the node at `index` neither end has cut. `faults` has
 /// nodes by their indices in `peers`.
 pub(crate) fn linked<'a>(
-    peers: &'a [PeerEntry],
+    peers: &'a Nodes,
     faults: &'a BTreeMap<usize, Faults>,
     index: usize,
 ) -> impl Iterator<Item = usize> + 'a {
@@ -296,7 +296,7 @@ pub(crate) fn linked<'a>(
 
 /// Groups the nodes in `faults` by who can reach whom, directly or over others of them. The sides
 /// and their nodes are in the order of `peers`.
-pub(crate) fn sides(peers: &[PeerEntry], faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
+pub(crate) fn sides(peers: &Nodes, faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
     let cuts = |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
     groups(faults.keys().copied(), |one, other| !cuts(one, other) && !cuts(other, one))
 }
@@ -335,7 +335,7 @@ mod tests {
         let settings = Settings { nodes: 3, ..Settings::default() };
         let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
             .expect("the directory is new");
-        let peers = network.peers();
+        let peers = network.nodes();
         let sides_with = |cuts: &[(usize, &[usize])]| {
             let faults = cuts.iter().map(|(index, cut)| {
                 let cut = cut.iter().map(|other| peers[*other].peer_id.clone()).collect();

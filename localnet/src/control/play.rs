@@ -13,7 +13,6 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     ChainTime, MineRequest, MinedBlock, TransactionInfo, TransactionStatus,
 };
-use synod_node::config::MineWhen;
 
 pub use self::reorg::{Reorganised, reorganise};
 pub use self::side::Side;
@@ -33,7 +32,7 @@ pub async fn mine(
 ) -> Result<Vec<MinedBlock>, LocalnetError> {
     side.check_quorum(network)?;
     // Without validators one node makes the blocks. With them, each lets its own transactions go.
-    let has_validators = network.manifest().settings.validator_count() > 0;
+    let has_validators = !network.validators().is_empty();
     let mut blocks = Vec::new();
     let mut refusal = None;
     for peer in side.peers() {
@@ -124,11 +123,11 @@ async fn pay_from_any(
     let wallets = Wallets::of(network.dir());
     let reservations = Reservations::of(network.dir());
     let peer = side.first();
-    if network.manifest().settings.validator_count() == 0 {
+    if network.validators().is_empty() {
         side.gather(peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
     }
     let mut refusal = None;
-    for payer in &network.manifest().settings.wallets {
+    for payer in &network.description().chain.wallets {
         let Some(wallet) =
             wallets.unlock_test(&payer.name)?.filter(|wallet| wallet.secret.address() != order.to)
         else {
@@ -167,8 +166,7 @@ async fn confirm(
         Err(error) => Err(peer.error(error)),
     };
     let first = side.first();
-    if network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
-    {
+    if network.description().mines_on_demand() {
         // Many other transactions may come first.
         for _ in 0..BLOCKS_MAX {
             if is_confirmed(first).await? {

@@ -111,8 +111,8 @@ impl Network {
         let tip = common_tip(&peers);
         let conflict = conflicts::find(reported(&peers));
         NetworkStatus {
-            chain_id: self.manifest().chain_id.clone(),
-            consensus: self.manifest().settings.consensus,
+            chain_id: self.description().chain.id.clone(),
+            consensus: self.description().chain.consensus,
             agree: tip.is_some() && conflict.is_none(),
             conflict,
             tip,
@@ -138,7 +138,7 @@ impl Network {
         let lists =
             asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).peers().await);
         let own: BTreeSet<&str> =
-            self.peers().iter().map(|peer| peer.peer_id.as_str()).collect_set();
+            self.nodes().values().map(|peer| peer.peer_id.as_str()).collect_set();
         let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
         for other in join_all(lists).await.into_iter().flatten().flatten() {
             let ConnectedPeer { peer_id, address, agent, height, .. } = other;
@@ -153,7 +153,7 @@ impl Network {
     }
 
     async fn peer_status(&self, index: usize, machines: &[MachineStatus]) -> PeerStatus {
-        let entry = &self.peers()[index];
+        let entry = &self.nodes()[index];
         let state = self.state(index);
         let (status, error) = match &state {
             PeerState::Ready(_) => match self.client(index).status().await {

@@ -24,10 +24,11 @@ use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
 use super::Keep;
+use crate::description::peer_name;
 use crate::error::LocalnetError;
 use crate::setup::create::{DATA, IDENTITY_FILE, LOG, STORE};
 use crate::setup::files;
-use crate::setup::settings::{NODES_MAX, peer_name};
+use crate::setup::settings::NODES_MAX;
 
 /// Hands the files in a node's folder to a machine. They are on its disk when `upload` returns.
 pub(super) fn send(

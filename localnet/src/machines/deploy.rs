@@ -18,12 +18,13 @@ use super::{
     Deadline, Host, Keep, Placement, Request, Session, Uncollected, archive, in_parallel, lock,
     own_address_towards, placement, slurm,
 };
+use crate::description::Place;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::scenario::{INPUTS, SCENARIO};
 use crate::setup::create::{CONFIG, DATA, GENESIS};
 use crate::setup::files;
-use crate::setup::manifest::{MANIFEST, Place};
+use crate::setup::manifest::MANIFEST;
 
 /// A machine whose supervisor this process holds.
 struct Started {
@@ -108,7 +109,7 @@ impl Network {
     fn renew(&self, indices: &[usize], limit: Duration) -> Result<(), LocalnetError> {
         for (name, peers) in self.by_machine(indices) {
             // After an interrupted `down`, a machine has copies that nobody would collect.
-            let mut names = peers.iter().map(|index| &self.peers()[*index].name);
+            let mut names = peers.iter().map(|index| &self.nodes()[*index].name);
             if let Some(peer) = names.find(|it| !archive::is_held_by(&self.dir().join(it), name)) {
                 let reason = format!("it has returned {peer}; run `synod down` and `synod up`");
                 return Err(LocalnetError::machine(name, reason));
@@ -144,9 +145,9 @@ impl Network {
         if let Some(held) = collect::settle(self.dir(), &BTreeMap::new())?.first() {
             return Err(cannot_start_without(held));
         }
-        let mut manifest = self.manifest().clone();
-        manifest.peers.iter_mut().for_each(|entry| entry.place = None);
-        self.change(manifest)?;
+        let mut description = self.description().clone();
+        description.nodes.values_mut().for_each(|entry| entry.place = None);
+        self.change(description)?;
         self.replace_used_ports()?;
         Roster::new(self.dir())?.save(self.dir())
     }
@@ -208,7 +209,7 @@ impl Network {
             let machine = session.machine.clone();
             for index in shares.get(machine.as_str()).into_iter().flatten() {
                 deadline.check_stop()?;
-                let peer = &self.peers()[*index].name;
+                let peer = &self.nodes()[*index].name;
                 archive::send(&dir.join(peer), &machine, |file| session.upload(peer, file))?;
             }
             session.ask::<()>(&self.configuration_of(&machine)?)
@@ -220,25 +221,25 @@ impl Network {
     /// These nodes without those that failed machines hold.
     pub fn without(&self, indices: &[usize], uncollected: &[Uncollected]) -> Vec<usize> {
         let is_held = |name| uncollected.iter().any(|machine| machine.peers.contains(name));
-        indices.iter().copied().filter(|index| !is_held(&self.peers()[*index].name)).collect()
+        indices.iter().copied().filter(|index| !is_held(&self.nodes()[*index].name)).collect()
     }
 
     /// Writes the machine, address and ports of these nodes into the network's files.
     fn assign(&mut self, indices: &[usize], machines: &mut [Started]) -> Result<(), LocalnetError> {
-        let mut manifest = self.manifest().clone();
+        let mut description = self.description().clone();
         let wanted: Vec<_> = machines.iter().map(|it| it.host.as_ref()?.nodes).collect();
         let division = placement::divide(indices.len(), &wanted);
         for (number, Started { session, host }) in machines.iter_mut().enumerate() {
             let own = indices.iter().zip(&division).filter(|(_, machine)| **machine == number);
             let own: Vec<usize> = own.map(|(index, _)| *index).collect();
-            let entries = own.iter().map(|index| &manifest.peers[*index]);
+            let entries = own.iter().map(|index| &description.nodes[*index]);
             let wanted = entries.flat_map(|entry| [entry.port, entry.api_port]).collect();
-            let reserved = manifest.ports().collect();
+            let reserved = description.nodes.ports().collect();
             let ports: Vec<u16> = session.ask(&Request::Ports { wanted, reserved })?;
             // A scenario has links of its own.
-            let host = host.as_ref().filter(|_| manifest.layout.is_none());
+            let host = host.as_ref().filter(|_| !description.has_scenario);
             for (index, pair) in own.into_iter().zip(ports.chunks_exact(2)) {
-                let entry = &mut manifest.peers[index];
+                let entry = &mut description.nodes[index];
                 entry.port = pair[0];
                 entry.api_port = pair[1];
                 entry.place = Some(Place {
@@ -248,20 +249,20 @@ impl Network {
                 });
             }
         }
-        self.change(manifest)?;
+        self.change(description)?;
         self.reload()
     }
 
     /// The files that a machine needs beside its peers' archives. No wallet is among them.
     fn configuration_of(&self, machine: &str) -> Result<Request, LocalnetError> {
         let mut names = [MANIFEST, GENESIS, TOKEN_FILE].map(PathBuf::from).to_vec();
-        names.extend(self.manifest().layout.as_ref().map(|_| SCENARIO.into()));
+        names.extend(self.description().has_scenario.then(|| SCENARIO.into()));
         let inputs = fs::read_dir(self.dir().join(INPUTS)).into_iter().flatten().flatten();
         names.extend(inputs.map(|input| Path::new(INPUTS).join(input.file_name())));
         let token = files::read(&self.dir().join(TOKEN_FILE))?;
         let mut texts = BTreeMap::new();
         for index in self.by_machine(&self.indices()).remove(machine).unwrap_or_default() {
-            let folder = Path::new(&self.peers()[index].name);
+            let folder = Path::new(&self.nodes()[index].name);
             names.push(folder.join(CONFIG));
             texts.insert(folder.join(DATA).join(TOKEN_FILE), token.clone());
         }

@@ -8,10 +8,10 @@ use synod_experiment::protocols::Fingerprint;
 
 use super::approval::{Approval, is_harmless};
 use super::{Host, Roster, roster};
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::setup::files;
-use crate::setup::manifest::Manifest;
-use crate::setup::settings::{Settings, Transport};
+use crate::setup::settings::Transport;
 
 /// Where the nodes of a network run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,9 +92,9 @@ impl Placement {
     }
 
     /// Says what the hosts ask for, but a network does not give them.
-    pub fn warnings(&self, manifest: &Manifest) -> Vec<String> {
-        let mut warnings = Vec::from_iter(self.shortfall(manifest.peers.len()));
-        if self.has_regions() && manifest.layout.is_some() {
+    pub fn warnings(&self, description: &Description) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.shortfall(description.nodes.count()));
+        if self.has_regions() && description.has_scenario {
             let text = "the regions of the hosts are not used; a scenario has links of its own";
             warnings.push(text.to_owned());
         }
@@ -110,36 +110,36 @@ impl Placement {
         }
     }
 
-    /// Checks that a network with these settings can run there.
-    pub(crate) fn check(&self, settings: &Settings) -> Result<(), LocalnetError> {
+    /// Checks that a network can run there.
+    pub(crate) fn check(&self, description: &Description) -> Result<(), LocalnetError> {
         let refuse = |message: &str| Err(LocalnetError::InvalidRequest { message: message.into() });
-        if let Some(room) = self.room().filter(|room| *room < settings.nodes) {
+        if let Some(room) = self.room().filter(|room| *room < description.nodes.count()) {
             return refuse(&format!(
                 "the hosts take {room} nodes, but the network has {}; raise their numbers, or \
                  leave one out",
-                settings.nodes
+                description.nodes.count()
             ));
         }
         if self.is_here() {
-            return check_memory(settings.nodes);
+            return check_memory(description.nodes.count());
         }
-        if Fingerprint::of(settings.consensus.about().name).is_some() {
+        if Fingerprint::of(description.chain.consensus.about().name).is_some() {
             return refuse(
                 "a protocol of `--protocol` is not copied to other machines; run the network on \
                  this one",
             );
         }
-        if settings.play.is_some() {
+        if description.is_play() {
             return refuse(
                 "a devnet with blocks on demand stays on loopback, because anybody may know its \
                  keys; leave out `--seed` and `--mine`, or run it on this machine",
             );
         }
         let has_regions = self.has_regions();
-        if has_regions && !settings.regions.is_empty() {
+        if has_regions && !description.deployment.regions.is_empty() {
             return refuse("the hosts have regions, and so has the network; use `--regions none`");
         }
-        if has_regions && settings.transport != Transport::Tcp {
+        if has_regions && description.deployment.transport != Transport::Tcp {
             return refuse("the regions of the hosts need `--transport tcp`");
         }
         Ok(())

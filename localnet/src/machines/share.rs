@@ -17,12 +17,13 @@ use tokio::runtime::Handle;
 use super::roster::Roster;
 use super::supervisor::Assignment;
 use super::{Channel, Keep, Request, archive, clock, hosts, lock, placement};
+use crate::description::peer_name;
 use crate::error::LocalnetError;
 use crate::load;
 use crate::nodes::lifecycle::StoppedPeers;
 use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
 use crate::setup::lock::NetworkLock;
-use crate::setup::settings::{NODES_MAX, Transport, peer_name};
+use crate::setup::settings::{NODES_MAX, Transport};
 use crate::setup::{files, ports};
 
 pub(super) struct Share {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use synod_collections::SharedSort;
 use synod_node::config::RunFile;
 
+use crate::description::{Description, is_peer_name};
 use crate::error::LocalnetError;
 use crate::machines::{self, Keep, Placement, Uncollected};
 use crate::nodes::connectivity::Connectivity;
@@ -17,7 +18,7 @@ use crate::scenario::RealScenario;
 use crate::setup::create;
 use crate::setup::files;
 use crate::setup::lock::NetworkLock;
-use crate::setup::settings::{NODES_MAX, Settings, peer_name};
+use crate::setup::settings::Settings;
 
 /// The progress of starting a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,18 +85,16 @@ impl Network {
         choose: impl Fn(Option<&Settings>) -> Settings,
     ) -> Result<PreparedNetwork, LocalnetError> {
         let choose_checked = |network: &Self| {
-            let current = network.settings_with_params()?;
-            let settings = choose(Some(&current));
-            current.check_change(&settings)?;
-            placement.check(&settings).map(|()| settings)
+            let current = network.description_with_params()?;
+            let new = current.with_settings(&choose(Some(&current.settings())))?;
+            placement.check(&new).map(|()| new)
         };
         let existing = match Self::open(dir, program) {
             Err(LocalnetError::NoNetwork { .. }) => {
-                let settings = choose(None);
-                settings.check()?;
-                placement.check(&settings)?;
-                check_open_files(settings.nodes, process::raise_open_files())?;
-                match Self::create_locked(dir, &settings) {
+                let description = choose(None).describe()?;
+                placement.check(&description)?;
+                check_open_files(description.nodes.count(), process::raise_open_files())?;
+                match Self::create_locked(dir, &description) {
                     // Another command has just created it.
                     Err(LocalnetError::NetworkExists { .. }) => Self::open(dir, program)?,
                     created => {
@@ -113,7 +112,7 @@ impl Network {
             opened => opened?,
         };
         choose_checked(&existing)?; // A wrong setting is reported even if the network is running.
-        check_open_files(existing.peers().len(), process::raise_open_files())?;
+        check_open_files(existing.nodes().count(), process::raise_open_files())?;
         let mut lock = existing.lock_soon().await?;
         // Another command may have changed it before it was locked.
         let mut network = Self::open(dir, program)?;
@@ -123,7 +122,7 @@ impl Network {
         }
         let running = network.running_count();
         if running > 0 {
-            return Err(LocalnetError::AlreadyRunning { running, total: network.peers().len() });
+            return Err(LocalnetError::AlreadyRunning { running, total: network.nodes().count() });
         }
         // No node runs, but a scenario may still be played, and faults may be left.
         network.stop_all().await?;
@@ -145,11 +144,11 @@ impl Network {
         placement: &Placement,
         real_scenario: &RealScenario,
     ) -> Result<PreparedNetwork, LocalnetError> {
-        let settings = Settings::recording(real_scenario);
-        settings.check()?;
-        placement.check(&settings)?;
-        check_open_files(settings.nodes, process::raise_open_files())?;
-        let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario, &settings)?;
+        let description = real_scenario.description();
+        description.check()?;
+        placement.check(&description)?;
+        check_open_files(description.nodes.count(), process::raise_open_files())?;
+        let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario)?;
         let network = Self::open(dir, program)?;
         Ok(PreparedNetwork { network, lock, created: true, new_ports: Vec::new() })
     }
@@ -171,9 +170,9 @@ impl Network {
     /// Creates the files of a network in `dir`, and the parents of `dir`.
     pub(crate) fn create_locked(
         dir: &Path,
-        settings: &Settings,
+        description: &Description,
     ) -> Result<NetworkLock, LocalnetError> {
-        create::create(&with_parents(dir)?, settings)
+        create::create(&with_parents(dir)?, description)
     }
 
     /// Starts all nodes and waits until they are connected, agree on a tip and have elected a
@@ -200,7 +199,7 @@ impl Network {
         mut on_progress: impl FnMut(StartProgress),
     ) -> Result<(), LocalnetError> {
         self.begin_episode()?;
-        if self.manifest().layout.is_none() {
+        if !self.description().has_scenario {
             self.start_each(indices, attached).await?;
         } else {
             self.start_in_turn(indices, attached, limit, &mut on_progress).await?;
@@ -218,7 +217,7 @@ impl Network {
                 }
                 Err(error) => return Err(error),
             }
-            others.retain(|index| damaged.iter().all(|it| it.name != self.peers()[*index].name));
+            others.retain(|index| damaged.iter().all(|it| it.name != self.nodes()[*index].name));
         }
         if damaged.is_empty() {
             return Ok(());
@@ -297,7 +296,7 @@ impl Network {
         }
         self.forget_faults();
         let names = |indices: &[usize]| {
-            indices.iter().map(|index| self.peers()[*index].name.clone()).collect()
+            indices.iter().map(|index| self.nodes()[*index].name.clone()).collect()
         };
         stopped.add(StoppedPeers {
             stopped: names(&running),
@@ -319,7 +318,7 @@ impl Network {
         // Nodes with other names joined the network on their own.
         remaining.retain(|process| match &opened {
             Ok(network) => network.find(&process.name()).is_ok(),
-            Err(_) => (0..NODES_MAX).any(|index| peer_name(index) == process.name()),
+            Err(_) => is_peer_name(&process.name()),
         });
         let killed = stop_processes(remaining.clone()).await?;
         stopped.stopped.extend(remaining.iter().map(PeerProcess::name));
@@ -493,8 +492,8 @@ mod tests {
         };
         let again = prepare(&dir, faster).await;
         assert!(!again.created);
-        assert_eq!(again.network.manifest().chain_id, network.manifest().chain_id);
-        assert_eq!(again.network.manifest().settings.hash_rate, 7);
+        assert_eq!(again.network.description().chain.id, network.description().chain.id);
+        assert_eq!(again.network.description().deployment.hash_rate, 7);
         // Another command is refused before it changes anything, and a wrong setting is named
         // first.
         let error = Network::prepare(&dir, program, &Placement::Here, faster)

@@ -27,12 +27,13 @@ use synod_sim::model::Span;
 
 use crate::control::episode::now_unix_ms;
 use crate::control::faults::selection;
+use crate::description::{Description, Nodes, Validators};
 use crate::error::LocalnetError;
 use crate::machines::{Machines, Placement, Request};
 use crate::nodes::process::{self, Activity};
 use crate::setup::create::{self, CONFIG, DATA, GENESIS, IDENTITY_FILE, LOG};
 use crate::setup::lock::{self, NetworkLock};
-use crate::setup::manifest::{Manifest, PeerEntry};
+use crate::setup::manifest::MANIFEST;
 use crate::setup::settings::Settings;
 
 pub use self::inspect::FollowedLog;
@@ -86,7 +87,7 @@ impl PeerState {
 #[derive(Debug)]
 pub struct Network {
     dir: PathBuf,
-    manifest: Manifest,
+    description: Description,
     /// A warning for each setting in `net.toml` that the network does not have.
     ignored_settings: Vec<String>,
     program: PathBuf,
@@ -108,8 +109,9 @@ pub struct Network {
 impl Network {
     /// Creates a network in `dir`. `program` is the `synod` program that runs its peers.
     pub fn create(dir: &Path, settings: &Settings, program: &Path) -> Result<Self, LocalnetError> {
-        Placement::Here.check(settings)?;
-        Self::create_locked(dir, settings)?;
+        let description = settings.describe()?;
+        Placement::Here.check(&description)?;
+        Self::create_locked(dir, &description)?;
         Self::open(dir, program)
     }
 
@@ -122,14 +124,8 @@ impl Network {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing()),
             Err(error) => return Err(LocalnetError::io(dir, error)),
         };
-        let mut manifest = Manifest::load(&canonical)?.ok_or_else(missing)?;
-        let ignored_settings = match load_genesis(&canonical.join(GENESIS)) {
-            Ok(genesis) if genesis.chain_id().to_string() == manifest.chain_id => {
-                manifest.follow_genesis(&genesis)
-            }
-            // `check_files` reports that before a node starts.
-            Ok(_) | Err(_) => Vec::new(),
-        };
+        let (description, ignored_settings) =
+            Description::load_with_warnings(&canonical.join(MANIFEST))?.ok_or_else(missing)?;
         Ok(Self {
             ignored_settings,
             machines: Machines::of(&canonical),
@@ -137,7 +133,7 @@ impl Network {
             // Without it, the nodes say that it is missing.
             token: crate::setup::files::read(&canonical.join(TOKEN_FILE)).ok(),
             dir: canonical,
-            manifest,
+            description,
             program: program.to_owned(),
             children: BTreeMap::new(),
             log_starts: BTreeMap::new(),
@@ -157,8 +153,8 @@ impl Network {
 
     /// Reads the manifest and the token again.
     pub(crate) fn reload(&mut self) -> Result<(), LocalnetError> {
-        let Self { manifest, token, .. } = Self::open(&self.dir, &self.program)?;
-        self.manifest = manifest;
+        let Self { description, token, .. } = Self::open(&self.dir, &self.program)?;
+        self.description = description;
         self.token = token;
         Ok(())
     }
@@ -173,30 +169,35 @@ impl Network {
         &self.program
     }
 
-    /// Its manifest.
-    pub const fn manifest(&self) -> &Manifest {
-        &self.manifest
+    /// Its description.
+    pub const fn description(&self) -> &Description {
+        &self.description
     }
 
     /// A warning for each setting in `net.toml` that the network does not have. The
-    /// [manifest](Self::manifest) has the true values.
+    /// [description](Self::description) has the true values.
     pub fn ignored_settings(&self) -> &[String] {
         &self.ignored_settings
     }
 
-    /// Its peers.
-    pub fn peers(&self) -> &[PeerEntry] {
-        &self.manifest.peers
+    /// Its nodes.
+    pub const fn nodes(&self) -> &Nodes {
+        &self.description.nodes
     }
 
-    /// The indices of all nodes in [`Network::peers`].
+    /// Which of its nodes are validators.
+    pub const fn validators(&self) -> &Validators {
+        &self.description.validators
+    }
+
+    /// The indices of its nodes. Those of removed nodes are missing.
     pub fn indices(&self) -> Vec<usize> {
-        (0..self.peers().len()).collect()
+        self.nodes().indices()
     }
 
     /// Those of these nodes whose processes and files this process manages itself.
     pub(crate) fn own(&self, indices: &[usize]) -> Vec<usize> {
-        let is_own = |&index: &usize| match self.peers().get(index).map(|entry| &entry.place) {
+        let is_own = |&index: &usize| match self.nodes().get(index).map(|entry| &entry.place) {
             // A node whose key the machine has lost would make a new one.
             Some(Some(place)) => {
                 Some(&place.machine) == self.share_of.as_ref()
@@ -208,28 +209,32 @@ impl Network {
         indices.iter().copied().filter(is_own).collect()
     }
 
-    /// Its peers' names.
+    /// Its nodes' names, in the order of [`indices`](Self::indices).
     pub fn names(&self) -> Vec<&str> {
-        self.peers().iter().map(|entry| entry.name.as_str()).collect()
+        self.nodes().values().map(|entry| entry.name.as_str()).collect()
     }
 
     /// The index of the node called `name`.
     pub fn find(&self, name: &str) -> Result<usize, LocalnetError> {
-        let index = self.peers().iter().position(|entry| entry.name == name);
-        index.ok_or_else(|| LocalnetError::UnknownPeer {
-            peer: name.to_owned(),
-            known: self.names().join(", "),
+        self.nodes().find(name).ok_or_else(|| {
+            let peer = name.to_owned();
+            let known = self.names().join(", ");
+            if self.nodes().removed().any(|(_, node)| node.name == name) {
+                LocalnetError::RemovedPeer { peer, known }
+            } else {
+                LocalnetError::UnknownPeer { peer, known }
+            }
         })
     }
 
     /// A client of a node's API, whether the node runs or not.
     pub fn client(&self, index: usize) -> Client {
-        self.authorize(Client::new(&self.peers()[index].api_address()))
+        self.authorize(Client::new(&self.nodes()[index].api_address()))
     }
 
     /// Like [`client`](Self::client), with another time limit for its requests.
     pub(crate) fn client_with_timeout(&self, index: usize, timeout: Duration) -> Client {
-        self.authorize(Client::with_timeout(&self.peers()[index].api_address(), timeout))
+        self.authorize(Client::with_timeout(&self.nodes()[index].api_address(), timeout))
     }
 
     /// A node's configuration file.
@@ -287,7 +292,7 @@ impl Network {
 
     /// The number of nodes with a process.
     pub fn running_count(&self) -> usize {
-        (0..self.peers().len()).filter(|index| self.state(*index) != PeerState::Stopped).count()
+        self.nodes().iter().filter(|(index, _)| self.state(*index) != PeerState::Stopped).count()
     }
 
     /// Whether the network is not over, even if no node runs. A scenario's actions may start nodes
@@ -299,7 +304,7 @@ impl Network {
                 && create::run_file(&self.data_path(index)).is_some()
         };
         self.scenario_player().is_some()
-            || self.manifest.settings.play.is_some() && self.indices().into_iter().any(was_killed)
+            || self.description.is_play() && self.indices().into_iter().any(was_killed)
     }
 
     /// Locks the directory against other commands that start or change the network, until the lock
@@ -309,17 +314,17 @@ impl Network {
             NetworkLock::acquire(&self.dir).map_err(|error| LocalnetError::io(&self.dir, error))?;
         lock.ok_or_else(|| match self.running_count() {
             0 => LocalnetError::Busy { dir: self.dir.clone() },
-            running => LocalnetError::AlreadyRunning { running, total: self.peers().len() },
+            running => LocalnetError::AlreadyRunning { running, total: self.nodes().count() },
         })
     }
 
     /// Checks the genesis and the nodes' configurations, so that errors are reported before any
     /// process starts.
     pub fn check_files(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        self.manifest.check_protocol()?;
+        self.description.check_protocol()?;
         let chain_id = load_genesis(&self.genesis_path())?.chain_id().to_string();
-        if chain_id != self.manifest.chain_id {
-            let expected = self.manifest.chain_id.clone();
+        if chain_id != self.description.chain.id {
+            let expected = self.description.chain.id.clone();
             return Err(LocalnetError::Contradiction {
                 option: "genesis.toml of chain".to_owned(),
                 expected,
@@ -350,14 +355,14 @@ impl Network {
         if let Some(machine) = self.machine_of(index) {
             return self.machines.ask(machine, &Request::Start(vec![index]));
         }
-        self.manifest.check_protocol()?;
+        self.description.check_protocol()?;
         let folder = self.peer_dir(index);
         // Two commands that start the same node at once would not see each other's process.
         let locked_folder = File::open(&folder).and_then(|file| file.lock().map(|()| file));
         let _locked_folder = locked_folder.map_err(|error| LocalnetError::io(&folder, error))?;
         self.complete_return()?;
         if self.state(index) != PeerState::Stopped {
-            return Err(LocalnetError::Running { peer: self.peers()[index].name.clone() });
+            return Err(LocalnetError::Running { peer: self.nodes()[index].name.clone() });
         }
         let data = self.data_path(index);
         // Remove the run file of a killed process, because a run file means that the node is ready.
@@ -421,7 +426,7 @@ impl Network {
                 }
             }
             if Instant::now() >= deadline {
-                let what = format!("starting {}", self.peers()[first].name);
+                let what = format!("starting {}", self.nodes()[first].name);
                 return Err(LocalnetError::TimedOut { what, limit, log: self.log_tail(first) });
             }
             tokio::time::sleep(POLL).await;
@@ -458,7 +463,7 @@ impl Network {
     /// Kills a node with SIGKILL and waits until it is gone.
     pub async fn kill(&mut self, index: usize) -> Result<(), LocalnetError> {
         if self.state(index) == PeerState::Stopped {
-            return Err(LocalnetError::NotRunning { peer: self.peers()[index].name.clone() });
+            return Err(LocalnetError::NotRunning { peer: self.nodes()[index].name.clone() });
         }
         self.kill_all(&[index]).await
     }
@@ -469,7 +474,7 @@ impl Network {
         match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
             None => Ok(()),
             Some(&index) => {
-                let what = format!("killing {}", self.peers()[index].name);
+                let what = format!("killing {}", self.nodes()[index].name);
                 Err(LocalnetError::TimedOut { what, limit: KILL_TIMEOUT, log: Vec::new() })
             }
         }
@@ -524,7 +529,7 @@ impl Network {
     }
 
     fn peer_dir(&self, index: usize) -> PathBuf {
-        self.dir.join(&self.peers()[index].name)
+        self.dir.join(&self.nodes()[index].name)
     }
 
     fn pid_path(&self, index: usize) -> PathBuf {

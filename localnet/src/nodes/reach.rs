@@ -72,14 +72,14 @@ impl Network {
     pub async fn reach(&self, index: usize) -> Result<ReachablePeer, LocalnetError> {
         self.check_machine(index)?;
         self.check_not_paused(index)?;
-        ReachablePeer::reach(self.peers()[index].name.clone(), self.client(index)).await
+        ReachablePeer::reach(self.nodes()[index].name.clone(), self.client(index)).await
     }
 
     /// Reaches all nodes concurrently. It is an error if none of them answers.
     pub async fn reach_all(
         &self,
     ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
-        let answers = self.peers().iter().enumerate().map(async |(index, entry)| {
+        let answers = self.nodes().iter().map(async |(index, entry)| {
             let answer = self.reach(index).await;
             answer.map_err(|error| UnreachablePeer {
                 peer: entry.name.clone(),
@@ -101,7 +101,7 @@ impl Network {
     pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
         match self.state(index) {
             PeerState::Paused { .. } => {
-                Err(LocalnetError::Paused { peer: self.peers()[index].name.clone() })
+                Err(LocalnetError::Paused { peer: self.nodes()[index].name.clone() })
             }
             PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => Ok(()),
         }

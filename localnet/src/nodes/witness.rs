@@ -46,11 +46,11 @@ impl Network {
     /// Reaches the witness. It is an error if no node answers.
     pub async fn witness(&self) -> Result<ReachablePeer, LocalnetError> {
         let mut indices = self.indices();
-        let settings = &self.manifest().settings;
-        if settings.play.is_some() && settings.validator_count() == 0 {
+        let description = self.description();
+        if description.is_play() && description.validators.is_empty() {
             // Here the user decides which side goes on, and `synod mine` extends this one.
             let side = self.sides().await?.swap_remove(0);
-            indices.retain(|index| side.has(&self.peers()[*index].name));
+            indices.retain(|index| side.has(&self.nodes()[*index].name));
         }
         let mut candidates = Vec::new();
         let mut last = NO_PEERS.to_owned();
@@ -67,14 +67,14 @@ impl Network {
     }
 
     pub(crate) fn candidate(&self, index: usize) -> Candidate {
-        let settings = &self.manifest().settings;
-        let producers = match settings.validator_count() {
-            0 => settings.full_count(),
-            validators => validators,
+        let description = self.description();
+        let node = &self.nodes()[index];
+        let stake = |id: usize| description.chain.params.get("stakes")?.get(id)?.as_u64();
+        let weight = match self.validators().id_of(index) {
+            Some(id) => stake(id.0.into()).unwrap_or(1),
+            None => u64::from(self.validators().is_empty() && !node.light),
         };
-        let name = self.peers()[index].name.clone();
-        let stake = settings.params.get("stakes").and_then(|all| all.get(index)?.as_u64());
-        let weight = if index < producers { stake.unwrap_or(1) } else { 0 };
+        let name = node.name.clone();
         Candidate { name, client: self.client(index), weight }
     }
 }

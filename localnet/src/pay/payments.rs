@@ -219,7 +219,7 @@ impl Network {
     /// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
     /// validators beyond a partition are merely silent.
     pub async fn lack_of_quorum(&self, name: &str) -> Option<String> {
-        if !self.manifest().settings.consensus.about().is_final() {
+        if !self.description().chain.consensus.about().is_final() {
             return None;
         }
         let side = self.sides().await.ok()?.into_iter().find(|side| side.has(name))?;

@@ -73,7 +73,8 @@ impl<'a> RunningScenario<'a> {
     ) -> Result<Self, LocalnetError> {
         let late_ms = network.connected_unix_ms()?.map_or(0, |it| now_unix_ms().saturating_sub(it));
         let clock = Clock::new(Time::ZERO + START_SPREAD + Duration::from_millis(late_ms));
-        let full_peers = network.manifest().settings.full_count();
+        let full_peers =
+            (0..plan.graph.peer_count()).filter(|peer| plan.is_full(PeerId(*peer))).count();
         let seen = Arc::new(Mutex::new(Sightings::new(full_peers, plan.blocks_above())));
         let mut tasks = JoinSet::new();
         for peer in 0..full_peers {

@@ -18,8 +18,8 @@ use crate::error::LocalnetError;
 use crate::machines::own_address_towards;
 use crate::nodes::network::Network;
 use crate::setup::create::{
-    CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, overlays_config,
-    read_config, save_config,
+    CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, read_config,
+    save_config,
 };
 use crate::setup::settings::{Gossip, Transport};
 use crate::setup::{files, ports};
@@ -77,18 +77,18 @@ impl JoinTarget {
     /// The network in `dir`.
     pub fn open(dir: &Path) -> Result<Self, LocalnetError> {
         let network = Network::open(dir, Path::new("synod"))?;
-        let settings = &network.manifest().settings;
+        let description = network.description();
         let mut indices = network.indices();
         indices.sort_by_cached_key(|index| !network.state(*index).is_active());
         let bootstrap = (indices.iter().take(BOOTSTRAP_PEERS))
-            .flat_map(|index| network.peers()[*index].addresses(settings.transport));
+            .flat_map(|index| network.nodes()[*index].addresses(description.deployment.transport));
         Ok(Self {
             genesis: load_genesis(&network.genesis_path())?,
             bootstrap: bootstrap.collect(),
-            gossip: settings.gossip,
-            payments: settings.payments,
-            overlays: overlays_config(network.manifest()),
-            reserved_ports: network.manifest().ports().collect_set(),
+            gossip: description.deployment.gossip,
+            payments: description.chain.payments,
+            overlays: network.description().overlays_config(),
+            reserved_ports: network.nodes().ports().collect_set(),
         })
     }
 

@@ -71,7 +71,7 @@ impl Network {
         let mut list = SnapshotList::default();
         for name in self.snapshot_names()? {
             let folder = self.dir().join(FOLDER).join(&name);
-            let has_stores = self.peers().iter().try_for_each(|entry| {
+            let has_stores = self.nodes().values().try_for_each(|entry| {
                 let path = folder.join(store_name(entry));
                 fs::metadata(&path).map(drop).map_err(|error| LocalnetError::io(&path, error))
             });
@@ -95,7 +95,7 @@ impl Network {
         }
         for side in self.sides().await? {
             side.wait_in_step().await?;
-            if self.manifest().settings.validator_count() == 0 {
+            if self.validators().is_empty() {
                 side.store_pending().await?;
             }
         }
@@ -129,7 +129,7 @@ impl Network {
 
     /// Checks that this is a devnet.
     pub fn check_play(&self) -> Result<(), LocalnetError> {
-        if self.manifest().settings.play.is_some() { Ok(()) } else { Err(LocalnetError::NoPlay) }
+        if self.description().is_play() { Ok(()) } else { Err(LocalnetError::NoPlay) }
     }
 
     /// The folder of the snapshot with this name.
@@ -174,7 +174,7 @@ impl Network {
         let mut contents = Contents::default();
         let mut sources = Vec::new();
         let mut logs = Vec::new();
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             let data = self.data_path(index);
             let faults = self.faults_path(index);
             match self.state(index) {

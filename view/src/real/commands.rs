@@ -50,12 +50,12 @@ impl RealNetwork {
         self: Arc<Self>,
         command: Command,
     ) -> Result<Option<ShortId>, String> {
-        command.check(self.network.peers().len())?;
-        let name = |node: usize| self.network.peers()[node].name.clone();
+        command.check(self.network.nodes().index_end())?;
+        let name = |node: usize| self.network.nodes()[node].name.clone();
         let arguments = arguments(
             &command,
             &command.nodes().iter().map(|node| name(*node)).collect::<Vec<_>>().join(","),
-            self.network.manifest().settings.validator_count() > 0,
+            !self.network.validators().is_empty(),
         )?;
         let text = command.text(name);
         let line = Some((self.command_line)(&arguments));

@@ -73,7 +73,7 @@ impl RealNetwork {
     }
 
     async fn follow_attacker(&self, inbox: &Inbox) {
-        let node = self.network.peers().len();
+        let node = self.network.nodes().index_end();
         self.note(&Note::State { node, state: "stopped" });
         loop {
             if let Some(attacker) = running_attacker(&self.network) {
@@ -96,7 +96,7 @@ impl RealNetwork {
             let time_ms = self.since_origin(time_ms - ahead_ms);
             lock(&self.read_ms).insert(node, time_ms);
             let is_wanted = !matches!(what.observation(), Some(Observation::Timer { .. }))
-                || self.network.peers().len() <= TIMED_NODES_MAX;
+                || self.network.nodes().count() <= TIMED_NODES_MAX;
             let what = what.rename(|peer_id| self.index_of(&peer_id)).filter(|_| is_wanted);
             lock(inbox).extend(what.map(|what| Observed { time_ms, node, what }));
         }
@@ -151,11 +151,11 @@ impl RealNetwork {
     }
 
     async fn follow_states(&self) {
-        let mut states = vec![""; self.network.peers().len()];
-        for (name, behaviour) in &self.network.manifest().settings.adversaries {
-            let node = self.network.find(name);
-            node.into_iter()
-                .for_each(|node| self.note(&Note::Behaviour { node, name: behaviour.clone() }));
+        let mut states = vec![""; self.network.nodes().index_end()];
+        for (node, entry) in self.network.nodes().iter() {
+            if let Some(name) = entry.adversary.clone() {
+                self.note(&Note::Behaviour { node, name });
+            }
         }
         loop {
             for (node, known) in states.iter_mut().enumerate() {

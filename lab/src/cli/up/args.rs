@@ -254,7 +254,7 @@ impl UpArgs {
         settings.dht = self.dht.clone().map_or(settings.dht, |kinds| kinds.0);
         // A network that gives up its DHTs has no use for its old number.
         let kept_replicas =
-            settings.replicas.filter(|_| self.dht.is_none() || settings.has_own_dht());
+            settings.replicas.filter(|_| self.dht.is_none() || settings.overlays().has_own_dht());
         settings.replicas = self.replicas.or(kept_replicas);
         settings.defences = self.defences.clone().map_or(settings.defences, |kinds| kinds.0);
         settings.search = self.search.clone().map_or(settings.search, |kinds| kinds.0);

@@ -22,14 +22,14 @@ pub(super) async fn start(
     placement: &Placement,
     real_scenario: Option<&RealScenario>,
 ) -> Result<Option<LocalnetError>, LocalnetError> {
-    placement.warnings(network.manifest()).iter().for_each(|it| write_remark("warning", it));
+    placement.warnings(network.description()).iter().for_each(|it| write_remark("warning", it));
     warn_once(network.ignored_settings());
     let bar = context.shell.spinner("starting");
     let deadline = Deadline::new(args.timeout, stop_flag());
     let uncollected = network
         .place(placement, &args.machines.abandon, &deadline, &|text| bar.set_message(text))?;
     bar.suspend(|| machines::warn_of(&uncollected));
-    let total = network.peers().len();
+    let total = network.nodes().count();
     let show = |progress| {
         bar.set_message(match progress {
             StartProgress::Starting { ready } => format!("{ready} of {total} nodes started"),

@@ -3,7 +3,6 @@
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_localnet::nodes::network::Network;
-use synod_localnet::setup::create::miner_wallet;
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::{MineWhen, format_hash_rate};
 use synod_text::{counted, escape};
@@ -14,17 +13,17 @@ use crate::cli::machines;
 use crate::units;
 
 pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
-    let settings = &network.manifest().settings;
+    let description = network.description();
     let dir = dir_option(context);
     let mut text = format!(
         "{} of {} is running. Directory: {}, chain: {}, {}.\n",
         if started.created { "The new network" } else { "The network" },
-        counted(network.peers().len(), "node"),
+        counted(network.nodes().count(), "node"),
         escape::line(&network.dir().to_string_lossy()),
-        network.manifest().chain_id,
+        network.description().chain.id,
         describe_consensus(network),
     );
-    let first = &network.peers()[0];
+    let first = &network.nodes()[network.nodes().first()];
     text += &format!("The API of {} is at http://{}\n", first.name, first.api_address());
     if network.spans_machines() {
         text += &format!("It asks for the token in the directory's file {TOKEN_FILE}.\n");
@@ -41,7 +40,7 @@ pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) 
         );
     }
     let wallets: Vec<_> =
-        settings.wallets.iter().filter(|wallet| wallet.amount > Amount::ZERO).collect();
+        description.chain.wallets.iter().filter(|wallet| wallet.amount > Amount::ZERO).collect();
     if started.created && !wallets.is_empty() {
         let names: Vec<&str> =
             wallets.iter().take(WALLETS_SHOWN).map(|wallet| wallet.name.as_str()).collect();
@@ -50,11 +49,9 @@ pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) 
     }
     text += &format!("Try next:\n  synod status{dir}\n");
     if let Some(payer) = wallets.first() {
-        let payee = wallets
-            .get(1)
-            .map_or_else(|| miner_wallet(&network.peers()[0].name), |wallet| wallet.name.clone());
+        let payee = wallets.get(1).map_or_else(|| first.wallet(), |wallet| wallet.name.clone());
         let amount = Amount(payer.amount.0 / 10).min(Amount(Amount::COIN * 25 / 2));
-        if settings.play.is_some() {
+        if description.is_play() {
             text +=
                 &format!("  synod fund {payee} {amount}{dir}\n  synod mine 6 --to {payee}{dir}\n");
             // A network that has run before may have this snapshot.
@@ -63,7 +60,7 @@ pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) 
             }
         } else {
             // Where one confirmation is final, there are no blocks without transactions.
-            let confirmations = if settings.consensus.about().is_final() { 1 } else { 3 };
+            let confirmations = if description.chain.consensus.about().is_final() { 1 } else { 3 };
             text += &format!(
                 "  synod tx send --from {} --to {payee} --amount {amount} --wait \
                  {confirmations}{dir}\n  synod wallet balance {payee} --all{dir}\n  synod load \
@@ -72,7 +69,7 @@ pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) 
             );
         }
     }
-    if network.peers().len() > 2 && settings.play.is_none() {
+    if network.nodes().count() > 2 && !description.is_play() {
         text += &format!(
             "  synod fault partition peer1,peer2{dir}\n  synod chain --tree{dir}\n  synod fault \
              heal{dir}\n"
@@ -83,21 +80,21 @@ pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) 
 
 /// Describes the block producers and the block time.
 fn describe_consensus(network: &Network) -> String {
-    let settings = &network.manifest().settings;
-    match settings.play.as_ref().map(|play| play.mine) {
+    let description = network.description();
+    match description.deployment.play.as_ref().map(|play| play.mine) {
         Some(MineWhen::OnDemand) => return "blocks on demand with `synod mine`".to_owned(),
         Some(MineWhen::Payments) => return "a block for each transaction".to_owned(),
         None => {}
     }
-    let block_time = units::format_duration(settings.block_time);
-    let makers = if settings.consensus.has_validators() {
-        format!("{} validators", settings.validator_count())
-    } else if settings.consensus.makers() == Makers::Stakers {
+    let block_time = units::format_duration(description.chain.block_time);
+    let makers = if description.chain.consensus.has_validators() {
+        format!("{} validators", description.validators.count())
+    } else if description.chain.consensus.makers() == Makers::Stakers {
         describe_stakes(network).to_owned()
     } else {
         describe_miners(network)
     };
-    let when = if settings.consensus.about().is_final() {
+    let when = if description.chain.consensus.about().is_final() {
         "when transactions are pending".to_owned()
     } else {
         format!("every {block_time}")
@@ -114,7 +111,7 @@ fn describe_stakes(network: &Network) -> &'static str {
 
 /// A scenario or an edited `node.toml` can give each node a hash rate of its own.
 fn describe_miners(network: &Network) -> String {
-    let full = network.configs().unwrap_or_default().into_iter().filter(|config| !config.light);
+    let full = network.configs().unwrap_or_default().into_values().filter(|config| !config.light);
     let rates = Vec::from_iter(full.map(|it| it.mining.map_or(0, |mining| mining.hash_rate)));
     let [min, max] = [rates.iter().min(), rates.iter().max()]
         .map(|rate| format_hash_rate(rate.copied().unwrap_or_default()));

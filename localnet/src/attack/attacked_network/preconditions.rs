@@ -20,14 +20,14 @@ impl AttackedNetwork {
     /// Refuses a network in which a node listens on or bootstraps from an address that is neither
     /// loopback nor one of its machines.
     pub(super) fn check_addresses(&self) -> Result<(), LocalnetError> {
-        let machines = self.network.peers().iter().map(|it| Some(it.ip())).collect_set();
+        let machines = self.network.nodes().values().map(|it| Some(it.ip())).collect_set();
         let is_foreign =
             |address: &&_| !is_loopback(address) && !machines.contains(&ip_of(address));
-        for index in 0..self.network.peers().len() {
+        for index in self.network.indices() {
             let config = Config::load(&self.network.config_path(index))?;
             let addresses = config.listen.iter().chain(&config.bootstrap);
             if let Some(address) = addresses.into_iter().find(is_foreign) {
-                let peer = self.network.peers()[index].name.clone();
+                let peer = self.network.nodes()[index].name.clone();
                 return Err(LocalnetError::NotLoopback { peer, address: address.to_string() });
             }
         }
@@ -56,7 +56,7 @@ impl AttackedNetwork {
                 });
             }
             let is_known =
-                |id: &String| self.network.peers().iter().any(|entry| entry.peer_id == *id);
+                |id: &String| self.network.nodes().values().any(|entry| entry.peer_id == *id);
             let Some(unknown_peer) =
                 links.iter().map(|link| &link.peer_id).find(|id| !is_known(id))
             else {
@@ -76,7 +76,7 @@ impl AttackedNetwork {
 
     /// Refuses a network without a hash rate, of which an attacker can have no share.
     pub(in crate::attack) fn check_miners(&self) -> Result<(), LocalnetError> {
-        if self.network.manifest().settings.hash_rate > 0 {
+        if self.network.description().deployment.hash_rate > 0 {
             return Ok(());
         }
         let message = "this network has no miners; create one with a `--hash-rate` above 0";
@@ -85,8 +85,8 @@ impl AttackedNetwork {
 
     /// Refuses a network with Byzantine nodes: their behaviour would distort the results.
     pub fn check_honest(&self) -> Result<(), LocalnetError> {
-        let Some((peer, behaviour)) =
-            self.network.manifest().settings.adversaries.first_key_value()
+        let mut nodes = self.network.nodes().values();
+        let Some((peer, behaviour)) = nodes.find_map(|it| Some((&it.name, it.adversary.as_ref()?)))
         else {
             return Ok(());
         };

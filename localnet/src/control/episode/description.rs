@@ -9,20 +9,17 @@ use crate::nodes::network::Network;
 use crate::scenario;
 
 pub(super) fn of(network: &Network) -> Result<Scenario, LocalnetError> {
-    let manifest = network.manifest();
-    if manifest.layout.is_some() {
+    if network.description().has_scenario {
         // The episode has the actions and the churn that have taken place.
         let stored = scenario::stored(network.dir())?;
         return Ok(Scenario { actions: Vec::new(), churn: None, ..stored });
     }
     // The defaults of the release that made the genesis may have been others.
     let genesis = load_genesis(&network.genesis_path())?;
-    let mut settings = manifest.settings.clone();
-    settings.lottery = genesis.lottery();
-    settings.params = params_of(&genesis);
-    let scenario = settings.scenario()?;
-    let links = manifest.links().unwrap_or(scenario.links);
-    Ok(Scenario { name: "episode".to_owned(), links, ..scenario })
+    let mut description = network.description().clone();
+    description.chain.lottery = genesis.lottery();
+    description.chain.params = params_of(&genesis);
+    Ok(Scenario { name: "episode".to_owned(), ..description.scenario()? })
 }
 
 #[cfg(test)]
@@ -32,6 +29,7 @@ mod tests {
     use synod_node::config::{Defence, DhtKind, SearchKind};
 
     use super::*;
+    use crate::description::Description;
     use crate::scenario::RealScenario;
     use crate::setup::manifest::MANIFEST;
     use crate::setup::settings::{Consensus, Gossip, Settings};
@@ -73,21 +71,21 @@ mod tests {
             assert_eq!(scenario.links.locations, settings.regions);
             let real_scenario =
                 RealScenario::new(&scenario, 1, |_| unreachable!("there are no files"));
-            let again = Settings::recording(&real_scenario.expect("real nodes can run it"));
-            let essence = |it: Settings| {
+            let again = real_scenario.expect("real nodes can run it").description();
+            let essence = |it: Description| {
                 (
-                    it.consensus,
-                    it.validator_count(),
-                    it.block_time,
-                    it.ledger,
-                    it.dht,
-                    it.replicas,
-                    it.defences,
-                    it.search,
-                    it.gossip,
+                    it.chain.consensus,
+                    it.validators.count(),
+                    it.chain.block_time,
+                    it.chain.ledger,
+                    it.overlays.dht,
+                    it.overlays.replicas,
+                    it.overlays.defences,
+                    it.overlays.search,
+                    it.deployment.gossip,
                 )
             };
-            assert_eq!(essence(again), essence(settings));
+            assert_eq!(essence(again), essence(settings.describe().expect("valid settings")));
         }
     }
 }

@@ -44,9 +44,10 @@ impl Network {
 
     /// All sides, that of the first node first. It is an error if no node answers.
     pub(crate) async fn sides(&self) -> Result<Vec<Side>, LocalnetError> {
-        let answers = self.reach_all().await?;
-        let reached: Vec<(usize, &ReachablePeer)> = (answers.iter().enumerate())
-            .filter_map(|(index, answer)| Some((index, answer.as_ref().ok()?)))
+        let answers = self.indices().into_iter().zip(self.reach_all().await?).collect_map();
+        let reached: Vec<(usize, &ReachablePeer)> = answers
+            .iter()
+            .filter_map(|(index, answer)| Some((*index, answer.as_ref().ok()?)))
             .collect();
         let faults = try_join_all(reached.iter().map(async |(index, peer)| {
             let faults = peer.client.faults().await.map_err(|error| peer.error(error))?;
@@ -55,12 +56,12 @@ impl Network {
         let faults: BTreeMap<usize, Faults> = faults.await?.collect_map();
         let side = |members: Vec<usize>| {
             let peers: Vec<ReachablePeer> =
-                members.iter().filter_map(|index| answers[*index].clone().ok()).collect();
+                members.iter().filter_map(|index| answers[index].clone().ok()).collect();
             let slow = members.iter().filter(|index| is_slow(&faults[*index]));
             let others = self.indices().into_iter().filter(|index| !members.contains(index));
             let left_out = others.map(|index| {
-                let peer = self.peers()[index].name.clone();
-                let error = match &answers[index] {
+                let peer = self.nodes()[index].name.clone();
+                let error = match &answers[&index] {
                     Ok(_) => format!("{peer} is cut off from {}", peers[0].name),
                     Err(_) if self.state(index) == PeerState::Stopped => {
                         format!("{peer} is not running")
@@ -69,16 +70,15 @@ impl Network {
                 };
                 UnreachablePeer { peer, error }
             });
-            let validator_count = self.manifest().settings.validator_count();
-            let validators = members.iter().filter(|index| **index < validator_count);
+            let validators = members.iter().filter_map(|index| self.validators().id_of(*index));
             Side {
-                slow: slow.map(|index| self.peers()[*index].name.clone()).collect(),
-                validators: validators.map(|index| ValidatorId(*index as u8)).collect(),
+                slow: slow.map(|index| self.nodes()[*index].name.clone()).collect(),
+                validators: validators.collect(),
                 left_out: left_out.collect(),
                 peers,
             }
         };
-        Ok(faults::sides(self.peers(), &faults).into_iter().map(side).collect())
+        Ok(faults::sides(self.nodes(), &faults).into_iter().map(side).collect())
     }
 }
 
@@ -104,7 +104,7 @@ impl Side {
 
     /// Checks that the side has enough validators to decide a block, if the engine has any.
     pub(crate) fn check_quorum(&self, network: &Network) -> Result<(), LocalnetError> {
-        let all = network.manifest().settings.validator_count();
+        let all = network.validators().count();
         if all == 0 {
             return Ok(());
         }

@@ -15,15 +15,16 @@ use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
 use crate::nodes::witness::connected_groups;
 use crate::search::content::search_modes;
-use crate::setup::create::overlays_config;
 
 impl Network {
     /// Waits until the nodes that run have formed their overlays and published their records, on
     /// each side of a partition. Gives up after `limit`, or when no node is new any more, because
     /// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
     pub async fn wait_formed(&self, limit: Duration) -> BTreeSet<&'static str> {
-        let config =
-            overlays_config(self.manifest()).with_table_of(self.manifest().settings.gossip);
+        let config = self
+            .description()
+            .overlays_config()
+            .with_table_of(self.description().deployment.gossip);
         if !config.is_on() {
             return BTreeSet::new();
         }

@@ -11,6 +11,7 @@ use super::folder::{ABOUT, Draft, remove, sync};
 use super::revert::install;
 use super::{FOLDER, STORE};
 use crate::control::faults;
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::machines::Placement;
 use crate::nodes::connectivity::CONNECTIONS_MIN;
@@ -18,9 +19,9 @@ use crate::nodes::network::Network;
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets;
 use crate::scenario::{INPUTS, SCENARIO};
-use crate::setup::create::{self, GENESIS, IDENTITY_FILE, node_config, save_config};
+use crate::setup::create::{self, GENESIS, IDENTITY_FILE, save_config};
 use crate::setup::lock::NetworkLock;
-use crate::setup::manifest::{MANIFEST, Manifest};
+use crate::setup::manifest::MANIFEST;
 use crate::setup::{files, ports};
 
 impl Network {
@@ -79,12 +80,12 @@ impl Network {
 
     /// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
     async fn gather(&self, dir: &Path) -> Result<Self, LocalnetError> {
-        Placement::Here.check(&self.manifest().settings)?;
+        Placement::Here.check(self.description())?;
         self.while_suspended(&self.indices(), || self.download_peers(dir)).await?;
         self.copy_common_files(dir)?;
-        let mut manifest = self.manifest().clone();
-        manifest.peers.iter_mut().for_each(|entry| entry.place = None);
-        manifest.save(&dir.join(MANIFEST))?;
+        let mut description = self.description().clone();
+        description.nodes.values_mut().for_each(|entry| entry.place = None);
+        description.save(&dir.join(MANIFEST))?;
         Self::open(dir, self.program())
     }
 
@@ -116,14 +117,15 @@ impl Network {
         // The copy may be on another file system.
         let own_state = draft.join(FOLDER);
         copy(state, &own_state)?;
-        let mut manifest: Manifest = self.manifest().clone();
-        let ports = ports::free(2 * manifest.peers.len(), &manifest.ports().collect())?;
-        for (entry, pair) in manifest.peers.iter_mut().zip(ports.chunks_exact(2)) {
+        let mut description: Description = self.description().clone();
+        let ports =
+            ports::free(2 * description.nodes.count(), &description.nodes.ports().collect())?;
+        for (entry, pair) in description.nodes.values_mut().zip(ports.chunks_exact(2)) {
             entry.port = pair[0];
             entry.api_port = pair[1];
         }
         let mut cuts = BTreeMap::new();
-        for (index, entry) in manifest.peers.iter().enumerate() {
+        for (index, entry) in description.nodes.iter() {
             let data = draft.join(&entry.name).join(create::DATA);
             files::create_dir(&data)?;
             let key = self.data_path(index).join(IDENTITY_FILE);
@@ -137,19 +139,20 @@ impl Network {
             cuts.insert(index, faults::read(&data.join(RESTORED_FILE))?);
         }
         let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
-        for (index, entry) in manifest.peers.iter().enumerate() {
-            let mut config = node_config(&manifest, index);
+        for (index, entry) in description.nodes.iter() {
+            let mut config = description.node_config(index);
             // The usual first nodes may all be on other sides of a partition.
-            let linked = faults::linked(&manifest.peers, &cuts, index).filter(|_| has_cuts);
+            let linked = faults::linked(&description.nodes, &cuts, index).filter(|_| has_cuts);
             for other in linked.take(CONNECTIONS_MIN) {
-                let mut addresses = manifest.peers[other].addresses(manifest.settings.transport);
+                let mut addresses =
+                    description.nodes[other].addresses(description.deployment.transport);
                 addresses.retain(|address| !config.bootstrap.contains(address));
                 config.bootstrap.extend(addresses);
             }
             save_config(&draft.join(&entry.name).join(create::CONFIG), &config)?;
         }
         remove(&own_state)?;
-        manifest.save(&draft.join(MANIFEST))
+        description.save(&draft.join(MANIFEST))
     }
 }
 

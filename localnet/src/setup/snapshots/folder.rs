@@ -16,10 +16,10 @@ use sha2::{Digest as _, Sha256};
 use synod_machine::Bytes;
 
 use super::Snapshot;
+use crate::description::Node;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::setup::files;
-use crate::setup::manifest::PeerEntry;
 
 /// The file of a snapshot that describes it.
 pub(super) const ABOUT: &str = "snapshot.json";
@@ -96,9 +96,9 @@ impl Network {
 
     fn copy_and_check(&self, folder: &Path, to: &Path) -> Result<About, LocalnetError> {
         let about = About::read(folder)?;
-        let stores: Vec<String> = self.peers().iter().map(store_name).collect();
+        let stores: Vec<String> = self.nodes().values().map(store_name).collect();
         if let Some(Contents { files, .. }) = &about.contents {
-            let faults: Vec<String> = self.peers().iter().map(faults_name).collect();
+            let faults: Vec<String> = self.nodes().values().map(faults_name).collect();
             if !stores.iter().all(|name| files.contains_key(name))
                 || !files.keys().all(|name| stores.contains(name) || faults.contains(name))
             {
@@ -124,12 +124,12 @@ impl Network {
 }
 
 /// The name of a node's store in the folder of a snapshot.
-pub(super) fn store_name(peer: &PeerEntry) -> String {
+pub(super) fn store_name(peer: &Node) -> String {
     format!("{}.redb", peer.name)
 }
 
 /// The name of a node's faults in the folder of a snapshot.
-pub(super) fn faults_name(peer: &PeerEntry) -> String {
+pub(super) fn faults_name(peer: &Node) -> String {
     format!("{}.faults.json", peer.name)
 }
 

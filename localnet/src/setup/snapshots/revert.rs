@@ -18,10 +18,10 @@ use synod_node::fault_files::RESTORED_FILE;
 
 use super::folder::{faults_name, remove, store_name, sync};
 use super::{FOLDER, STORE, Snapshot};
+use crate::description::Node;
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, PeerState};
 use crate::pay::reservations::Reservations;
-use crate::setup::manifest::PeerEntry;
 use crate::setup::{files, lock};
 
 /// The folder in a network's directory with the state to which it is returning.
@@ -79,7 +79,7 @@ impl Network {
         let mut paused = Vec::new();
         if let Some(contents) = &about.contents {
             let is_among =
-                |names: &[String], index: usize| names.contains(&self.peers()[index].name);
+                |names: &[String], index: usize| names.contains(&self.nodes()[index].name);
             running = self.indices();
             running.retain(|index| !is_among(&contents.stopped, *index));
             (paused, running) =
@@ -110,7 +110,7 @@ impl Network {
         if !folder.exists() {
             return Ok(());
         }
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             install(&folder, entry, &self.data_path(index))?;
         }
         // UTXOs that were being spent are free again.
@@ -142,7 +142,7 @@ impl Network {
     /// Has another command start a node. A child of this process could not stay paused: when its
     /// parent ends, the system sends SIGHUP to a stopped process group.
     fn start_by_command(&self, index: usize) -> Result<(), LocalnetError> {
-        let peer = self.peers()[index].name.clone();
+        let peer = self.nodes()[index].name.clone();
         let mut command = Command::new(self.program());
         protocols::pass_to(&mut command).args(["fault", "restart", &peer, "--dir"]).arg(self.dir());
         let output = command.output().map_err(|error| LocalnetError::io(self.program(), error))?;
@@ -155,7 +155,7 @@ impl Network {
 
 /// Moves a node's store from `folder` to its data folder, and has it start with the faults in
 /// `folder`. This can be repeated.
-pub(super) fn install(folder: &Path, peer: &PeerEntry, data: &Path) -> Result<(), LocalnetError> {
+pub(super) fn install(folder: &Path, peer: &Node, data: &Path) -> Result<(), LocalnetError> {
     let store = folder.join(store_name(peer));
     if !store.exists() {
         return Ok(());

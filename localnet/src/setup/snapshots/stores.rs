@@ -32,7 +32,7 @@ impl Network {
     ) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
         let chain = self.chain()?;
         let mut blocks = [(chain.id(), Height::GENESIS)].collect_set();
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             let store = self.open_store(index, folder.join(store_name(entry)), Store::verify)?;
             blocks.extend(store.blocks);
         }
@@ -41,7 +41,7 @@ impl Network {
 
     /// Opens and closes the copied stores in `folder`, so that each is one file without a log.
     pub(super) fn close_stores(&self, folder: &Path) -> Result<(), LocalnetError> {
-        self.peers().iter().enumerate().try_for_each(|(index, entry)| {
+        self.nodes().iter().try_for_each(|(index, entry)| {
             let path = folder.join(store_name(entry));
             drop(self.open_store(index, path.clone(), Store::open)?);
             if log_paths(&path).iter().any(|log| log.exists()) {
@@ -57,7 +57,7 @@ impl Network {
     /// No node may run.
     pub(super) fn record_dropped(&self, folder: &Path) -> Result<Vec<TxId>, LocalnetError> {
         let mut saved = Vec::new();
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             saved.push(self.open_store(index, folder.join(store_name(entry)), Store::preview)?);
         }
         let mut blocks = BTreeMap::new();
@@ -108,7 +108,7 @@ impl Network {
         open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
     ) -> Result<PeerStore, LocalnetError> {
         let genesis = load_genesis(&self.genesis_path())?;
-        let entry = &self.peers()[index];
+        let entry = &self.nodes()[index];
         let peer = entry.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
         let peer = peer.ok_or_else(|| LocalnetError::Check {
             what: format!("the `peer_id` of {} in {MANIFEST} is invalid", entry.name),
