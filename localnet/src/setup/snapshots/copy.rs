@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use synod_node::config::stake_key;
 use synod_node::fault_files::RESTORED_FILE;
 use synod_node::store::log_paths;
 
-use super::folder::{ABOUT, Draft, remove, sync};
+use super::folder::{ABOUT, Draft};
 use super::revert::install;
 use super::{FOLDER, STORE};
 use crate::control::faults;
@@ -20,6 +21,7 @@ use crate::pay::reservations::Reservations;
 use crate::pay::wallets;
 use crate::scenario::{INPUTS, SCENARIO};
 use crate::setup::create::{self, GENESIS, IDENTITY_FILE, save_config};
+use crate::setup::files::{remove, sync};
 use crate::setup::lock::NetworkLock;
 use crate::setup::manifest::MANIFEST;
 use crate::setup::{files, ports};
@@ -37,7 +39,7 @@ impl Network {
         let is_snapshot =
             !from.join(MANIFEST).exists() && (is_among_snapshots || from.join(ABOUT).exists());
         let origin = from.ancestors().nth(if is_snapshot { 2 } else { 0 }).unwrap_or(from);
-        let origin = match Self::open(origin, program) {
+        let mut origin = match Self::open(origin, program) {
             Err(LocalnetError::NoNetwork { .. }) if is_snapshot => {
                 let what = format!(
                     "a snapshot needs the keys of its network; move {} back into that network's \
@@ -48,9 +50,9 @@ impl Network {
             }
             opened => opened?,
         };
-        let _lock = origin.lock_play().await?;
+        origin.check_play()?;
+        let _lock = origin.lock_changes().await?;
         origin.check_files(&[])?;
-        origin.complete_return()?;
         let state = origin.draft()?;
         if is_snapshot {
             origin.copy_checked(from, state.path())?;
@@ -89,15 +91,23 @@ impl Network {
         Self::open(dir, self.program())
     }
 
-    /// Copies a node's key and store into a new data folder.
+    /// Copies a node's keys and store into a new data folder.
     pub(crate) async fn copy_peer(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
         files::create_dir(data)?;
+        self.copy_stake_key(index, data)?;
         let [from, to] = [&self.data_path(index), data].map(|data| {
             let store = data.join(STORE);
             log_paths(&store).into_iter().chain([store, data.join(IDENTITY_FILE)])
         });
         let mut files = from.zip(to).filter(|(from, _)| from.exists());
         self.while_suspended(&[index], || files.try_for_each(|(from, to)| copy(&from, &to))).await
+    }
+
+    /// Copies the key with which a node mints for a wallet, if it has one.
+    fn copy_stake_key(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
+        let name = stake_key::file_name(&self.nodes()[index].miner);
+        let key = self.data_path(index).join(&name);
+        if key.exists() { copy(&key, &data.join(name)) } else { Ok(()) }
     }
 
     /// Copies the files that belong to no single node, but for the manifest.
@@ -134,6 +144,7 @@ impl Network {
                 let reason = format!("not the key of {}", entry.name);
                 return Err(LocalnetError::KeyFormat { path: key, reason });
             }
+            self.copy_stake_key(index, &data)?;
             install(&own_state, entry, &data)?;
             self.forget_contacts(index, data.join(STORE))?;
             cuts.insert(index, faults::read(&data.join(RESTORED_FILE))?);
