@@ -15,6 +15,8 @@ use crate::setup::settings::{Consensus, LedgerSettings, WalletSettings};
 pub struct ChainDescription {
     /// The chain's id. It is empty until the genesis is made.
     pub id: String,
+    /// How often the network was reset before this chain began.
+    pub resets: u32,
     /// The engine's code, if `--protocol` has loaded it.
     pub protocol: Option<Fingerprint>,
     /// The network's name.

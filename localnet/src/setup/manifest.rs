@@ -72,6 +72,9 @@ pub(super) struct Manifest {
     schema: u32,
     /// The chain's id, which follows from the genesis.
     chain_id: String,
+    /// How often the network was reset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    resets: Option<u32>,
     /// The engine's code, if `--protocol` has loaded it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     protocol: Option<Fingerprint>,

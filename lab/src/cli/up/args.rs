@@ -10,6 +10,7 @@ use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::EngineType;
 use synod_dht::overlay::Quorum;
 use synod_ledger::{EngineFields, Lottery};
+use synod_localnet::description::Nodes;
 use synod_localnet::setup::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind, adversaries, parse_hash_rate};
 use synod_scenario::config::read_stakes;
@@ -40,11 +41,11 @@ Example:
   synod up --dir /tmp/fast --block-time 500ms
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # a devnet for your tests
 
-The first `up` creates the network's directory; later ones continue the same chain. The wallets
-alice, bob, carol, dave and erin are for tests: everyone who can read the directory can spend
-their coins.")]
+The first `up` creates the network's directory; later ones continue the same chain, until
+`synod reset` begins a new one. The wallets alice, bob, carol, dave and erin are for tests: everyone
+who can read the directory can spend their coins.")]
 pub(in crate::cli) struct UpArgs {
-    /// The number of nodes [default: 5]
+    /// The number of nodes of a new network [default: 5]
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: Option<u16>,
@@ -200,6 +201,42 @@ pub(in crate::cli) fn fields(params: &[(String, String)]) -> EngineFields {
 }
 
 impl UpArgs {
+    /// A warning for each option that does not hold for all nodes, because some were added, removed
+    /// or given a hash rate of their own.
+    pub(super) fn warnings(&self, nodes: &Nodes) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let counts = [
+            ("--nodes", self.nodes.map(usize::from), nodes.count()),
+            ("--light-clients", self.light_clients, nodes.light().len()),
+        ];
+        for (option, given, present) in counts {
+            if let Some(given) = given.filter(|given| *given != present) {
+                warnings.push(format!(
+                    "`{option} {given}`: the network has {present}, because nodes were added or \
+                     removed"
+                ));
+            }
+        }
+        if let Some(rate) = self.hash_rate {
+            let others = nodes
+                .values()
+                .filter(|it| !it.light && it.own_hash_rate.is_some_and(|own| own != rate));
+            let names = Vec::from_iter(others.map(|node| node.name.as_str())).join(", ");
+            if !names.is_empty() {
+                warnings.push(format!(
+                    "`--hash-rate` does not apply to nodes with a rate of their own ({names}); \
+                     `synod node set` changes that"
+                ));
+            }
+        }
+        for (_, node) in nodes.removed() {
+            if self.adversaries.iter().any(|(name, _)| *name == node.name) {
+                warnings.push(format!("`--adversary`: {} was removed", node.name));
+            }
+        }
+        warnings
+    }
+
     /// Replaces the path of a table of stakes by its list, here and in the settings of `--config`.
     pub(super) fn read_stakes(
         &mut self,

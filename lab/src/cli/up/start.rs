@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use indicatif::ProgressBar;
 use synod_localnet::LocalnetError;
 use synod_localnet::machines::{Deadline, Placement};
 use synod_localnet::nodes::lifecycle::StartProgress;
@@ -30,15 +31,7 @@ pub(super) async fn start(
         .place(placement, &args.machines.abandon, &deadline, &|text| bar.set_message(text))?;
     bar.suspend(|| machines::warn_of(&uncollected));
     let total = network.nodes().count();
-    let show = |progress| {
-        bar.set_message(match progress {
-            StartProgress::Starting { ready } => format!("{ready} of {total} nodes started"),
-            StartProgress::Connecting(connectivity) => {
-                let tip = if connectivity.agree { " and agree on the tip" } else { "" };
-                format!("{} of {total} nodes are connected{tip}", connectivity.connected)
-            }
-        });
-    };
+    let show = |progress| bar.set_message(progress_text(progress, total));
     let peers = real_scenario.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
     let peers = network.without(&peers, &uncollected);
     let damage = match network.start_peers(&peers, !args.detach, args.timeout, show).await {
@@ -48,10 +41,7 @@ pub(super) async fn start(
     };
     // A scenario's clock runs already, and an overlay may wait for a damaged node in vain.
     if real_scenario.is_none() && damage.is_none() {
-        bar.set_message("the validators are electing a leader");
-        wait_for_leader(network, args.timeout).await;
-        bar.set_message("the overlays are forming");
-        overlay::wait_formed(network, args.timeout).await;
+        wait_usable(network, args.timeout, &bar).await;
     }
     bar.finish_and_clear();
     network.note_placement(placement)?;
@@ -64,6 +54,25 @@ pub(super) async fn start(
     }
     network.start_scenario_player(!args.detach)?;
     Ok(damage)
+}
+
+/// Says how far the start of `total` nodes has come.
+pub(in crate::cli) fn progress_text(progress: StartProgress, total: usize) -> String {
+    match progress {
+        StartProgress::Starting { ready } => format!("{ready} of {total} nodes started"),
+        StartProgress::Connecting(connectivity) => {
+            let tip = if connectivity.agree { " and agree on the tip" } else { "" };
+            format!("{} of {total} nodes are connected{tip}", connectivity.connected)
+        }
+    }
+}
+
+/// Waits until connected nodes have a leader and their overlays, or warns of what they lack.
+pub(in crate::cli) async fn wait_usable(network: &Network, limit: Duration, bar: &ProgressBar) {
+    bar.set_message("the validators are electing a leader");
+    wait_for_leader(network, limit).await;
+    bar.set_message("the overlays are forming");
+    overlay::wait_formed(network, limit).await;
 }
 
 /// Waits until validators that have just started have a leader, or warns that they have none.

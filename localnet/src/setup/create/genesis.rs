@@ -56,4 +56,4 @@ fn founder(node: &Node) -> Validator {
 
 /// The time at which all devnets begin: 1 January 2026, since 1970. Their time moves by
 /// their blocks.
-const PLAY_START_UNIX_MS: u64 = 1_767_225_600_000;
+pub(crate) const PLAY_START_UNIX_MS: u64 = 1_767_225_600_000;

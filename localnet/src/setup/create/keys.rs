@@ -66,6 +66,17 @@ pub fn load_identity(data: &Path) -> Result<Identity, LocalnetError> {
     Identity::load_or_create(&data.join(IDENTITY_FILE)).map_err(|error| identity_error(data, error))
 }
 
+/// Notes that the key in a data folder has signed nothing on the network's chain.
+pub(crate) fn mark_key_unused(data: &Path) -> Result<(), LocalnetError> {
+    let path = data.join(IDENTITY_FILE);
+    // A lost key must not be replaced by a new one.
+    if !path.exists() {
+        return Ok(());
+    }
+    let stored = Identity::store_new(&path, *load_identity(data)?.secret());
+    stored.map(drop).map_err(|error| identity_error(data, error))
+}
+
 fn identity_error(data: &Path, error: IdentityError) -> LocalnetError {
     match error {
         IdentityError::File { path, source } => LocalnetError::Io { path, source },

@@ -16,6 +16,7 @@ impl Manifest {
         self.settings.nodes = self.founders().count();
         let mut description = self.settings.describe_with(self.nodes()?);
         description.chain.id = self.chain_id;
+        description.chain.resets = self.resets.unwrap_or_default();
         description.chain.protocol = self.protocol;
         description.overlays.index_server = self.index_server;
         description.overlays.round_ms = self.layout.as_ref().and_then(|layout| layout.round_ms);
@@ -100,6 +101,7 @@ impl From<&Description> for Manifest {
         Self {
             schema: SCHEMA,
             chain_id: description.chain.id.clone(),
+            resets: Some(description.chain.resets).filter(|resets| *resets > 0),
             protocol: description.chain.protocol.clone(),
             index_server: description.overlays.index_server.clone(),
             layout: description.has_scenario.then(|| layout(description)),

@@ -9,14 +9,14 @@ use std::time::Duration;
 use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_ledger::{
-    Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget, RulesVersion,
-    VersionedGenesis,
+    Amount, Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget,
+    RulesVersion, VersionedGenesis,
 };
 use synod_node::config::Config;
 
 use super::change::first_difference;
 use super::{Consensus, LedgerSettings, Settings, Transport, WalletSettings};
-use crate::description::{Description, miner_wallet};
+use crate::description::Description;
 use crate::setup::manifest::{MANIFEST, Manifest};
 
 impl Manifest {
@@ -32,9 +32,8 @@ impl Manifest {
         actual.ledger =
             LedgerSettings { subsidy, halving_interval, maturity, block_bytes_max, fee_min };
         actual.follow_engine(genesis);
-        let miners = self.founders().map(miner_wallet).collect_set();
         let (stakes, wallets): (Vec<&Balance>, Vec<&Balance>) =
-            genesis.balances.iter().partition(|balance| miners.contains(&balance.name));
+            genesis.balances.iter().partition(|balance| balance.stake > Amount::ZERO);
         actual.wallets = wallets.into_iter().map(|it| self.settings.wallet_of(it)).collect();
         // The settings of a scenario's network say nothing of its stakes.
         if let Some(rules) = genesis.engine.stake_rules()
@@ -190,7 +189,7 @@ mod tests {
     use std::path::Path;
 
     use synod_consensus::{PaymentRoute, engine};
-    use synod_ledger::{Amount, Lottery};
+    use synod_ledger::Lottery;
     use synod_node::config::{DhtKind, SearchKind};
 
     use super::*;

@@ -26,6 +26,7 @@ impl Settings {
     pub fn chain(&self) -> ChainDescription {
         ChainDescription {
             id: String::new(),
+            resets: 0,
             protocol: None,
             validators_wanted: self.validators,
             name: self.name.clone(),
@@ -142,6 +143,7 @@ impl Description {
         let mut changed = self.clone();
         changed.chain = ChainDescription {
             id: changed.chain.id,
+            resets: changed.chain.resets,
             protocol: changed.chain.protocol,
             ..new.chain()
         };
