@@ -93,7 +93,7 @@ fn env_number(variable: &str) -> Option<usize> {
 
 /// Returns the ids of the acknowledged payments from the output of `synod load`. Ignores an
 /// incomplete last line.
-fn acknowledged_ids(path: &std::path::Path) -> BTreeSet<TxId> {
+pub(crate) fn acknowledged_ids(path: &std::path::Path) -> BTreeSet<TxId> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let complete = text.rsplit_once('\n').map_or("", |(complete, _)| complete);
     complete

@@ -6,16 +6,15 @@ use std::time::{Duration, Instant};
 use futures::future::{join_all, try_join_all};
 use synod_collections::Collect;
 use synod_consensus::engine::ValidatorId;
-use synod_ledger::{BlockId, Tx, TxId};
+use synod_ledger::{Tx, TxId};
 use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{
-    BlockRef, Faults, MempoolInfo, MempoolQuery, Shape, Status, TransactionStatus,
-};
+use synod_node::api::types::{Faults, MempoolInfo, MempoolQuery, Shape, Status, TransactionStatus};
 
 use crate::control::faults;
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, POLL, PeerState};
 use crate::nodes::reach::{ReachablePeer, UnreachablePeer};
+use crate::pay::resubmit::{self, branch_payments};
 
 /// Nodes that answer, and that no partition separates.
 #[derive(Debug)]
@@ -246,44 +245,14 @@ async fn fetch(
 /// The number of requests that a node gets at once.
 const REQUESTS_MAX: usize = 8;
 
-/// The transactions in the blocks of `peer`'s main chain that are neither on `target`'s nor `seen`.
-async fn branch_payments(
-    peer: &ReachablePeer,
-    target: &ReachablePeer,
-    seen: &mut BTreeSet<BlockId>,
-) -> Result<Vec<Tx>, LocalnetError> {
-    let mut payments = Vec::new();
-    let mut id = peer.status_now().await?.tip;
-    while seen.insert(id) && !target.has_followed(id).await? {
-        let block = peer.client.block(BlockRef::Id(id)).await.map_err(|error| peer.error(error))?;
-        payments.extend(block.transactions.iter().map(|tx| tx.payment.to_tx(peer.status.chain.id)));
-        id = block.summary.parent;
-    }
-    Ok(payments)
-}
-
-/// Submits transactions, each after those whose outputs it spends. Those that contradict the node's
-/// chain or mempool are left out.
-async fn submit(peer: &ReachablePeer, mut payments: Vec<Tx>) -> Result<(), LocalnetError> {
-    while !payments.is_empty() {
-        let ids: BTreeSet<TxId> = payments.iter().map(Tx::id).collect();
-        let has_parent = |tx: &Tx| tx.inputs.iter().any(|input| ids.contains(&input.coin.tx));
-        let (children, ready): (Vec<Tx>, Vec<Tx>) = payments.into_iter().partition(has_parent);
-        for batch in ready.chunks(BATCH_MAX) {
-            let results = peer.client.submit_batch(batch).await.map_err(|it| peer.error(it))?;
-            let contradictions =
-                [ErrorCode::TxConflict, ErrorCode::TxImmature, ErrorCode::TxMissingCoin];
-            for error in results.into_iter().filter_map(Result::err) {
-                // A transaction with too many unconfirmed ancestors has to wait for a later block.
-                if !error.is(ErrorCode::TooMany) && !contradictions.iter().any(|it| error.is(*it)) {
-                    return Err(peer.error(error.into()));
-                }
-            }
+/// Submits transactions. Those that contradict the node's chain or mempool are left out.
+async fn submit(peer: &ReachablePeer, payments: Vec<Tx>) -> Result<(), LocalnetError> {
+    let contradictions = [ErrorCode::TxConflict, ErrorCode::TxImmature, ErrorCode::TxMissingCoin];
+    for (_, error) in resubmit::submit(peer, payments).await? {
+        // A transaction with too many unconfirmed ancestors has to wait for a later block.
+        if !error.is(ErrorCode::TooMany) && !contradictions.iter().any(|it| error.is(*it)) {
+            return Err(peer.error(error.into()));
         }
-        payments = children;
     }
     Ok(())
 }
-
-/// So many of the largest transactions fit into a request.
-const BATCH_MAX: usize = (4 << 20) / synod_ledger::TX_BYTES_MAX - 1;
