@@ -68,8 +68,7 @@ impl Drop for NodeFolder {
 impl AttackerNode {
     /// A node that will mine with `share` of the total hash power. The total includes its own.
     pub(super) fn new(target: &AttackedNetwork, program: &Path, share: f64) -> Self {
-        let peer_hash_rate = target.network.description().deployment.hash_rate;
-        let honest_hash_rate = peer_hash_rate.saturating_mul(target.miner_count() as u64);
+        let honest_hash_rate = target.honest_hash_rate();
         let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
         Self {
             running: None,
@@ -127,9 +126,8 @@ async fn launch(
     adversary: Option<&str>,
 ) -> Result<(StandaloneNode, Client), LocalnetError> {
     let description = target.network.description();
-    let bootstrap = target.full_peers.iter().flat_map(|&index| {
-        target.network.nodes()[index].addresses(description.deployment.transport)
-    });
+    let bootstrap =
+        target.full_peers.iter().flat_map(|&number| description.addresses(target.index(number)));
     let options = NodeOptions {
         adversary: adversary.map(str::to_owned),
         bootstrap: bootstrap.collect(),

@@ -138,7 +138,7 @@ impl Series {
     ) -> Result<(), LocalnetError> {
         let Self { network, attack, options, attackers, runs, .. } = self;
         let is_on_copy = options.is_on_copy(attack);
-        let mut journal = Journal::begin(network.network.dir(), attack, attackers, is_on_copy);
+        let mut journal = Journal::begin(network, attack, attackers, is_on_copy);
         let mut attacker = match attack.needs.makes_blocks {
             true if !attackers.is_empty() => Some(Attacker::with_stakes(network, attackers)),
             true => {

@@ -17,7 +17,7 @@ use super::attacked_network::AttackedNetwork;
 use super::attacker_node::AttackerNode;
 use super::header_requests::{HeaderRequester, RequestCounts};
 use crate::error::LocalnetError;
-use crate::load::{self, LoadPlan, LoadReport, Target};
+use crate::load::{self, LoadPlan, LoadReport, Targets};
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::UnlockedWallet;
 
@@ -217,9 +217,9 @@ async fn pay(
         backlog_max: None,
         warm_up: Duration::ZERO,
     };
-    let peer = Target::of(&target.network, target.merchant_peer);
+    let peer = Targets::one(&target.network, target.index(target.merchant_peer));
     let reservations = Reservations::of(target.network.dir());
-    load::run(plan, vec![peer], vec![payer], &reservations, None, stop, |_| {}).await
+    load::run(plan, peer, vec![payer], &reservations, None, stop, |_| {}).await
 }
 
 /// Submits the attacker's transactions to the attacker's own node. Returns the numbers of accepted
@@ -248,17 +248,16 @@ async fn spend(
         backlog_max: None,
         warm_up: Duration::ZERO,
     };
-    let own_node = Target::at("the attacker's node", node.client().base());
+    let own_node = Targets::at("the attacker's node", node.client().base());
     let wallet = target.attacker_wallet().clone();
     let reservations = Reservations::of(target.network.dir());
-    let report =
-        load::run(plan, vec![own_node], vec![wallet], &reservations, None, stop, |_| {}).await?;
+    let report = load::run(plan, own_node, vec![wallet], &reservations, None, stop, |_| {}).await?;
     Ok((report.accepted, report.scheduled - report.accepted))
 }
 
 /// The address at which the flooded node listens for its peers.
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
-    let peer = &target.network.nodes()[target.merchant_peer];
+    let peer = target.node(target.merchant_peer);
     if target.network.description().deployment.transport == crate::setup::settings::Transport::Quic
     {
         let message =

@@ -58,7 +58,7 @@ impl HeaderRequester {
     /// Connects to the merchant's node as a new peer.
     pub(super) async fn connect(target: &AttackedNetwork) -> Result<Self, LocalnetError> {
         let description = target.network.description();
-        let entry = &target.network.nodes()[target.merchant_peer];
+        let entry = target.node(target.merchant_peer);
         let target_peer: PeerId = entry.peer_id.parse().expect("the manifest has valid ids");
         let addresses = listen_addresses(description.deployment.transport, entry.ip(), entry.port);
         let mut secret = [0; 32];

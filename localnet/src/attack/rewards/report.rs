@@ -171,7 +171,7 @@ impl StakerFigures {
             let witness = network.merchant_peer;
             let block = network.client(witness).block(BlockRef::Height(height)).await;
             evidence = block.map_err(|it| LocalnetError::api(network.name(witness), it))?.evidence;
-            evidence.retain(|it| it.owner == network.network.nodes()[minter].miner);
+            evidence.retain(|it| it.owner == network.node(minter).miner);
         }
         Ok(Self {
             peer: network.name(minter).to_owned(),
