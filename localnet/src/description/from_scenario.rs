@@ -9,7 +9,9 @@ use synod_scenario::overlay::Overlay;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan};
 
-use super::{ChainDescription, Deployment, Description, Node, Nodes, Overlays, Validators};
+use super::{
+    ChainDescription, Deployment, Description, Node, Nodes, Overlays, Validators, peer_name,
+};
 use crate::scenario::wallet_name;
 use crate::setup::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
 
@@ -114,6 +116,8 @@ fn overlays(scenario: &Scenario, plan: &ScenarioPlan) -> Overlays {
     overlays.replicas = (is_set && overlays.has_own_dht()).then_some(config.replicas);
     overlays.defences.extend(config.detection.then_some(Defence::Detection));
     overlays.defences.extend(config.regions.then_some(Defence::Regions));
+    let server = config.servers.listed().find(|server| *server != PeerId(0));
+    overlays.index_server = server.map(|server| peer_name(server.0 as usize));
     overlays.round_ms = Some(config.round.duration().as_millis() as u64);
     overlays
 }
