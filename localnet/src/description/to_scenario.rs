@@ -34,11 +34,7 @@ impl Description {
     /// The network as a scenario, in which each node has its index.
     pub(crate) fn scenario(&self) -> Result<Scenario, LocalnetError> {
         let peers = self.nodes.index_end();
-        let topology = if peers > COMPLETE_MAX && self.validators.is_empty() {
-            Topology::RandomRegular { degree: DEGREE }
-        } else {
-            Topology::Complete {}
-        };
+        let topology = self.topology(self.nodes.count());
         let nearby =
             Links { delay: Some(Distribution::Constant { value: DELAY }), ..Links::default() };
         let links = self.links().unwrap_or(nearby);
@@ -66,6 +62,16 @@ impl Description {
             }
         }
         Ok(scenario)
+    }
+
+    /// The links between all nodes that the network ever had, such that each has its usual
+    /// neighbours while only `present` of them run.
+    pub(crate) fn topology(&self, present: usize) -> Topology {
+        if present <= COMPLETE_MAX || !self.validators.is_empty() {
+            return Topology::Complete {};
+        }
+        let degree = (DEGREE * self.nodes.index_end() as u32).div_ceil(present as u32);
+        Topology::RandomRegular { degree: degree.next_multiple_of(2) }
     }
 
     /// The chain as a scenario has it.

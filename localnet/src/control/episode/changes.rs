@@ -51,7 +51,7 @@ pub(super) fn actions(peers: &Nodes, index: usize, change: &FaultChange) -> Vec<
     }
     actions.extend((after.resting && !before.resting).then(|| Action::Rest { at, peers: own() }));
     let (cut_before, cut_after) = (cut_ids(before), cut_ids(after));
-    for (other, Node { peer_id, .. }) in peers.iter().filter(|it| it.0 != index) {
+    for (other, Node { peer_id, .. }) in peers.ever().filter(|it| it.0 != index) {
         let cut = cut_after.contains(peer_id);
         let shape = after.links.get(peer_id);
         if (cut, shape) != (cut_before.contains(peer_id), before.links.get(peer_id)) {
