@@ -21,6 +21,7 @@ use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{PaymentOrder, PaymentReceipt, pay};
 use crate::pay::reservations::Reservations;
+use crate::pay::sweep::Quantity;
 use crate::pay::wallets::Wallets;
 
 /// Makes blocks with the transactions that wait at any node of the side. Its other nodes get them
@@ -45,6 +46,11 @@ pub async fn mine(
                 if error.is(ErrorCode::AlreadySigned) || error.is(ErrorCode::NoPayments) =>
             {
                 refusal = Some(peer.error(error.into()));
+                continue;
+            }
+            // The reason of a node with a stake says more.
+            Err(ClientError::Api(error)) if error.is(ErrorCode::NoStake) => {
+                refusal.get_or_insert_with(|| peer.error(error.into()));
                 continue;
             }
             Err(error) => return Err(peer.error(error)),
@@ -105,7 +111,12 @@ pub async fn fund(
     amount: Amount,
 ) -> Result<PaymentReceipt, LocalnetError> {
     side.check_quorum(network)?;
-    let receipt = pay_from_any(network, side, PaymentOrder { to, amount, fee: None }).await?;
+    let receipt = pay_from_any(
+        network,
+        side,
+        PaymentOrder { to, amount: Quantity::Exactly(amount), fee: None },
+    )
+    .await?;
     let id = receipt.id;
     let TransactionInfo { confirmations, block, height, .. } =
         confirm(network, side, id).await.map_err(|error| match error {
