@@ -1,6 +1,5 @@
 //! `synod fault`: injects faults into a running network and removes them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Subcommand;
@@ -18,7 +17,7 @@ use synod_sim::model::{ModelError, Rate, Span};
 use super::context::Context;
 use super::machines::warn_of_silent;
 use super::status::clock_lead_line;
-use super::up::{dir_option, wait_for_leader};
+use super::up::wait_for_leader;
 use crate::error::CommandError;
 use crate::shell::{render, write_remark};
 use crate::units::{self, format_duration};
@@ -260,13 +259,13 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
     }
     report(context, &network, name, &indices, &message);
     if matches!(action, Action::Clock { .. } | Action::Repair { .. }) {
-        warn_of_clock_leads(context, &network, &indices).await;
+        warn_of_clock_leads(&network, &indices).await;
     }
     Ok(())
 }
 
 /// Warns of those of these nodes whose time has not followed their clock backwards.
-async fn warn_of_clock_leads(context: &Context, network: &Network, indices: &[usize]) {
+async fn warn_of_clock_leads(network: &Network, indices: &[usize]) {
     let ready = network.ready(indices);
     let answers = join_all(ready.into_iter().map(|index| network.reach(index))).await;
     let mut names = Vec::new();
@@ -277,7 +276,7 @@ async fn warn_of_clock_leads(context: &Context, network: &Network, indices: &[us
         }
     }
     if !names.is_empty() {
-        let restart = format!("synod fault restart {}{}", names.join(","), dir_option(context));
+        let restart = format!("synod fault restart {}", names.join(","));
         write_remark("hint", &format!("a node takes its clock's time when it starts: {restart}"));
     }
 }
@@ -392,19 +391,16 @@ async fn partition(
     network: &mut Network,
     text: &str,
 ) -> Result<(), CommandError> {
-    let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for (index, side) in network.parse_sides(text)?.into_iter().enumerate() {
-        members.entry(side).or_default().push(index);
-    }
-    let sides: Vec<PeerSelection> = members.values().map(|side| selection(side)).collect();
+    let members = network.parse_sides(text)?;
+    let sides: Vec<PeerSelection> = members.iter().map(|side| selection(side)).collect();
     network.execute(&Action::Partition { at: Span::ZERO, sides }).await?;
     warn_of_silent(network);
     if !network.joined(&network.ready(&network.indices())).await.is_empty() {
         write_remark("warning", "a node that has joined is not cut off, and can connect the sides");
     }
-    let names = network.names();
+    let name = |index: &usize| network.nodes()[*index].name.as_str();
     let sides: Vec<Vec<&str>> =
-        members.values().map(|side| side.iter().map(|index| names[*index]).collect()).collect();
+        members.iter().map(|side| side.iter().map(name).collect()).collect();
     context.shell.result(&json!({ "fault": "partition", "sides": sides }), || {
         let lists: Vec<String> = sides.iter().map(|side| side.join(", ")).collect();
         format!("partitioned: {}", lists.join("  |  "))

@@ -7,14 +7,12 @@ use synod_node::api::TOKEN_FILE;
 use synod_node::config::{MineWhen, format_hash_rate};
 use synod_text::{counted, escape};
 
-use super::{UpReport, dir_option};
-use crate::cli::context::Context;
+use super::UpReport;
 use crate::cli::machines;
 use crate::units;
 
-pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
+pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
     let description = network.description();
-    let dir = dir_option(context);
     let mut text = format!(
         "{} of {} is running. Directory: {}, chain: {}, {}.\n",
         if started.created { "The new network" } else { "The network" },
@@ -31,7 +29,7 @@ pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) 
     }
     text += &match &started.page {
         Some(url) => format!("See it live at {url}\n"),
-        None => format!("See it live in a browser: synod view{dir}\n"),
+        None => "See it live in a browser: synod view\n".to_owned(),
     };
     if !started.new_ports.is_empty() {
         text += &format!(
@@ -47,35 +45,35 @@ pub(super) fn welcome(context: &Context, network: &Network, started: &UpReport) 
         let more = if wallets.len() > WALLETS_SHOWN { ", ..." } else { "" };
         text += &format!("Wallets with coins: {}{more}.\n", names.join(", "));
     }
-    text += &format!("Try next:\n  synod status{dir}\n");
+    text += "Try next:\n  synod status\n";
     if let Some(payer) = wallets.first() {
         let payee = wallets.get(1).map_or_else(|| first.wallet(), |wallet| wallet.name.clone());
         let amount = Amount(payer.amount.0 / 10).min(Amount(Amount::COIN * 25 / 2));
         if description.is_play() {
-            text +=
-                &format!("  synod fund {payee} {amount}{dir}\n  synod mine 6 --to {payee}{dir}\n");
+            text += &format!("  synod fund {payee} {amount}\n  synod mine 6 --to {payee}\n");
             // A network that has run before may have this snapshot.
             if started.created {
-                text += &format!("  synod snapshot save start{dir}\n");
+                text += "  synod snapshot save start\n";
             }
         } else {
             // Where one confirmation is final, there are no blocks without transactions.
             let confirmations = if description.chain.consensus.about().is_final() { 1 } else { 3 };
             text += &format!(
                 "  synod tx send --from {} --to {payee} --amount {amount} --wait \
-                 {confirmations}{dir}\n  synod wallet balance {payee} --all{dir}\n  synod load \
-                 --rate 50 --duration 60s{dir}\n",
+                 {confirmations}\n  synod wallet balance {payee} --all\n  synod load \
+                 --rate 50 --duration 60s\n",
                 payer.name,
             );
         }
     }
-    if network.nodes().count() > 2 && !description.is_play() {
-        text += &format!(
-            "  synod fault partition peer1,peer2{dir}\n  synod chain --tree{dir}\n  synod fault \
-             heal{dir}\n"
-        );
+    if let [one, other, _, ..] = network.names()[..]
+        && !description.is_play()
+    {
+        let side = [one, other].join(",");
+        text +=
+            &format!("  synod fault partition {side}\n  synod chain --tree\n  synod fault heal\n");
     }
-    text + &format!("  synod down{dir}\n")
+    text + "  synod down\n"
 }
 
 /// Describes the block producers and the block time.
