@@ -7,6 +7,8 @@ pub mod invitation;
 pub mod join;
 pub mod lock;
 pub mod manifest;
+pub mod miner;
 pub mod ports;
+pub mod reset;
 pub mod settings;
 pub mod snapshots;

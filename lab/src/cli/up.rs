@@ -13,7 +13,6 @@ use futures::future::OptionFuture;
 use nix::sys::signal::{Signal, raise};
 use serde::Serialize;
 use synod_consensus::PaymentRoute;
-use synod_experiment::protocols;
 use synod_localnet::LocalnetError;
 use synod_localnet::inspect::status::NetworkStatus;
 use synod_localnet::machines::Placement;
@@ -25,14 +24,13 @@ use tokio::runtime::Handle;
 
 pub(super) use self::args::{UpArgs, fields};
 use self::start::start;
-pub(super) use self::start::wait_for_leader;
+pub(super) use self::start::{progress_text, wait_for_leader, wait_usable};
 use self::watch::watch_status;
 use self::welcome::welcome;
 use super::context::{Context, program};
 use super::signals::{unless_interrupted, wait_for_signal, workers};
 use super::{machines, sim, view};
 use crate::error::CommandError;
-use crate::quote::quote_path;
 use crate::shell::{path_text, warn_once, write_remark};
 
 /// The result of `up`.
@@ -66,7 +64,8 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
     let parent = std::os::unix::process::parent_id();
     let real_scenario =
         args.scenario.as_deref().map(|it| sim::real_scenario(it, &args.set)).transpose()?;
-    let PreparedNetwork { mut network, mut lock, created, new_ports } = match real_scenario.clone()
+    let PreparedNetwork { mut network, mut lock, changes, created, new_ports } = match real_scenario
+        .clone()
     {
         Some(real_scenario) => {
             let dir = context.dir.clone();
@@ -79,6 +78,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             prepare(context.dir.clone(), program, placement.clone(), Arc::clone(&args), from_file)?
         }
     };
+    warn_once(args.warnings(network.nodes()));
     if created && real_scenario.is_none() {
         warn_once(network.description().validators_warning());
     }
@@ -101,14 +101,11 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             return Err(error.into());
         }
     };
+    drop(changes);
     for peer in network.nodes().values() {
         view::warn_if_blocked(peer.api_port, &format!("the API of {}", peer.name), "in net.toml");
     }
-    // The network is of use without its page.
-    let source =
-        (!args.detach).then(|| view::real_network(context).ok()).flatten().map(Source::Network);
-    let server =
-        OptionFuture::from(source.map(|source| Server::bind(source, 0))).await.and_then(Result::ok);
+    let server = if args.detach { None } else { page_server(context).await };
     let page = server.as_ref().map(Server::url);
     let started = UpReport {
         created,
@@ -122,13 +119,13 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         // abandoned network.
         drop(lock);
         damage.map_or(Ok(()), Err)?;
-        context.shell.result(&started, || welcome(context, &network, &started));
+        context.shell.result(&started, || welcome(&network, &started));
         return Ok(());
     }
     if context.shell.json {
         context.shell.json_line(&started);
     } else {
-        context.shell.print(&welcome(context, &network, &started));
+        context.shell.print(&welcome(&network, &started));
     }
     if let Some(damage) = &damage {
         write_remark("warning", &damage.to_string());
@@ -151,13 +148,24 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         return Ok(());
     }
     let stopped = stop(&mut network).await;
+    // A reset has deleted the damaged stores.
+    let damage = damage.filter(|_| network.description().chain.id == started.network.chain_id);
     match violation {
         Some(violation) => Err(violation.error().into()),
         None => damage.map_or(Ok(stopped?), Err),
     }
 }
 
+/// The server of the live page. The network is of use without it, so errors are ignored.
+async fn page_server(context: &Context) -> Option<Server> {
+    Server::bind(Source::Network(view::real_network(context).ok()?), 0).await.ok()
+}
+
 async fn stop(network: &mut Network) -> Result<(), LocalnetError> {
+    // A change that is under way could start nodes after they have been stopped.
+    let _changes = Network::hold_off_changes(network.dir()).await;
+    // Nodes may have been added since the last look.
+    network.refresh();
     machines::warn_of(&network.stop_all().await?.uncollected);
     machines::note_set_aside(network.dir());
     Ok(())
@@ -199,17 +207,5 @@ async fn stop_after(parent: u32) {
     raise(Signal::SIGTERM).expect("a process can signal itself");
 }
 
-/// The options that suggested commands need to use the network, each after a space; nothing for the
-/// default directory and the program's own engines.
-pub(super) fn dir_option(context: &Context) -> String {
-    if context.dir.as_os_str() == DEFAULT_DIR && std::env::var_os("SYNOD_DIR").is_none() {
-        protocols::options()
-    } else {
-        format!(" --dir {}{}", quote_path(&context.dir), protocols::options())
-    }
-}
-
 /// The interval at which a network that ends with the command's parent looks for it.
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// The default of `--dir`, which the suggested commands leave out.
-const DEFAULT_DIR: &str = ".synod/net";

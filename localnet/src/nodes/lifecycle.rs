@@ -12,7 +12,7 @@ use crate::description::{Description, is_peer_name};
 use crate::error::LocalnetError;
 use crate::machines::{self, Keep, Placement, Uncollected};
 use crate::nodes::connectivity::Connectivity;
-use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::nodes::network::{ChangeLock, Network, POLL, PeerState, STOP_GRACE};
 use crate::nodes::process::{self, PeerProcess};
 use crate::scenario::RealScenario;
 use crate::setup::create;
@@ -39,6 +39,8 @@ pub struct PreparedNetwork {
     pub network: Network,
     /// Its lock.
     pub lock: NetworkLock,
+    /// Keeps changes out. It is to be dropped when the nodes have started.
+    pub changes: ChangeLock,
     /// Whether it was created.
     pub created: bool,
     /// The names of the nodes that have new ports, because other programs use their old ones.
@@ -97,16 +99,7 @@ impl Network {
                 match Self::create_locked(dir, &description) {
                     // Another command has just created it.
                     Err(LocalnetError::NetworkExists { .. }) => Self::open(dir, program)?,
-                    created => {
-                        let lock = created?;
-                        let network = Self::open(dir, program)?;
-                        return Ok(PreparedNetwork {
-                            network,
-                            lock,
-                            created: true,
-                            new_ports: Vec::new(),
-                        });
-                    }
+                    created => return Self::open_created(dir, program, created?),
                 }
             }
             opened => opened?,
@@ -114,10 +107,12 @@ impl Network {
         choose_checked(&existing)?; // A wrong setting is reported even if the network is running.
         check_open_files(existing.nodes().count(), process::raise_open_files())?;
         let mut lock = existing.lock_soon().await?;
+        let changes = ChangeLock::for_start(existing.dir())?;
         // Another command may have changed it before it was locked.
         let mut network = Self::open(dir, program)?;
         if lock.is_abandoned() {
             network.stop_all().await?;
+            network.stop_unrecorded().await?;
             lock.set_stopped();
         }
         let running = network.running_count();
@@ -126,7 +121,10 @@ impl Network {
         }
         // No node runs, but a scenario may still be played, and faults may be left.
         network.stop_all().await?;
+        network.stop_unrecorded().await?;
         network.complete_change()?;
+        // That change may have added a node with faults.
+        network.forget_faults();
         network.complete_return()?;
         network.check_files(&network.indices())?;
         network.correct_settings()?;
@@ -134,7 +132,7 @@ impl Network {
         network.reconfigure(choose_checked(&network)?)?;
         network.wait_for_ports(&network.indices()).await;
         let new_ports = network.replace_used_ports()?;
-        Ok(PreparedNetwork { network, lock, created: false, new_ports })
+        Ok(PreparedNetwork { network, lock, changes, created: false, new_ports })
     }
 
     /// Creates and locks the network of a scenario in `dir`, which must be new or empty.
@@ -149,8 +147,17 @@ impl Network {
         placement.check(&description)?;
         check_open_files(description.nodes.count(), process::raise_open_files())?;
         let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario)?;
+        Self::open_created(dir, program, lock)
+    }
+
+    fn open_created(
+        dir: &Path,
+        program: &Path,
+        lock: NetworkLock,
+    ) -> Result<PreparedNetwork, LocalnetError> {
+        let changes = ChangeLock::for_start(dir)?;
         let network = Self::open(dir, program)?;
-        Ok(PreparedNetwork { network, lock, created: true, new_ports: Vec::new() })
+        Ok(PreparedNetwork { network, lock, changes, created: true, new_ports: Vec::new() })
     }
 
     /// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
@@ -306,9 +313,18 @@ impl Network {
         Ok(stopped)
     }
 
+    /// Stops the nodes that are found only by their command lines. A command may have been killed
+    /// before it noted a process id, or the node's folder is damaged.
+    pub(crate) async fn stop_unrecorded(&self) -> Result<(), LocalnetError> {
+        let mut remaining = process::find_peers(self.dir());
+        remaining.retain(|process| self.nodes().find(&process.name()).is_some());
+        stop_processes(remaining).await.map(drop)
+    }
+
     /// Stops all nodes of the network in `dir`, even if its files are damaged or gone: then their
     /// processes are found by their command lines.
     pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, LocalnetError> {
+        let _changes = Self::hold_off_changes(dir).await;
         let mut opened = Self::open(dir, program);
         let mut stopped = match &mut opened {
             Ok(network) => network.stop_all().await?,
@@ -384,7 +400,7 @@ async fn collect(dir: &Path, program: &Path, keep: Keep) -> Result<StoppedPeers,
 
 /// Checks that a command may open enough files: two connections to each of `nodes` nodes, and a few
 /// others.
-fn check_open_files(nodes: usize, allowed: u64) -> Result<(), LocalnetError> {
+pub(crate) fn check_open_files(nodes: usize, allowed: u64) -> Result<(), LocalnetError> {
     let expected = 2 * nodes + 64;
     if allowed < expected as u64 {
         Err(LocalnetError::OpenFiles { expected, got: allowed })

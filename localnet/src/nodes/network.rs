@@ -5,8 +5,11 @@
 //! [`Network::start`] writes. For a node on [another machine](crate::machines), its supervisor does
 //! the same there.
 
+mod change;
 mod inspect;
 mod reconfigure;
+mod reload;
+mod watch;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -36,7 +39,11 @@ use crate::setup::lock::{self, NetworkLock};
 use crate::setup::manifest::MANIFEST;
 use crate::setup::settings::Settings;
 
+pub use self::change::ChangeLock;
+pub(crate) use self::change::{ATTACK_LOCK, PENDING};
 pub use self::inspect::FollowedLog;
+pub use self::reload::StaleNode;
+pub use self::watch::ChangeWatch;
 
 /// The state of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +95,8 @@ impl PeerState {
 pub struct Network {
     dir: PathBuf,
     description: Description,
+    /// That of the file from which the description was last read.
+    version: Option<watch::Version>,
     /// A warning for each setting in `net.toml` that the network does not have.
     ignored_settings: Vec<String>,
     program: PathBuf,
@@ -98,6 +107,8 @@ pub struct Network {
     /// Whether this process has started nodes that end with it. Those that actions start do so,
     /// too.
     pub(crate) is_attached: bool,
+    /// Whether the pending manifest undoes a change of this process, and is for after its end.
+    is_changed_for_now: bool,
     /// The supervisors of its peers, if it spans machines.
     pub(crate) machines: Machines,
     /// In a supervisor: the machine whose nodes it runs.
@@ -124,6 +135,7 @@ impl Network {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing()),
             Err(error) => return Err(LocalnetError::io(dir, error)),
         };
+        let version = watch::Version::of(&canonical);
         let (description, ignored_settings) =
             Description::load_with_warnings(&canonical.join(MANIFEST))?.ok_or_else(missing)?;
         Ok(Self {
@@ -134,10 +146,12 @@ impl Network {
             token: crate::setup::files::read(&canonical.join(TOKEN_FILE)).ok(),
             dir: canonical,
             description,
+            version,
             program: program.to_owned(),
             children: BTreeMap::new(),
             log_starts: BTreeMap::new(),
             is_attached: false,
+            is_changed_for_now: false,
         })
     }
 
@@ -153,8 +167,9 @@ impl Network {
 
     /// Reads the manifest and the token again.
     pub(crate) fn reload(&mut self) -> Result<(), LocalnetError> {
-        let Self { description, token, .. } = Self::open(&self.dir, &self.program)?;
+        let Self { description, version, token, .. } = Self::open(&self.dir, &self.program)?;
         self.description = description;
+        self.version = version;
         self.token = token;
         Ok(())
     }
@@ -326,7 +341,7 @@ impl Network {
         if chain_id != self.description.chain.id {
             let expected = self.description.chain.id.clone();
             return Err(LocalnetError::Contradiction {
-                option: "genesis.toml of chain".to_owned(),
+                option: FOREIGN_GENESIS.to_owned(),
                 expected,
                 got: chain_id,
             });
@@ -356,14 +371,13 @@ impl Network {
             return self.machines.ask(machine, &Request::Start(vec![index]));
         }
         self.description.check_protocol()?;
-        let folder = self.peer_dir(index);
         // Two commands that start the same node at once would not see each other's process.
-        let locked_folder = File::open(&folder).and_then(|file| file.lock().map(|()| file));
-        let _locked_folder = locked_folder.map_err(|error| LocalnetError::io(&folder, error))?;
+        let _lock = self.lock_node(index)?;
         self.complete_return()?;
         if self.state(index) != PeerState::Stopped {
             return Err(LocalnetError::Running { peer: self.nodes()[index].name.clone() });
         }
+        self.discard_old_store(index)?;
         let data = self.data_path(index);
         // Remove the run file of a killed process, because a run file means that the node is ready.
         RunFile::remove(&data).map_err(|error| LocalnetError::io(&data, error))?;
@@ -378,6 +392,13 @@ impl Network {
         let pid = child.id();
         self.children.insert(index, child);
         crate::setup::files::write(&self.pid_path(index), format!("{pid}\n").as_bytes())
+    }
+
+    /// Keeps other commands from starting a node, until the returned folder is closed.
+    pub(crate) fn lock_node(&self, index: usize) -> Result<File, LocalnetError> {
+        let folder = self.peer_dir(index);
+        let locked = File::open(&folder).and_then(|file| file.lock().map(|()| file));
+        locked.map_err(|error| LocalnetError::io(&folder, error))
     }
 
     /// Like [`start`](Self::start) for several nodes. Machines start theirs at the same time.
@@ -486,9 +507,10 @@ impl Network {
         indices: &[usize],
         limit: Duration,
     ) -> Result<(), LocalnetError> {
-        if let Ok(_lock) = self.lock() {
-            self.complete_change()?;
-        }
+        self.complete_abandoned_change().await?;
+        // That change may have removed some of them.
+        let indices =
+            &Vec::from_iter(indices.iter().copied().filter(|it| self.nodes().contains(*it)));
         self.check_files(indices)?;
         self.renew_machines(indices, limit).await?;
         self.note_restart_begun(indices)?;
@@ -500,7 +522,8 @@ impl Network {
         self.restore_faults(indices).await
     }
 
-    fn note_restart_begun(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+    /// Notes in the episode that those of these nodes that run are about to be stopped.
+    pub(crate) fn note_restart_begun(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut running = indices.to_vec();
         running.retain(|index| self.state(*index) != PeerState::Stopped);
         let crash = Action::Crash { at: Span::ZERO, peers: selection(&running), tail: Tail::Kept };
@@ -536,6 +559,9 @@ impl Network {
         self.peer_dir(index).join("node.pid")
     }
 }
+
+/// What a [`LocalnetError::Contradiction`] names if the genesis file is another chain's.
+pub const FOREIGN_GENESIS: &str = "genesis.toml of chain";
 
 /// The time that nodes get to close their stores and exit. On an idle machine they need
 /// milliseconds.
