@@ -33,7 +33,16 @@ pub(super) async fn watch_status(
             return None;
         }
         network.reap();
+        network.refresh();
+        let was_changing = network.is_changing();
         let now = network.status().await;
+        // A change stops nodes and lists others before they run. None of these has failed.
+        let is_changing = was_changing || network.is_changing() || network.refresh();
+        if is_changing && (now.ready_count() < now.peers.len() || now.violation().is_some()) {
+            was_running = true;
+            tokio::time::sleep(REFRESH_INTERVAL).await;
+            continue;
+        }
         // `synod fault restart all` stops all nodes for a moment.
         let is_cut_off = network.hold_machines();
         let is_running = is_cut_off
@@ -62,6 +71,8 @@ pub(super) async fn watch_status(
 /// The parts of a network's status whose change is worth a new line.
 #[derive(PartialEq, Eq)]
 struct StatusKey {
+    chain_id: String,
+    node_count: usize,
     ready_count: usize,
     height_max: Option<Height>,
     tip: Option<BlockId>,
@@ -73,6 +84,8 @@ fn status_key(network: &NetworkStatus) -> StatusKey {
     let reports = network.peers.iter().filter_map(|peer| peer.status.as_ref()?.waiting.as_ref());
     let is_halted = reports.into_iter().any(waiting::is_halted);
     StatusKey {
+        chain_id: network.chain_id.clone(),
+        node_count: network.peers.len(),
         ready_count: network.ready_count(),
         height_max: network.height_max,
         tip: network.tip,
