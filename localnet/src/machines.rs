@@ -15,6 +15,7 @@ mod collect;
 mod deadline;
 mod deploy;
 mod hosts;
+mod membership;
 mod placement;
 mod request;
 mod roster;
@@ -92,7 +93,7 @@ impl Machines {
 impl Network {
     /// Whether supervisors on other machines run the nodes.
     pub fn spans_machines(&self) -> bool {
-        self.machine_of(0).is_some()
+        self.machine_of(self.nodes().first()).is_some()
     }
 
     /// The machine of a node, unless this process runs it itself.

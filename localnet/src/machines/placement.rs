@@ -8,8 +8,9 @@ use synod_experiment::protocols::Fingerprint;
 
 use super::approval::{Approval, is_harmless};
 use super::{Host, Roster, roster};
-use crate::description::Description;
+use crate::description::{Description, Nodes};
 use crate::error::LocalnetError;
+use crate::nodes::network::PENDING;
 use crate::setup::files;
 use crate::setup::settings::Transport;
 
@@ -33,7 +34,7 @@ impl Placement {
     pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
         let Some(roster) = Roster::load(dir)? else { return Ok(Self::Here) };
         if roster.is_placement_approved() {
-            return Ok(roster.placement);
+            return Ok(roster.placement.fitted_to(dir));
         }
         let message = format!(
             "{} names machines that you have not given yourself, and they could start any \
@@ -149,6 +150,22 @@ impl Placement {
         if let Self::Hosts(hosts) = self { hosts } else { &[] }
     }
 
+    /// The same with the numbers of nodes that the hosts have after some were added or removed.
+    fn fitted_to(mut self, dir: &Path) -> Self {
+        let Self::Hosts(hosts) = &mut self else { return self };
+        // Whoever starts the network completes a pending change, and reports a damaged file.
+        let pending = Description::load_file(&dir.join(PENDING)).ok().flatten();
+        let description = pending.or_else(|| Description::load(dir).ok()?);
+        let Some(nodes) = description.map(|it| it.nodes).filter(has_changed) else { return self };
+        let names = Vec::from_iter(hosts.iter().map(|host| host.name.as_str()));
+        let division = present_division(&nodes, &nodes.indices(), &names);
+        for (machine, host) in hosts.iter_mut().enumerate() {
+            let count = |all: &Vec<usize>| all.iter().filter(|it| **it == machine).count();
+            host.nodes = host.nodes.and(division.as_ref().map(count));
+        }
+        self
+    }
+
     fn has_regions(&self) -> bool {
         self.hosts().iter().any(|host| host.region.is_some())
     }
@@ -201,6 +218,24 @@ pub(super) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
     }
     machines.truncate(peers);
     machines
+}
+
+/// The index of each of these nodes' machines in `machines`, if all are among them.
+pub(super) fn present_division(
+    nodes: &Nodes,
+    indices: &[usize],
+    machines: &[&str],
+) -> Option<Vec<usize>> {
+    let machine_of = |index: &usize| {
+        let place = nodes[*index].place.as_ref()?;
+        machines.iter().position(|name| *name == place.machine)
+    };
+    indices.iter().map(machine_of).collect()
+}
+
+/// Whether a node was ever added or removed.
+pub(super) fn has_changed(nodes: &Nodes) -> bool {
+    nodes.ever().any(|(index, node)| node.is_added || !nodes.contains(index))
 }
 
 /// In a folder of results, the copy of the file that `--hosts` has named.
