@@ -58,21 +58,39 @@ impl Network {
     /// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
     /// for its nodes.
     pub fn parse_peers(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
-        Ok(peer_list::parse_peers(&self.with_machines_replaced(text), &self.names())?)
+        let positions = peer_list::parse_peers(&self.with_machines_replaced(text), &self.names());
+        let positions = positions.map_err(|error| self.list_error(error))?;
+        let indices = self.indices();
+        Ok(positions.into_iter().map(|position| indices[position]).collect())
     }
 
-    /// The side of each node in a partition, such as `peer1,peer2|peer3|rest`. If the text is a
-    /// single list, all nodes that are not in the list form the second side.
-    pub fn parse_sides(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
-        Ok(peer_list::parse_sides(&self.with_machines_replaced(text), &self.names())?)
+    /// The indices of the nodes on each side of a partition, such as `peer1,peer2|peer3|rest`. If
+    /// the text is a single list, all nodes that are not in the list form the second side.
+    pub fn parse_sides(&self, text: &str) -> Result<Vec<Vec<usize>>, LocalnetError> {
+        let sides = peer_list::parse_sides(&self.with_machines_replaced(text), &self.names());
+        let sides = sides.map_err(|error| self.list_error(error))?;
+        let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+        for (index, side) in self.indices().into_iter().zip(sides) {
+            members.entry(side).or_default().push(index);
+        }
+        Ok(members.into_values().collect())
+    }
+
+    /// Tells a node that was removed from one that has never existed.
+    fn list_error(&self, error: PeerListError) -> LocalnetError {
+        if let PeerListError::Unknown { peer, .. } = &error
+            && let Err(removed @ LocalnetError::RemovedPeer { .. }) = self.find(peer)
+        {
+            return removed;
+        }
+        error.into()
     }
 
     /// Writes the names of a machine's nodes in place of its own, in a list or a partition.
     fn with_machines_replaced(&self, text: &str) -> String {
-        let names = self.names();
         let machines = self.by_machine(&self.indices());
         let replace = |word| match machines.get(str::trim(word)) {
-            Some(peers) => peers.iter().map(|index| names[*index]).collect(),
+            Some(peers) => peers.iter().map(|index| self.nodes()[*index].name.as_str()).collect(),
             None => vec![word],
         };
         let lists = text.split('|').map(|list| Vec::from_iter(list.split(',').flat_map(replace)));
@@ -84,18 +102,26 @@ impl Network {
     /// down, or to start one that runs. A machine that has failed misses the action.
     pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
         let _lock = self.lock_faults().await?;
+        // A node that was added meanwhile would bridge a partition that leaves it out.
+        self.complete_abandoned_change().await?;
+        self.refresh();
         let time_unix_ms = now_unix_ms();
+        self.apply_everywhere(action).await?;
+        self.note(time_unix_ms, action)
+    }
+
+    /// Executes an action on all machines. The caller holds [`Self::lock_faults`].
+    pub(crate) async fn apply_everywhere(&mut self, action: &Action) -> Result<(), LocalnetError> {
         if self.spans_machines() {
             let named = indices_in(action);
             if self.within_reach(&named).is_empty() {
                 named.first().map_or(Ok(()), |index| self.check_machine(*index))?;
             }
             let request = |_| Request::Execute(action.clone());
-            self.ask_each::<()>(&self.within_reach(&self.indices()), request)?;
+            self.ask_each::<()>(&self.within_reach(&self.indices()), request).map(drop)
         } else {
-            self.apply(action).await?;
+            self.apply(action).await
         }
-        self.note(time_unix_ms, action)
     }
 
     /// Checks that the links of these nodes can be delayed or limited now.
@@ -161,6 +187,29 @@ impl Network {
         }
     }
 
+    /// Ends the faults that the nodes at `indices` have on their links to those in `gone`. Errors
+    /// are ignored, because such a fault has no effect.
+    pub(crate) async fn forget_links(&self, indices: &[usize], gone: &[usize]) {
+        let stays = |id: &String| gone.iter().all(|index| self.nodes()[*index].peer_id != *id);
+        let changed = |before: Faults| {
+            let mut after = before.clone();
+            for list in [&mut after.cut, &mut after.lost_to, &mut after.lost_from] {
+                list.retain(stays);
+            }
+            after.links.retain(|id, _| stays(id));
+            (after != before).then_some(after)
+        };
+        let changes = indices.iter().map(async |&index| {
+            let client = self.client(index);
+            if matches!(self.state(index), PeerState::Ready(_)) {
+                client.set_faults(&changed(client.faults().await.ok()?)?).await.ok().map(drop)
+            } else {
+                self.write_faults(index, &changed(read(&self.faults_path(index)).ok()?)?).ok()
+            }
+        });
+        join_all(changes).await;
+    }
+
     /// Suspends the processes of those of these nodes that run.
     pub(crate) async fn pause(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         self.signal(indices, Signal::SIGSTOP)?;
@@ -182,7 +231,7 @@ impl Network {
     }
 
     /// Lets paused nodes go on, with the faults that they have got meanwhile.
-    async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+    pub(crate) async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut paused = indices.to_vec();
         paused.retain(|index| matches!(self.state(*index), PeerState::Paused { .. }));
         self.signal(&paused, Signal::SIGCONT)?;
@@ -258,7 +307,7 @@ impl Network {
     }
 
     /// Keeps other commands from executing actions until the returned file is closed.
-    async fn lock_faults(&self) -> Result<File, LocalnetError> {
+    pub(crate) async fn lock_faults(&self) -> Result<File, LocalnetError> {
         let path = self.dir().join(".faults.lock");
         let failed = |error| LocalnetError::io(&path, error);
         let file = File::create(&path).map_err(failed)?;

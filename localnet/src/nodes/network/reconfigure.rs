@@ -1,11 +1,7 @@
-//! Changes the settings and the ports of an existing network.
-//!
-//! `net.toml` and the nodes' configurations cannot be replaced at once. The new manifest is
-//! therefore first written to [`PENDING`], which replaces `net.toml` at the end. The next command
-//! that starts nodes completes an interrupted change.
+//! Changes the settings and the ports of an existing network, and updates the nodes'
+//! configurations. What people have edited there stays, unless the change concerns it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::time::{Duration, Instant};
 
 use synod_collections::Collect;
@@ -13,6 +9,7 @@ use synod_consensus::engine::params_of;
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
 
+use super::change::PENDING;
 use super::{Network, POLL};
 use crate::description::Description;
 use crate::error::LocalnetError;
@@ -23,9 +20,6 @@ use crate::setup::settings::Transport;
 
 /// The time for killed nodes to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
-
-/// The manifest of a change that is not complete yet.
-const PENDING: &str = "net.toml.new";
 
 impl Network {
     /// Replaces the description and updates the nodes' configurations. Running nodes use them after
@@ -48,10 +42,11 @@ impl Network {
     }
 
     /// Like [`reconfigure`](Self::reconfigure), but the next command that starts nodes restores the
-    /// present settings. This process must hold the lock, and may restart nodes meanwhile.
+    /// present settings. This process must hold the lock of attacks, and may restart nodes.
     pub(crate) fn reconfigure_for_now(&mut self, new: Description) -> Result<(), LocalnetError> {
         let present = self.description.clone();
         self.reconfigure(new)?;
+        self.is_changed_for_now = true;
         present.save(&self.dir.join(PENDING))
     }
 
@@ -106,7 +101,7 @@ impl Network {
     /// Takes the settings that can change from the nodes' configurations, and writes nothing. It
     /// does nothing while a change is under way, or if a configuration cannot be read.
     pub fn follow_nodes(&mut self) {
-        if !self.dir.join(PENDING).exists()
+        if !self.has_pending_change()
             && let Ok(configs) = self.configs()
         {
             self.ignored_settings.extend(self.description.follow_nodes(&configs));
@@ -152,36 +147,38 @@ impl Network {
         Ok(())
     }
 
-    /// Completes a change that was interrupted.
-    pub(crate) fn complete_change(&mut self) -> Result<(), LocalnetError> {
-        match Description::load_file(&self.dir.join(PENDING))? {
-            Some(pending) => self.apply_change(pending),
-            None => Ok(()),
+    /// Updates the configurations of the nodes that stay to `new`. Can be repeated.
+    pub(super) fn update_configs(&self, new: &Description) -> Result<(), LocalnetError> {
+        for (index, config) in self.updated_configs(new)? {
+            save_config(&self.config_path(index), &config)?;
         }
-    }
-
-    pub(crate) fn change(&mut self, new: Description) -> Result<(), LocalnetError> {
-        if new == self.description {
-            return Ok(());
-        }
-        new.save(&self.dir.join(PENDING))?;
-        self.apply_change(new)
-    }
-
-    /// Updates the configurations to `new`, which [`PENDING`] contains, and makes it the manifest.
-    /// Can be repeated.
-    fn apply_change(&mut self, new: Description) -> Result<(), LocalnetError> {
-        for index in new.nodes.indices() {
-            let path = self.config_path(index);
-            let mut config = read_config(&path)?;
-            update(&mut config, &self.description.node_config(index), new.node_config(index));
-            save_config(&path, &config)?;
-        }
-        let pending = self.dir.join(PENDING);
-        let path = self.dir.join(MANIFEST);
-        fs::rename(&pending, &path).map_err(|error| LocalnetError::io(&path, error))?;
-        self.description = new;
         Ok(())
+    }
+
+    /// The configurations that `new` changes, with the indices of their nodes.
+    pub(super) fn updated_configs(
+        &self,
+        new: &Description,
+    ) -> Result<Vec<(usize, Config)>, LocalnetError> {
+        let is_foreign = |address: &&Multiaddr| {
+            let text = address.to_string();
+            !new.nodes.ever().any(|(_, node)| text.ends_with(&node.peer_id))
+        };
+        let mut updated = Vec::new();
+        for index in self.indices().into_iter().filter(|index| new.nodes.contains(*index)) {
+            let before = read_config(&self.config_path(index))?;
+            let mut config = before.clone();
+            update(&mut config, &self.description.node_config(index), new.node_config(index));
+            for address in before.bootstrap.iter().filter(is_foreign) {
+                if !config.bootstrap.contains(address) {
+                    config.bootstrap.push(address.clone());
+                }
+            }
+            if config != before {
+                updated.push((index, config));
+            }
+        }
+        Ok(updated)
     }
 }
 
@@ -240,7 +237,13 @@ fn update(config: &mut Config, old: &Config, new: Config) {
     set(&mut config.listen, &old.listen, new.listen);
     set(&mut config.bootstrap, &old.bootstrap, new.bootstrap);
     set(&mut config.api, &old.api, new.api);
-    set(&mut config.mining, &old.mining, new.mining);
+    match (&mut config.mining, &old.mining, new.mining) {
+        (Some(mining), Some(old), Some(new)) => {
+            set(&mut mining.address, &old.address, new.address);
+            set(&mut mining.hash_rate, &old.hash_rate, new.hash_rate);
+        }
+        (mining, old, new) => set(mining, old, new),
+    }
     set(&mut config.adversary, &old.adversary, new.adversary);
     set(&mut config.mine, &old.mine, new.mine);
     set(&mut config.mine_after, &old.mine_after, new.mine_after);
