@@ -20,6 +20,7 @@ pub mod inspect;
 pub mod load;
 pub mod machines;
 pub mod measure;
+pub mod membership;
 pub mod nodes;
 pub mod pay;
 pub mod scenario;

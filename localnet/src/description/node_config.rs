@@ -66,19 +66,27 @@ impl Description {
         let Overlays { dht, search, round_ms, .. } = &self.overlays;
         let has_overlays =
             !dht.is_empty() || !search.is_empty() || self.deployment.gossip.table().is_some();
-        let members = if has_overlays { self.nodes.count() } else { 0 };
+        // It must be the same on all nodes, and a running node cannot change it.
+        let members = if has_overlays { self.nodes.founder_count() } else { 0 };
         let usual = OverlaysConfig::default().round_ms.max(ROUND_MS_PER_PEER * members as u64);
         round_ms.unwrap_or(usual)
     }
 
     /// The nodes that a node dials when it starts.
-    fn known_nodes(&self, index: usize) -> Vec<usize> {
+    pub(crate) fn known_nodes(&self, index: usize) -> Vec<usize> {
         let mut known = match &self.nodes[index].neighbours {
             Some(neighbours) => neighbours.clone(),
             None if self.validators.is_empty() => {
                 let ring = self.nodes.indices();
                 let position = ring.partition_point(|other| *other < index);
-                bootstrap_peers(position, ring.len()).into_iter().map(|it| ring[it]).collect()
+                let next = bootstrap_peers(position, ring.len());
+                let mut known = Vec::from_iter(next.into_iter().map(|it| ring[it]));
+                // Light clients relay no blocks, and any number of them may precede an added node.
+                if self.nodes[index].is_added {
+                    let earlier = self.nodes.full().into_iter().rfind(|other| *other < index);
+                    known.extend(earlier.filter(|other| !known.contains(other)));
+                }
+                known
             }
             // Validators connect to all other validators. Other nodes connect to some of them.
             None => self.validators.nodes(),
