@@ -8,6 +8,8 @@ mod check;
 mod from_scenario;
 mod node_config;
 mod nodes;
+#[cfg(test)]
+mod tests;
 mod to_scenario;
 mod validators;
 
