@@ -197,20 +197,24 @@ fn a_refused_addition_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_added_only_where_another_has_all_blocks() {
     let net = NetDir::new();
-    net.up("--nodes 2 --mine on-demand");
-    // `up` has no option for one node that prunes.
-    let path = net.path.join("peer1/node.toml");
-    let config = fs::read_to_string(&path).expect("the node exists").replace("prune = false", "");
-    fs::write(&path, format!("prune = true\n{config}")).expect("a writable file");
-    net.run("fault restart peer1");
-    for _ in 0..5 {
-        net.run("mine 1000");
-    }
-    let api = api(&net, "peer1");
-    wait("peer1 to prune", async || get(&api, "/v1/blocks/1")["error"]["code"] == "pruned").await;
+    let config = net.path.with_file_name("config.toml");
+    fs::write(&config, "retarget_window = 0").expect("a writable folder");
+    net.up(&format!("--nodes 1 --prune --hash-rate 10 --config {}", config.display()));
+    net.run("node add --hash-rate 0");
     net.run("fault partition peer1|rest");
-    let error = net.refuse("node add --beside peer1");
+    // The difficulty stays, so blocks come as fast as the node can store them.
+    net.run("node set peer1 --hash-rate 20k");
+    let api = api(&net, "peer1");
+    for height in (500..=4_000).step_by(500) {
+        wait("more blocks", async || get(&api, "/v1/status")["height"].as_u64() > Some(height))
+            .await;
+    }
+    wait("peer1 to prune", async || get(&api, "/v1/blocks/1")["error"]["code"] == "pruned").await;
+    net.run("node set peer1 --hash-rate 0");
+    let error = net.refuse("node add");
     assert!(error.contains("no running node on the side of peer1 has all blocks"), "{error}");
+    // peer2 has pruned nothing, but lacks what peer1 has pruned.
     net.run("fault heal");
-    assert_eq!(net.run("node add --beside peer1")["added"][0]["height"], 5_000);
+    assert!(net.refuse("node add").contains("no running node has all blocks"));
+    assert_eq!(names(&net), ["peer1", "peer2"]);
 }
