@@ -112,6 +112,7 @@ impl Network {
         }
         let mut handover = Handover { drains: BTreeMap::new(), awake, lock, plan, removal };
         handover.drain(on_step).await?;
+        checks::check_miners(handover.awake.network, &handover.plan)?;
         let stakes = checks::check_stakes(handover.awake.network, &handover.plan);
         handover.removal.idle_stakes = stakes.await?;
         handover.copy(on_step).await?;

@@ -155,6 +155,19 @@ fn the_last_minter_stays_and_so_does_the_stake_of_a_removed_one() {
 }
 
 #[test]
+fn the_last_running_miner_stays() {
+    let net = NetDir::new();
+    net.up("--nodes 2");
+    net.run("fault crash peer2");
+    assert_refused(&net, "node remove peer1", "no running node would make blocks");
+    let path = net.path.join("peer2/node.toml");
+    let config = fs::read_to_string(&path).expect("a configuration");
+    let rate = config.lines().find(|line| line.starts_with("hash_rate")).expect("a hash rate");
+    fs::write(&path, config.replace(rate, "hash_rate = 0")).expect("a folder");
+    assert_refused(&net, "node remove peer1", "no node would mine");
+}
+
+#[test]
 fn the_only_node_that_does_not_prune_stays() {
     let net = NetDir::new();
     net.up("--nodes 2 --block-time 1s --prune");

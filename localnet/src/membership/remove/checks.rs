@@ -4,6 +4,7 @@ use serde::Serialize;
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_node::api::types::AddressQuery;
+use synod_node::config::Config;
 
 use super::{Plan, Refusal};
 use crate::control::faults::groups;
@@ -32,10 +33,9 @@ pub(super) fn check_roles(description: &Description, plan: &Plan) -> Result<(), 
     let Some(&full) = plan.staying.iter().find(|index| !description.nodes[**index].light) else {
         return Err(Refusal::LastFullNode { nodes });
     };
-    let needs_work =
-        description.chain.consensus.about().makers() == Makers::Miners && !description.is_play();
     let mines = |index: &usize| description.hash_rate(*index) > 0;
-    if needs_work && plan.leaving.iter().any(mines) && !plan.staying.iter().any(mines) {
+    if needs_work(description) && plan.leaving.iter().any(mines) && !plan.staying.iter().any(mines)
+    {
         return Err(Refusal::LastMiner { nodes, other: name(full) });
     }
     match separated(description, plan) {
@@ -65,13 +65,59 @@ pub(super) async fn check_stakes(
             idle.push(IdleStake { wallet, locked: stake.locked, total: stake.total });
         }
     }
+    if idle.is_empty() {
+        return Ok(idle);
+    }
+    let mut minters = Vec::new();
     for &index in &plan.staying {
         // A new stake counts only after further blocks, which somebody has to make.
-        if idle.is_empty() || stake_of(index).await?.is_some_and(|it| it.counting > Amount::ZERO) {
-            return Ok(idle);
+        if stake_of(index).await?.is_some_and(|it| it.counting > Amount::ZERO) {
+            minters.push(index);
         }
     }
-    Err(Refusal::LastMinter { nodes: leaving_names(description, plan) }.into())
+    if minters.is_empty() {
+        return Err(Refusal::LastMinter { nodes: leaving_names(description, plan) }.into());
+    }
+    check_one_runs(network, plan, &minters)?;
+    Ok(idle)
+}
+
+/// Under proof of work, checks that a miner stays and runs. It goes by the nodes' own files, which
+/// may have been edited.
+pub(super) fn check_miners(network: &Network, plan: &Plan) -> Result<(), Refusal> {
+    let description = network.description();
+    let mines = |index: &usize| match Config::load(&network.config_path(*index)) {
+        Ok(config) => config.mining.is_some_and(|mining| mining.hash_rate > 0),
+        Err(_) => description.hash_rate(*index) > 0,
+    };
+    if !needs_work(description) || !plan.leaving.iter().any(mines) {
+        return Ok(());
+    }
+    let miners = Vec::from_iter(plan.staying.iter().copied().filter(mines));
+    let mut staying = plan.staying.iter().map(|index| &description.nodes[*index]);
+    if miners.is_empty()
+        && let Some(full) = staying.find(|node| !node.light)
+    {
+        let nodes = leaving_names(description, plan);
+        return Err(Refusal::LastMiner { nodes, other: full.name.clone() });
+    }
+    check_one_runs(network, plan, &miners)
+}
+
+/// Checks that one of the staying `makers` of blocks runs, unless the removal is forced.
+fn check_one_runs(network: &Network, plan: &Plan, makers: &[usize]) -> Result<(), Refusal> {
+    let runs = |index: &usize| network.state(*index).is_active();
+    match makers.first() {
+        Some(&other) if !plan.force && !makers.iter().any(runs) => Err(Refusal::LastRunning {
+            nodes: leaving_names(network.description(), plan),
+            other: network.nodes()[other].name.clone(),
+        }),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn needs_work(description: &Description) -> bool {
+    description.chain.consensus.about().makers() == Makers::Miners && !description.is_play()
 }
 
 /// Two staying nodes that only the leaving ones connect.

@@ -34,11 +34,18 @@ pub(super) async fn hand_on(
     let deadline = Instant::now() + plan.limit;
     loop {
         let heirs = Heirs::find(network, plan, index).await;
-        let is_last = heirs.are_cut_off || Instant::now() >= deadline;
-        let attempt = Attempt { network, heirs: &heirs.nodes, is_forced: plan.force && is_last };
-        let refusals = attempt.run(index, &mut report.transactions).await;
-        let refusals = refusals.unwrap_or_else(|it| vec![Refusal::unreadable(&report.name, &it)]);
-        if is_last || refusals.iter().all(|it| matches!(it, Refusal::History { .. })) {
+        let is_overdue = Instant::now() >= deadline;
+        let is_last = heirs.are_cut_off || is_overdue;
+        let is_forced = plan.force && is_last;
+        let attempt = Attempt { network, heirs: &heirs.nodes, is_forced, is_overdue };
+        let refusals = match attempt.run(index, &mut report.transactions).await {
+            Ok(refusals) => Some(refusals),
+            // An error may pass, even in a partition.
+            Err(error) => is_overdue.then(|| vec![Refusal::unreadable(&report.name, &error)]),
+        };
+        if let Some(refusals) = refusals
+            && (is_last || refusals.iter().all(|it| matches!(it, Refusal::History { .. })))
+        {
             return refusals.into_iter().try_for_each(|refusal| plan.give_up(refusal, report));
         }
         tokio::time::sleep(RETRY_INTERVAL.max(POLL_PER_PEER * plan.staying.len() as u32)).await;
@@ -83,6 +90,8 @@ struct Attempt<'a> {
     heirs: &'a [ReachablePeer],
     /// Whether it saves the transactions of blocks that no heir has.
     is_forced: bool,
+    /// Whether no attempt follows an error, so that this one must save what it can.
+    is_overdue: bool,
 }
 
 impl Attempt<'_> {
@@ -107,7 +116,13 @@ impl Attempt<'_> {
             if !self.is_forced {
                 return Ok(refusals);
             }
-            txs = branch_payments(&leaver, first_heir, &mut BTreeSet::new()).await?;
+            match branch_payments(&leaver, first_heir, &mut BTreeSet::new()).await {
+                Ok(payments) => txs = payments,
+                Err(error) if self.is_overdue => {
+                    refusals.push(Refusal::unreadable(&leaver.name, &error))
+                }
+                Err(error) => return Err(error),
+            }
         }
         if self.is_last_archive(&leaver).await {
             refusals.push(Refusal::History { node: node() });
@@ -117,7 +132,7 @@ impl Attempt<'_> {
                 |_| LocalnetError::Check { what: "it lists an invalid transaction".into() };
             txs.push(decode(text).map_err(invalid)?);
         }
-        refusals.extend(self.submit(&leaver.name, txs, taken).await.err());
+        refusals.extend(self.submit(&leaver.name, txs, taken).await?);
         Ok(refusals)
     }
 
@@ -164,8 +179,9 @@ impl Attempt<'_> {
         leaver: &str,
         mut txs: Vec<Tx>,
         taken: &mut BTreeMap<String, usize>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Option<Refusal>, LocalnetError> {
         taken.clear();
+        let mut failure = None;
         let mut reason = String::new();
         for heir in self.heirs {
             match submit(heir, txs.clone()).await {
@@ -178,10 +194,13 @@ impl Attempt<'_> {
                     }
                     txs = refused.into_iter().map(|(tx, _)| tx).collect();
                 }
-                Err(error) => reason = error.to_string(),
+                Err(error) if self.is_overdue => reason = error.to_string(),
+                Err(error) => failure = Some(error),
             }
         }
-        let Some(id) = txs.first().map(Tx::id) else { return Ok(()) };
-        Err(Refusal::Transactions { node: leaver.to_owned(), count: txs.len(), id, reason })
+        let Some(id) = txs.first().map(Tx::id) else { return Ok(None) };
+        let refusal =
+            Refusal::Transactions { node: leaver.to_owned(), count: txs.len(), id, reason };
+        failure.map_or(Ok(Some(refusal)), Err)
     }
 }

@@ -56,6 +56,14 @@ pub enum Refusal {
         /// The leaving nodes.
         nodes: String,
     },
+    /// The other miners or minters do not run.
+    #[error("without {nodes}, no running node would make blocks")]
+    LastRunning {
+        /// The leaving nodes.
+        nodes: String,
+        /// A node that stays, and would make blocks if it ran.
+        other: String,
+    },
     /// Nobody can take its data.
     #[error("no honest full node is running that could take over from {node}")]
     NoHeir {
@@ -114,6 +122,7 @@ impl Refusal {
             Self::LastFullNode { .. }
             | Self::LastMiner { .. }
             | Self::LastMinter { .. }
+            | Self::LastRunning { .. }
             | Self::OnlyLink { .. }
             | Self::Validator { .. } => "node_needed",
         }
@@ -143,6 +152,10 @@ impl Refusal {
             Self::LastMinter { .. } => "first lock a stake and give it a node, with `synod node \
                  add --miner WALLET`; `synod stake show` tells when it counts"
                 .to_owned(),
+            Self::LastRunning { other, .. } => format!(
+                "first get {other} to run, as with `synod fault restart {other}`; after --force, \
+                 the chain stands still until then"
+            ),
             Self::NoHeir { .. } => {
                 "`synod fault restart NODE` starts one; --force gives the data up".to_owned()
             }
