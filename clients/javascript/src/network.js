@@ -47,6 +47,8 @@ export class Network {
   #folder;
   /** @type {Map<string, Node>} */
   #byName = new Map();
+  /** @type {Map<string, string>} */
+  #apis = new Map();
   /** The text of `net.toml` when the nodes were listed. */
   #manifest = "";
 
@@ -240,7 +242,9 @@ export class Network {
    * @param {string} manifest
    */
   #takeNodes(peers, manifest) {
-    const known = this.#byName;
+    const kept = peers.filter(({ name, api }) => this.#apis.get(name) === api);
+    const known = new Map(kept.map(({ name }) => [name, this.#byName.get(name)]));
+    this.#apis = new Map(peers.map(({ name, api }) => [name, api]));
     this.#byName = new Map(peers.map(({ name, api }) => [name, known.get(name) ?? new Node(api)]));
     this.nodes = [...this.#byName.values()];
     this.#manifest = manifest;

@@ -57,6 +57,7 @@ class Network:
                 )
             started = self._read_start()
             self._by_name: dict[str, Node] = {}
+            self._apis: dict[str, str] = {}
             self._take_nodes(started, self._read_manifest())
             self._seed = _read_seed(self._manifest)
             got = {"consensus": started["consensus"], "nodes": len(self.nodes), "seed": self._seed}
@@ -165,11 +166,13 @@ class Network:
         return (self.dir / "net.toml").read_bytes()
 
     def _take_nodes(self, status: dict[str, Any], manifest: bytes) -> None:
-        """Lists the nodes of a status. Those that stay keep their objects."""
+        """Lists the nodes of a status. Those that stay at their address keep their objects."""
+        apis = {peer["name"]: peer["api"] for peer in status["peers"]}
         self._by_name = {
-            peer["name"]: self._by_name.get(peer["name"]) or Node(peer["api"])
-            for peer in status["peers"]
+            name: self._by_name[name] if self._apis.get(name) == api else Node(api)
+            for name, api in apis.items()
         }
+        self._apis = apis
         self.nodes: list[Node] = list(self._by_name.values())
         self._manifest: bytes = manifest
 
