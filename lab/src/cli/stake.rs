@@ -7,10 +7,12 @@ use serde::Serialize;
 use serde_json::json;
 use synod_ledger::{Address, Amount};
 use synod_localnet::LocalnetError;
+use synod_localnet::nodes::reach::ReachablePeer;
 use synod_localnet::pay::minters::Minters;
 use synod_localnet::pay::stake::{
     StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, stake_status,
 };
+use synod_localnet::setup::miner::guest_key;
 use synod_text::counted;
 
 use super::context::{Context, PeerArg};
@@ -115,7 +117,7 @@ async fn change(
         let network = context.network().ok();
         tokio::select! {
             minters = Minters::ask(&peer, network.as_ref()) => {
-                note_if_idle(&minters, Some(&receipt.wallet), receipt.address);
+                note_if_idle(context, &peer, &minters, Some(&receipt.wallet), receipt.address);
             }
             // The stake is locked, so the command has succeeded.
             () = interrupt => {}
@@ -140,7 +142,7 @@ async fn show(context: &Context, name: Option<&str>, peer: &PeerArg) -> Result<(
     }
     for ShownStake { status, .. } in &stakes {
         if status.stake.locked > Amount::ZERO && !context.shell.json {
-            note_if_idle(&minters, status.wallet.as_deref(), status.address);
+            note_if_idle(context, &peer, &minters, status.wallet.as_deref(), status.address);
         }
     }
     Ok(())
@@ -155,13 +157,22 @@ struct ShownStake<'a> {
 }
 
 /// Says what to do if no node was seen to mint for a stake.
-fn note_if_idle(minters: &Minters, wallet: Option<&str>, address: Address) {
+fn note_if_idle(
+    context: &Context,
+    peer: &ReachablePeer,
+    minters: &Minters,
+    wallet: Option<&str>,
+    address: Address,
+) {
     if !minters.of(address).is_empty() {
         return;
     }
     let owner = wallet.map_or_else(|| address.to_string(), str::to_owned);
     let silent = minters.silent_of(address).join(",");
-    let note = if silent.is_empty() {
+    let guest_key = guest_key(&context.dir, &peer.status.chain.id.to_string(), address);
+    let note = if let Some(key) = guest_key {
+        format!("a guest has the key of {owner}, in {}, and mints while it runs", key.display())
+    } else if silent.is_empty() {
         format!(
             "no node of this network mints for {owner}; `synod node add --miner {}` adds one",
             wallet.unwrap_or("WALLET")

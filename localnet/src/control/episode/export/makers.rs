@@ -97,10 +97,16 @@ pub(super) async fn set_stakes(
         Vec::from_iter((0..*minters as usize).map(|it| stake.0.0.saturating_mul(share(it))));
     usual.resize(usual.len().max(scenario.peers as usize), 0);
     let mut stakes = usual.clone();
+    let mut holders = BTreeMap::new();
     for (index, node) in network.nodes().ever() {
         let states = states_of(rosters, index);
         // The stake of a node that is gone lies idle, as it does in the network.
-        let Some(last) = states.last() else { continue };
+        let Some(last) = states.last() else {
+            if rosters.last().is_some_and(|it| it.members.iter().any(|it| it.miner == node.miner)) {
+                stakes[index] = 0; // Another node has taken it over.
+            }
+            continue;
+        };
         let name = &node.name;
         if states.iter().any(|state| state.miner != last.miner) {
             caveats
@@ -120,6 +126,14 @@ pub(super) async fn set_stakes(
                  has none; export while the network runs"
             )),
             Some(_) | None => {}
+        }
+        if exported > Amount::ZERO
+            && let Some(other) = holders.insert(last.miner, name)
+        {
+            caveats.push(format!(
+                "{other} and {name} have minted for the same stake; in the scenario each has \
+                 {exported} coins, so it counts twice"
+            ));
         }
         stakes[index] = exported.0;
     }
