@@ -233,6 +233,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         FaultCommand::Show => return show(context, &network).await,
         other => other.describe(&network),
     };
+    let lock = network.lock_for_action().await?;
     let action = command.action(&network)?;
     let mut indices = synod_localnet::control::faults::indices_in(&action);
     match need {
@@ -248,7 +249,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         Need::Shaping => network.check_shapeable(&indices)?,
         Need::Answer => indices = network.ready(&indices),
     }
-    network.execute(&action).await?;
+    network.execute_locked(lock, &action).await?;
     warn_of_silent(&network);
     let has_gossipsub = network.description().deployment.gossip == Gossip::Gossipsub;
     if has_gossipsub && matches!(action, Action::Omit { .. } | Action::Turn { .. }) {
@@ -391,9 +392,10 @@ async fn partition(
     network: &mut Network,
     text: &str,
 ) -> Result<(), CommandError> {
+    let lock = network.lock_for_action().await?;
     let members = network.parse_sides(text)?;
     let sides: Vec<PeerSelection> = members.iter().map(|side| selection(side)).collect();
-    network.execute(&Action::Partition { at: Span::ZERO, sides }).await?;
+    network.execute_locked(lock, &Action::Partition { at: Span::ZERO, sides }).await?;
     warn_of_silent(network);
     if !network.joined(&network.ready(&network.indices())).await.is_empty() {
         write_remark("warning", "a node that has joined is not cut off, and can connect the sides");

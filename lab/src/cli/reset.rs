@@ -26,7 +26,8 @@ Example:
   synod reset --yes    # in a script
 
 It deletes all blocks, transactions, shared files, faults and snapshots. Each wallet keeps its key,
-and has its first balance again. A network that was running runs again afterwards.")]
+and has its first balance again. Under proof of stake, the stakes follow the present nodes: removed
+ones have none, and added ones get one. A network that was running runs again afterwards.")]
 pub(super) struct ResetArgs {
     /// Do not ask for a confirmation
     #[arg(long, short)]

@@ -101,10 +101,26 @@ impl Network {
     /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
     /// down, or to start one that runs. A machine that has failed misses the action.
     pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
-        let _lock = self.lock_faults().await?;
+        let lock = self.lock_for_action().await?;
+        self.execute_locked(lock, action).await
+    }
+
+    /// Waits for other faults and for nodes that are being added, and reads the nodes again. Until
+    /// the file is dropped no node is added, so `all` and `rest` in a list leave none out.
+    pub async fn lock_for_action(&mut self) -> Result<File, LocalnetError> {
+        let lock = self.lock_faults().await?;
         // A node that was added meanwhile would bridge a partition that leaves it out.
         self.complete_abandoned_change().await?;
         self.refresh();
+        Ok(lock)
+    }
+
+    /// Like [`execute`](Self::execute), after [`lock_for_action`](Self::lock_for_action).
+    pub async fn execute_locked(
+        &mut self,
+        _lock: File,
+        action: &Action,
+    ) -> Result<(), LocalnetError> {
         let time_unix_ms = now_unix_ms();
         self.apply_everywhere(action).await?;
         self.note(time_unix_ms, action)

@@ -81,9 +81,10 @@ fn a_removed_node_with_an_impossible_index_is_refused() {
 fn the_first_settings_fit_a_changed_network_and_undo_nothing() {
     let (_dir, description) = changed();
     let with =
-        |settings| description.with_settings(&settings).map_err(|error| error.code().to_owned());
+        |settings| description.with_chosen(settings).map_err(|error| error.code().to_owned());
     assert_eq!(with(original()).as_ref(), Ok(&description));
     assert_eq!(with(Settings { nodes: 5, ..original() }).as_ref(), Ok(&description));
+    assert_eq!(with(Settings { nodes: 5, light: 2, ..original() }).as_ref(), Ok(&description));
     assert_eq!(with(Settings { nodes: 6, ..original() }), Err("contradiction".to_owned()));
     let new = with(Settings { hash_rate: 70, light: 0, ..original() }).expect("both can change");
     assert_eq!([1, 2, 3, 4, 6].map(|index| new.hash_rate(index)), [9, 70, 70, 0, 70]);

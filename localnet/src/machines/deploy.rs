@@ -149,6 +149,7 @@ impl Network {
         if let Some(held) = collect::settle(self.dir(), &BTreeMap::new())?.first() {
             return Err(cannot_start_without(held));
         }
+        self.restore_stake_keys(&self.indices())?;
         let mut description = self.description().clone();
         description.nodes.values_mut().for_each(|entry| entry.place = None);
         self.change(description)?;
@@ -203,6 +204,7 @@ impl Network {
         if present.is_empty() {
             return Err(cannot_start_without(&uncollected[0]));
         }
+        self.restore_stake_keys(&present)?;
         self.forget_faults();
         self.begin_episode()?;
         if !dir.join(TOKEN_FILE).exists() {

@@ -1,7 +1,7 @@
 //! Finds machines for added nodes, and tells the machines of a change.
 //!
-//! A change is committed in the network's directory alone. Machines learn of it afterwards, and one
-//! that is away does so when it is started again.
+//! A change is committed in the network's directory alone. Machines learn of it afterwards. One
+//! that misses it is noted in [`UNTOLD`], and a later command tells it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,9 +12,12 @@ use super::roster::Roster;
 use super::{Placement, Request, archive, in_parallel, lock, placement};
 use crate::description::Place;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::network::{Network, StaleNode};
 use crate::setup::create::{DATA, LOOPBACK};
 use crate::setup::{files, ports};
+
+/// The file with the names of the machines that have missed a change, one a line.
+const UNTOLD: &str = ".untold";
 
 /// Where a new node runs.
 pub(crate) struct NodeSite {
@@ -73,19 +76,24 @@ impl Network {
     }
 
     /// Gives the machines that answer their new nodes and the present configurations. They delete
-    /// the nodes that were removed. Can be repeated.
-    pub(crate) fn update_machines(&self) -> Result<(), LocalnetError> {
+    /// the nodes that were removed. Returns the nodes of those that have missed it. Can be repeated.
+    pub(crate) fn update_machines(&self) -> Result<Vec<StaleNode>, LocalnetError> {
         if !self.spans_machines() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         self.check_original()?;
         let _lock = Roster::lock(self.dir())?;
-        let Some(roster) = Roster::load(self.dir())? else { return Ok(()) };
+        let Some(roster) = Roster::load(self.dir())? else { return Ok(Vec::new()) };
         lock(&self.machines.survey).expire();
         let away = archive::away(self.dir())?;
         let shares = self.by_machine(&self.indices());
         let names = roster.machines.iter().map(|machine| machine.name.as_str());
-        let updated = in_parallel(names.filter(|name| self.answers(name)), |machine| {
+        let update = |machine: &str| {
+            if !self.answers(machine) {
+                // The machines of a stopped network get all files from the next `up`.
+                let silent = LocalnetError::machine(machine, "it does not answer".to_owned());
+                return if away.is_empty() { Ok(()) } else { Err(silent) };
+            }
             let mut session = self.machines.session(machine)?;
             for index in shares.get(machine).into_iter().flatten() {
                 let peer = &self.nodes()[*index].name;
@@ -95,9 +103,40 @@ impl Network {
                 }
             }
             session.ask::<()>(&self.configuration_of(machine)?)
-        });
+        };
+        let failures = in_parallel(names, |machine| Some((machine, update(machine).err()?)));
         lock(&self.machines.survey).expire();
-        updated.into_iter().collect()
+        self.note_untold(&Vec::from_iter(failures.into_iter().flatten()))
+    }
+
+    /// Whether a machine that has missed a change answers now.
+    pub(crate) fn has_machine_to_tell(&self) -> bool {
+        let names = files::read(&self.dir().join(UNTOLD)).unwrap_or_default();
+        names.lines().any(|machine| self.answers(machine))
+    }
+
+    /// Records that just these machines have missed a change, and returns their nodes.
+    fn note_untold(
+        &self,
+        failures: &[(&str, LocalnetError)],
+    ) -> Result<Vec<StaleNode>, LocalnetError> {
+        let path = self.dir().join(UNTOLD);
+        if failures.is_empty() {
+            return files::remove(&path).map(|()| Vec::new());
+        }
+        let names = Vec::from_iter(failures.iter().map(|(machine, _)| *machine));
+        files::write(&path, names.join("\n").as_bytes())?;
+        let stale = self.nodes().iter().filter_map(|(index, node)| {
+            let own = self.machine_of(index)?;
+            let (_, error) = failures.iter().find(|(machine, _)| *machine == own)?;
+            let has_ended = archive::has_returned(&self.dir().join(&node.name), own);
+            (!has_ended).then(|| StaleNode {
+                index,
+                name: node.name.clone(),
+                reason: error.to_string(),
+            })
+        });
+        Ok(stale.collect())
     }
 
     /// Writes a secret file to a node's data folder, wherever that is.

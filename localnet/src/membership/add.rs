@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use synod_ledger::Height;
+use synod_node::config::stake_key::HEIGHT_FILE;
 
 pub use self::catch_up::CatchUp;
 use super::set::NodeChange;
@@ -89,8 +90,9 @@ impl Network {
         for &index in &indices {
             let data = lock.staging()?.join(&new.nodes[index].name).join(DATA);
             self.stage_faults(&side, &data)?;
-            if let Some(miner) = &request.mining.miner {
+            if let Some(miner) = request.mining.miner.as_ref().filter(|miner| miner.mints()) {
                 miner.install(&data)?;
+                files::write(&data.join(HEIGHT_FILE), self.stake_height_file().await.as_bytes())?;
             }
         }
         let stale = self.commit(&lock, new).await?;
@@ -99,6 +101,9 @@ impl Network {
             self.cut_far_ends(&side, index).await?;
         }
         if side.goal.is_some() {
+            if let Some(unsent) = stale.iter().find(|node| indices.contains(&node.index)) {
+                return Err(LocalnetError::Check { what: unsent.to_string() });
+            }
             self.start_each(&indices, self.is_attached).await?;
             drop(faults_lock);
             self.wait_ready(&indices, limit, |_| {}).await?;

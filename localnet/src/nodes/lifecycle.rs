@@ -88,7 +88,7 @@ impl Network {
     ) -> Result<PreparedNetwork, LocalnetError> {
         let choose_checked = |network: &Self| {
             let current = network.description_with_params()?;
-            let new = current.with_settings(&choose(Some(&current.settings())))?;
+            let new = current.with_chosen(choose(Some(&current.settings())))?;
             placement.check(&new).map(|()| new)
         };
         let existing = match Self::open(dir, program) {

@@ -174,6 +174,28 @@ impl Network {
         stake_key::encode_height(&self.description().chain.id, height.unwrap_or(Height::GENESIS))
     }
 
+    /// Gives these nodes the keys of the test wallets for which they mint, if they lack them. The
+    /// files that replace those on an abandoned machine are older than a later `node set`.
+    pub(crate) fn restore_stake_keys(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        for &index in indices {
+            let node = &self.nodes()[index];
+            let data = self.data_path(index);
+            if let Some(name) = &node.miner_wallet
+                && !data.join(stake_key::file_name(&node.miner)).exists()
+                && self.chain()?.about().makers() == Makers::Stakers
+                && let Ok(Some(wallet)) = Wallets::of(self.dir()).unlock_test(name)
+                && wallet.secret.address() == node.miner
+            {
+                let height = indices.iter().filter_map(|index| self.stored_height(*index)).max();
+                let height = height.unwrap_or(Height::GENESIS);
+                let text = stake_key::encode_height(&self.description().chain.id, height);
+                files::write_secret(&data.join(stake_key::HEIGHT_FILE), text.as_bytes())?;
+                Miner::staking(self.dir(), wallet)?.install(&data)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that the nodes have only keys of test wallets, before they go to other machines.
     pub(crate) fn check_keys_may_travel(&self) -> Result<(), LocalnetError> {
         let wallets = Wallets::of(self.dir());

@@ -99,6 +99,12 @@ impl Network {
         if path.exists() {
             return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
         }
+        // A snapshot may lack only the stores of added nodes.
+        for (index, node) in self.nodes().iter() {
+            if !node.is_added && self.has_no_store_yet(index) {
+                return Err(LocalnetError::NotRunning { peer: node.name.clone() });
+            }
+        }
         for side in self.sides().await? {
             side.wait_in_step().await?;
             if self.validators().is_empty() {
@@ -181,6 +187,12 @@ impl Network {
         Draft::create(self.dir().join(".draft"))
     }
 
+    /// Whether a node lacks a store only because it has not run since it was added or reset.
+    fn has_no_store_yet(&self, index: usize) -> bool {
+        let data = self.data_path(index);
+        !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
+    }
+
     /// Copies the stores and the faults of all nodes into a folder.
     async fn copy_state(&self, folder: &Path) -> Result<Contents, LocalnetError> {
         let mut contents = Contents::default();
@@ -194,8 +206,7 @@ impl Network {
                 PeerState::Ready(_) | PeerState::Starting { .. } => {}
                 PeerState::Stopped => contents.stopped.push(entry.name.clone()),
             }
-            // A node that was added to a stopped network has no store yet.
-            if entry.is_added && Identity::is_unused(&data.join(IDENTITY_FILE)) {
+            if self.has_no_store_yet(index) {
                 continue;
             }
             sources.push((data.join(STORE), store_name(entry)));

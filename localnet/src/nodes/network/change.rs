@@ -9,7 +9,8 @@
 //! 5. Machines and running nodes are told, and [`STAGING`] is removed.
 //!
 //! The steps after the commit point can be repeated. The next command that changes or starts nodes
-//! completes an interrupted change if it was committed, and discards it otherwise.
+//! completes an interrupted change if it was committed, and discards it otherwise. It also repeats
+//! step 5 if a machine that has missed it answers.
 
 mod lock;
 #[cfg(test)]
@@ -17,10 +18,12 @@ mod tests;
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Instant;
 
 use nix::sys::signal::Signal;
+use synod_files::Durability;
 
 pub(crate) use self::lock::ATTACK_LOCK;
 pub use self::lock::ChangeLock;
@@ -105,7 +108,7 @@ impl Network {
     }
 
     fn has_unfinished_change(&self) -> bool {
-        self.has_pending_change() || self.dir.join(STAGING).exists()
+        self.has_pending_change() || self.dir.join(STAGING).exists() || self.has_machine_to_tell()
     }
 
     /// Reads the description, and finishes an interrupted change. The caller holds the lock.
@@ -153,8 +156,10 @@ impl Network {
     /// Step 5.
     async fn announce_change(&self) -> Result<Vec<StaleNode>, LocalnetError> {
         self.note_nodes()?;
-        self.update_machines()?;
-        let stale = self.reload_nodes().await;
+        let untold = self.update_machines()?;
+        let mut stale = self.reload_nodes().await;
+        stale.retain(|node| untold.iter().all(|other| other.index != node.index));
+        stale.extend(untold);
         remove(&self.dir.join(STAGING))?;
         Ok(stale)
     }
@@ -193,10 +198,24 @@ fn move_into(from: &Path, to: &Path) -> io::Result<()> {
         if entry.file_type()?.is_dir() && target.is_dir() {
             move_into(&entry.path(), &target)?;
         } else if !name.as_encoded_bytes().starts_with(b".") {
-            fs::rename(entry.path(), target)?;
+            match fs::rename(entry.path(), &target) {
+                Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
+                    copy_into_place(&entry.path(), &target)?
+                }
+                moved => moved?,
+            }
         }
     }
     synod_files::sync(to)
+}
+
+/// Copies a file or a folder to where a link leads to another file system, each file atomically.
+fn copy_into_place(from: &Path, to: &Path) -> io::Result<()> {
+    if from.is_dir() {
+        fs::create_dir(to)?;
+        return move_into(from, to);
+    }
+    synod_files::write(to, &fs::read(from)?, fs::metadata(from)?.mode(), Durability::File)
 }
 
 /// Makes a file durable, or a folder with all that it contains.

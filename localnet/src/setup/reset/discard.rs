@@ -59,7 +59,12 @@ impl Network {
         self.check_files(&[])?;
         // Added nodes and copies have no stamp either.
         let is_old = if data.join(STORE).exists() {
-            !self.has_store_of_chain(index)
+            match self.has_store_of_other_chain(index) {
+                Some(is_old) => is_old,
+                None if stamped.is_some() => true,
+                // The node says what is wrong with its store, which may be of the present chain.
+                None => return Ok(()),
+            }
         } else {
             // A wiped node that the reset has reached may have voted since.
             let was_away = stamped.is_some() || self.nodes()[index].place.is_some();
@@ -90,4 +95,30 @@ fn clear(data: &Path) -> Result<(), LocalnetError> {
 fn stamp(data: &Path, chain_id: &str) -> Result<(), LocalnetError> {
     files::write(&data.join(STAMP), format!("{chain_id}\n").as_bytes())?;
     sync(data)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::setup::manifest::MANIFEST;
+    use crate::setup::settings::Settings;
+
+    #[test]
+    fn an_unreadable_store_stays_unless_its_stamp_names_another_chain() {
+        let base = tempfile::tempdir().expect("a directory");
+        let dir = base.path().join("net");
+        let settings = Settings { nodes: 1, ..Settings::default() };
+        let network = Network::create(&dir, &settings, Path::new("unused")).expect("it is new");
+        let mut description = network.description().clone();
+        description.chain.resets = 1;
+        description.save(&dir.join(MANIFEST)).expect("a writable directory");
+        let network = Network::open(&dir, Path::new("unused")).expect("it exists");
+        let data = network.data_path(0);
+        fs::write(data.join(STORE), "damaged").expect("a writable folder");
+        network.discard_old_store(0).expect("nothing is done");
+        assert!(data.join(STORE).exists() && !data.join(STAMP).exists());
+        stamp(&data, "another").expect("a writable folder");
+        network.discard_old_store(0).expect("a writable folder");
+        assert!(!data.join(STORE).exists());
+    }
 }

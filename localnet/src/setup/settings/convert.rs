@@ -130,6 +130,15 @@ impl Description {
         }
     }
 
+    /// Like [`with_settings`](Self::with_settings), for those that a user has chosen. The present
+    /// number of light clients describes the network, and changes no node.
+    pub(crate) fn with_chosen(&self, mut new: Settings) -> Result<Self, LocalnetError> {
+        if new.light == self.nodes.values().filter(|node| node.light).count() {
+            new.light = self.settings().light;
+        }
+        self.with_settings(&new)
+    }
+
     /// The same network with other settings, of which those that determine the genesis are fixed.
     /// It keeps its nodes, and these keep their own hash rates. `nodes` may be their number now, or
     /// at its creation.

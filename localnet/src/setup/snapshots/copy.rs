@@ -106,8 +106,10 @@ impl Network {
     /// Copies the key with which a node mints for a wallet, if it has one.
     fn copy_stake_key(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
         let name = stake_key::file_name(&self.nodes()[index].miner);
-        let key = self.data_path(index).join(&name);
-        if key.exists() { copy(&key, &data.join(name)) } else { Ok(()) }
+        [name.as_str(), stake_key::HEIGHT_FILE].into_iter().try_for_each(|name| {
+            let file = self.data_path(index).join(name);
+            if file.exists() { copy(&file, &data.join(name)) } else { Ok(()) }
+        })
     }
 
     /// Copies the files that belong to no single node, but for the manifest.
@@ -146,7 +148,11 @@ impl Network {
             }
             self.copy_stake_key(index, &data)?;
             install(&own_state, entry, &data)?;
-            self.forget_contacts(index, data.join(STORE))?;
+            if data.join(STORE).exists() {
+                self.forget_contacts(index, data.join(STORE))?;
+            } else {
+                create::mark_key_unused(&data)?;
+            }
             cuts.insert(index, faults::read(&data.join(RESTORED_FILE))?);
         }
         let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());

@@ -98,9 +98,20 @@ impl Network {
         copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))
     }
 
-    /// Whether a stopped node has a store of the network's chain.
-    pub(crate) fn has_store_of_chain(&self, index: usize) -> bool {
-        self.open_store(index, self.data_path(index).join(STORE), Store::preview).is_ok()
+    /// Whether a stopped node has a store of another chain; `None` if the store cannot be read.
+    pub(crate) fn has_store_of_other_chain(&self, index: usize) -> Option<bool> {
+        let path = self.data_path(index).join(STORE);
+        match PeerStore::open(&path, &self.store_owner(index).ok()?, Store::preview) {
+            Ok(_) => Some(false),
+            Err(StoreError::OtherNetwork { .. }) => Some(true),
+            Err(_) => None,
+        }
+    }
+
+    /// The height of a stopped node's highest header, if its store can be read.
+    pub(crate) fn stored_height(&self, index: usize) -> Option<Height> {
+        let store = self.open_store(index, self.data_path(index).join(STORE), Store::preview);
+        store.ok()?.blocks.into_values().max()
     }
 
     /// The stores in a snapshot's folder, each with the index of its node.
@@ -125,18 +136,14 @@ impl Network {
         path: PathBuf,
         open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
     ) -> Result<PeerStore, LocalnetError> {
+        PeerStore::open(&path, &self.store_owner(index)?, open)
+            .map_err(|error| failure(&path, &error))
+    }
+
+    fn store_owner(&self, index: usize) -> Result<StoreIdentity, LocalnetError> {
         let genesis = load_genesis(&self.genesis_path())?;
         let peer = self.public_key(index)?;
-        let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };
-        let deadline = Instant::now() + UNLOCK_TIME_MAX;
-        loop {
-            match open(&path, &owner).and_then(|store| PeerStore::read(store, &path)) {
-                Err(StoreError::Locked) if Instant::now() < deadline => {
-                    std::thread::sleep(POLL / 10)
-                }
-                opened => return opened.map_err(|error| failure(&path, &error)),
-            }
-        }
+        Ok(StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer })
     }
 }
 
@@ -159,6 +166,22 @@ pub(super) struct PeerStore {
 }
 
 impl PeerStore {
+    fn open(
+        path: &Path,
+        owner: &StoreIdentity,
+        open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
+    ) -> Result<Self, StoreError> {
+        let deadline = Instant::now() + UNLOCK_TIME_MAX;
+        loop {
+            match open(path, owner).and_then(|store| Self::read(store, path)) {
+                Err(StoreError::Locked) if Instant::now() < deadline => {
+                    std::thread::sleep(POLL / 10)
+                }
+                opened => return opened,
+            }
+        }
+    }
+
     fn read(store: Store, path: &Path) -> Result<Self, StoreError> {
         let mut acknowledged = BTreeSet::new();
         let mut blocks = BTreeMap::new();
