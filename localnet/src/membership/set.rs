@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use synod_consensus::engine::Makers;
+use synod_node::config::stake_key::HEIGHT_FILE;
 
 use crate::description::{Description, Node};
 use crate::error::LocalnetError;
@@ -69,6 +70,7 @@ impl Network {
             // The key has no effect until the configuration names its address.
             if let Some((name, key)) = minter.and_then(Miner::key_file) {
                 self.write_data_file(index, &name, &key)?;
+                self.write_data_file(index, HEIGHT_FILE, &self.stake_height_file().await)?;
             }
         }
         // If this command is killed, no process may mint with a stake that counts as free.

@@ -118,7 +118,7 @@ async fn a_node_that_takes_over_a_stake_catches_up_before_it_mints() {
 
 #[tokio::test]
 async fn a_node_whose_own_key_returns_catches_up_unless_the_chain_is_reset() {
-    let net = one_staker("1s");
+    let net = one_staker("2s");
     net.run("node add");
     net.run("node set peer1 --miner bob");
     net.run("reset --yes");
@@ -131,7 +131,7 @@ async fn a_node_whose_own_key_returns_catches_up_unless_the_chain_is_reset() {
     net.run("fault restart peer1");
     let founder = api(&net, "peer1");
     let status = || get(&founder, "/v1/status");
-    wait("seconds that the stake wins", async || status()["uptime_ms"].as_u64() > Some(3_000))
+    wait("seconds that the stake wins", async || status()["uptime_ms"].as_u64() > Some(5_000))
         .await;
     assert_eq!(status()["height"], 0);
     net.run("reset --yes");
