@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{api, assert_whole, node};
 use crate::outside::{NetDir, get};
-use crate::support::wait;
+use crate::support::{synod_in, wait};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_hash_rate_is_measured_at_once_and_after_a_restart() {
@@ -37,4 +37,6 @@ fn a_node_restarts_to_mint_with_another_stake() {
     assert_eq!(net.run("node set peer2 --miner alice")["restarted"], json!(["peer2"]));
     assert_eq!(node(&net, "peer2")["status"]["mints_for"], net.run("wallet show alice")["address"]);
     assert!(net.refuse("node set peer1 --miner alice").contains("peer2"));
+    let last = synod_in(&net.path, &["node", "set", "peer1", "--miner", "bob"]);
+    assert!(String::from_utf8_lossy(&last.stderr).contains("no node mints"), "{last:?}");
 }
