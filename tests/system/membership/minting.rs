@@ -121,19 +121,20 @@ async fn a_node_whose_own_key_returns_catches_up_unless_the_chain_is_reset() {
     let net = one_staker("2s");
     net.run("node add");
     net.run("node set peer1 --miner bob");
-    net.run("reset --yes");
+    let [founder, added] = ["peer1", "peer2"].map(|name| api(&net, name));
+    let status = || get(&founder, "/v1/status");
+    wait("one tip", async || get(&added, "/v1/status")["tip"] == status()["tip"]).await;
+    let before = status();
     net.run("fault crash peer1");
     net.run("node set peer2 --miner miner-peer1");
-    next_block(&api(&net, "peer2")).await;
+    next_block(&added).await;
     net.run("node set peer2 --miner alice");
     net.run("fault crash peer2");
     net.run("node set peer1 --miner miner-peer1");
     net.run("fault restart peer1");
-    let founder = api(&net, "peer1");
-    let status = || get(&founder, "/v1/status");
     wait("seconds that the stake wins", async || status()["uptime_ms"].as_u64() > Some(5_000))
         .await;
-    assert_eq!(status()["height"], 0);
+    assert_eq!(status()["height"], before["height"]);
     net.run("reset --yes");
     next_block(&api(&net, "peer1")).await;
 }
