@@ -97,12 +97,13 @@ impl From<&LocalnetError> for Exit {
             | E::Paused { .. }
             | E::PeerStopped { .. }
             | E::PortInUse { .. }
+            | E::Removal(_)
             | E::Running { .. }
             | E::Slurm { .. }
             | E::StoresDamaged { .. }
             | E::TimedOut { .. }
             | E::TooFewPeers { .. } => Self::Setup,
-            E::NoPeerAnswers { .. } => Self::Network,
+            E::NoPeerAnswers { .. } | E::WasReset => Self::Network,
             E::UnknownResult { .. } => Self::Unknown,
         }
     }

@@ -76,7 +76,8 @@ impl Network {
     }
 
     /// Gives the machines that answer their new nodes and the present configurations. They delete
-    /// the nodes that were removed. Returns the nodes of those that have missed it. Can be repeated.
+    /// the nodes that were removed. Returns the nodes of those that have missed it. Can be
+    /// repeated.
     pub(crate) fn update_machines(&self) -> Result<Vec<StaleNode>, LocalnetError> {
         if !self.spans_machines() {
             return Ok(Vec::new());

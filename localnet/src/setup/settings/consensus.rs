@@ -53,6 +53,11 @@ impl Consensus {
     pub fn has_validators(self) -> bool {
         self.makers() == Makers::Validators
     }
+
+    /// Whether hash rates decide who makes the blocks.
+    pub fn has_miners(self) -> bool {
+        self.makers() == Makers::Miners
+    }
 }
 
 impl Serialize for Consensus {

@@ -203,7 +203,12 @@ async fn an_added_node_has_no_stake_but_the_one_that_it_takes_over() {
     script.change(|description| description.nodes[4].miner = description.nodes[0].miner);
     let (export, _) = script.export().await;
     assert_eq!(json!(export.scenario.chain.engine)["shares"], json!([1, 1, 1, 0, 1]));
-    assert_eq!(export.caveats, ["peer5 has minted for several stakes; the scenario has the last"]);
+    let caveats = [
+        "peer5 has minted for several stakes; the scenario has the last",
+        "peer1 and peer5 have minted for the same stake; in the scenario each has 1000 coins, so \
+         it counts twice",
+    ];
+    assert_eq!(export.caveats, caveats);
 }
 
 #[tokio::test]
