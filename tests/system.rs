@@ -55,8 +55,6 @@ mod experiments;
 mod fairness;
 #[path = "system/gossip.rs"]
 mod gossip;
-#[path = "system/hints.rs"]
-mod hints;
 #[path = "system/hostile_text.rs"]
 mod hostile_text;
 #[path = "system/hosts.rs"]
@@ -71,8 +69,6 @@ mod limits;
 mod loads;
 #[path = "system/machines.rs"]
 mod machines;
-#[path = "system/membership.rs"]
-mod membership;
 #[path = "system/metrics.rs"]
 mod metrics;
 #[path = "system/output.rs"]
@@ -125,7 +121,5 @@ mod text_files;
 mod timelines;
 #[path = "system/tutorials.rs"]
 mod tutorials;
-#[path = "system/wallets.rs"]
-mod wallets;
 #[path = "system/witness.rs"]
 mod witness;

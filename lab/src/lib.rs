@@ -24,7 +24,6 @@ mod pasted;
 mod program;
 mod quote;
 mod shell;
-mod suggestions;
 mod units;
 
 pub use cli::run;

@@ -1,5 +1,4 @@
 //! Shared files, and the overlays that find them.
 
 pub mod content;
-pub mod handover;
 pub mod overlays;

@@ -2,13 +2,12 @@
 
 pub mod behaviours;
 pub mod create;
+pub(crate) mod deployment;
 pub mod files;
 pub mod invitation;
 pub mod join;
 pub mod lock;
 pub mod manifest;
-pub mod miner;
 pub mod ports;
-pub mod reset;
 pub mod settings;
 pub mod snapshots;

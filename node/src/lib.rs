@@ -19,7 +19,6 @@ pub mod miner;
 pub mod net;
 mod observers;
 pub mod play;
-pub mod reload;
 pub mod store;
 #[doc(hidden)]
 pub mod testing;

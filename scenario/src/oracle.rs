@@ -390,10 +390,11 @@ impl Oracles {
         }
         let is_honest =
             |peer: PeerId| self.peers[peer.0 as usize].wiped.is_none() && !self.is_faulty(peer);
+        // A validator has the same number as its node.
         match observed
             .caught
             .keys()
-            .map(|validator| self.plan.validators().node_of(*validator))
+            .map(|validator| PeerId(u32::from(validator.0)))
             .find(|peer| is_honest(*peer))
         {
             Some(peer) => {

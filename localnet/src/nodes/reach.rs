@@ -5,11 +5,11 @@ use std::sync::Arc;
 use futures::future::join_all;
 use serde::Serialize;
 use synod_ledger::BlockId;
-use synod_node::api::client::{Client, ClientError, ErrorCode};
+use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{BlockRef, Status};
 
 use crate::error::LocalnetError;
-use crate::nodes::network::{ChangeWatch, Network, PeerState};
+use crate::nodes::network::{Network, PeerState};
 use crate::nodes::witness::Choice;
 
 /// A node whose API answered.
@@ -23,8 +23,6 @@ pub struct ReachablePeer {
     pub status: Status,
     /// Present if it is a [witness](crate::nodes::witness).
     pub(crate) choice: Option<Arc<Choice>>,
-    /// Present unless it was reached by its address.
-    pub(crate) changes: Option<ChangeWatch>,
 }
 
 /// A node whose API did not answer.
@@ -57,15 +55,13 @@ impl ReachablePeer {
         match self.client.block(BlockRef::Id(id)).await {
             Ok(block) => Ok(block.active),
             Err(ClientError::Api(error)) if error.status == 404 => Ok(false),
-            // A node says that only of blocks on its main chain.
-            Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned) => Ok(true),
             Err(error) => Err(self.error(error)),
         }
     }
 
     pub(crate) async fn reach(name: String, client: Client) -> Result<Self, LocalnetError> {
         match client.status().await {
-            Ok(status) => Ok(Self { name, client, status, choice: None, changes: None }),
+            Ok(status) => Ok(Self { name, client, status, choice: None }),
             Err(error) => Err(LocalnetError::api(&name, error)),
         }
     }
@@ -76,16 +72,14 @@ impl Network {
     pub async fn reach(&self, index: usize) -> Result<ReachablePeer, LocalnetError> {
         self.check_machine(index)?;
         self.check_not_paused(index)?;
-        let name = self.nodes()[index].name.clone();
-        let peer = ReachablePeer::reach(name, self.client(index)).await?;
-        Ok(ReachablePeer { changes: Some(self.watch()), ..peer })
+        ReachablePeer::reach(self.peers()[index].name.clone(), self.client(index)).await
     }
 
     /// Reaches all nodes concurrently. It is an error if none of them answers.
     pub async fn reach_all(
         &self,
     ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
-        let answers = self.nodes().iter().map(async |(index, entry)| {
+        let answers = self.peers().iter().enumerate().map(async |(index, entry)| {
             let answer = self.reach(index).await;
             answer.map_err(|error| UnreachablePeer {
                 peer: entry.name.clone(),
@@ -107,7 +101,7 @@ impl Network {
     pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
         match self.state(index) {
             PeerState::Paused { .. } => {
-                Err(LocalnetError::Paused { peer: self.nodes()[index].name.clone() })
+                Err(LocalnetError::Paused { peer: self.peers()[index].name.clone() })
             }
             PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => Ok(()),
         }

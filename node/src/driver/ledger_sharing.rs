@@ -185,7 +185,7 @@ impl Driver {
         }
     }
 
-    pub(super) fn offer(&mut self, item: Item) {
+    fn offer(&mut self, item: Item) {
         if !self.ledger_sharing.add(item.hash) {
             return;
         }

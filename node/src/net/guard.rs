@@ -1,8 +1,6 @@
 //! Refuses connections that would bypass injected faults: all connections with peers that are cut
-//! off, and QUIC connections with peers whose link has faults. It also refuses dials of nodes that
-//! have left the devnet.
+//! off, and QUIC connections with peers whose link has faults.
 
-use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -20,8 +18,6 @@ use super::shape::Links;
 /// The behaviour that refuses connections that would bypass injected faults. It emits no events.
 pub(super) struct Guard {
     links: Arc<Links>,
-    /// The nodes that have left. Stored contacts and the tables of other nodes still name them.
-    pub(super) removed: BTreeSet<PeerId>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -30,13 +26,11 @@ enum Denied {
     Cut,
     #[error("the link has injected faults, which QUIC does not support")]
     Quic,
-    #[error("the node was removed from the network")]
-    Removed,
 }
 
 impl Guard {
     pub(super) const fn new(links: Arc<Links>) -> Self {
-        Self { links, removed: BTreeSet::new() }
+        Self { links }
     }
 
     fn admit(
@@ -67,9 +61,6 @@ impl NetworkBehaviour for Guard {
     ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
         match peer {
             Some(peer) if self.links.is_cut(&peer) => Err(ConnectionDenied::new(Denied::Cut)),
-            Some(peer) if self.removed.contains(&peer) => {
-                Err(ConnectionDenied::new(Denied::Removed))
-            }
             Some(_) | None => Ok(Vec::new()),
         }
     }

@@ -378,8 +378,7 @@ impl Action {
         }
     }
 
-    #[doc(hidden)]
-    pub fn selections_mut(&mut self) -> &mut [PeerSelection] {
+    pub(crate) fn selections_mut(&mut self) -> &mut [PeerSelection] {
         match self {
             Self::Bandwidth { peers, .. }
             | Self::Clock { peers, .. }

@@ -65,8 +65,7 @@ pub enum ValidatorBehaviour {
 
 impl ValidatorBehaviour {
     /// The behaviour with this name, if pBFT or an added engine has it.
-    #[doc(hidden)]
-    pub fn named(name: &str) -> Result<Self, de::value::Error> {
+    pub(crate) fn named(name: &str) -> Result<Self, de::value::Error> {
         let added = engine::added()
             .flat_map(|engine| engine.adversaries())
             .chain([&TWINS, &SCHEDULED])

@@ -147,8 +147,7 @@ impl ChainConfig {
             let name = format!("{}{name}", founders.stake_prefix);
             Balance { name, address: key.address(), amount, stake: amount, coins: 1 }
         };
-        let has_stake = |peer: &u32| shares.get(*peer as usize) != Some(&0);
-        (0..*minters).filter(has_stake).map(stake_of).collect()
+        (0..*minters).map(stake_of).collect()
     }
 }
 

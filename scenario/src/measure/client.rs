@@ -52,8 +52,7 @@ impl Phases {
         };
         let first_commit = |height: usize| {
             let decided = |peer| trial.engine_log.decided.get(&(main[height].id, peer)).copied();
-            let peers = (0..trial.plan.graph.peer_count()).map(PeerId);
-            let peers = peers.filter(|peer| trial.plan.is_full(*peer));
+            let peers = (0..trial.plan.full_count()).map(PeerId);
             peers.filter_map(|peer| decided(peer).or_else(|| confirmed_at(height, peer))).min()
         };
         let mut first_commits = BTreeMap::new();
