@@ -55,6 +55,8 @@ mod experiments;
 mod fairness;
 #[path = "system/gossip.rs"]
 mod gossip;
+#[path = "system/hints.rs"]
+mod hints;
 #[path = "system/hostile_text.rs"]
 mod hostile_text;
 #[path = "system/hosts.rs"]
@@ -69,6 +71,8 @@ mod limits;
 mod loads;
 #[path = "system/machines.rs"]
 mod machines;
+#[path = "system/membership.rs"]
+mod membership;
 #[path = "system/metrics.rs"]
 mod metrics;
 #[path = "system/output.rs"]
@@ -121,5 +125,7 @@ mod text_files;
 mod timelines;
 #[path = "system/tutorials.rs"]
 mod tutorials;
+#[path = "system/wallets.rs"]
+mod wallets;
 #[path = "system/witness.rs"]
 mod witness;

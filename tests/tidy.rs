@@ -450,12 +450,18 @@ fn added_engines_are_short_and_no_other_crate_names_them() {
 
 /// The code that makes a genesis, or must know the rules on its own: the simulator's miners,
 /// oracles and forgers, benchmarks, and helpers of tests.
-const MAY_NAME_ENGINES: [&str; 21] = [
+const MAY_NAME_ENGINES: [&str; 27] = [
     "classics/src/state/ledger_snapshot.rs",
     "consensus",
     "fuzz",
     "ledger",
     "localnet/src/bench",
+    "localnet/src/control/episode/description.rs",
+    "localnet/src/control/episode/export/makers.rs",
+    "localnet/src/description/chain.rs",
+    "localnet/src/description/check.rs",
+    "localnet/src/description/to_scenario.rs",
+    "localnet/src/setup/reset/genesis.rs",
     "localnet/src/setup/settings.rs",
     "localnet/src/setup/settings",
     "node/src/testing.rs",

@@ -167,6 +167,12 @@ impl Replica {
         self.pool.local().status(id)
     }
 
+    /// The transactions of this node's user that wait for a block, by id.
+    #[doc(hidden)]
+    pub fn open_transactions(&self) -> Vec<Tx> {
+        self.pool.local().open().cloned().collect()
+    }
+
     /// The address that mined blocks pay.
     pub const fn miner(&self) -> Option<Address> {
         self.miner
@@ -393,6 +399,7 @@ impl Replica {
                 }
             }
             Command::Play(command) => self.on_play_command(now, command, out),
+            Command::SetMiner(miner) => self.set_miner(now, miner, out),
             Command::Submit { ticket, tx } => {
                 let result = self.submit(now, tx, out);
                 out.emit(Event::Submitted { ticket, result });
@@ -402,6 +409,23 @@ impl Replica {
             Command::SuspendMinting(is_suspended) => {
                 self.tell(now, ChainEvent::SuspendMinting(is_suspended), out)
             }
+        }
+    }
+
+    fn set_miner(&mut self, now: Time, miner: Option<Address>, out: &mut Out<Self>) {
+        let AnyEngine::Pow(engine) = &mut self.engine else { return };
+        if self.miner == miner {
+            return;
+        }
+        self.miner = miner;
+        engine.address = miner;
+        engine.candidates.clear();
+        if engine.job.take().is_some() {
+            out.emit(Event::Mine(None));
+        }
+        // Otherwise the job starts when the reorganisation is finished.
+        if self.is_settled() {
+            self.tell(now, ChainEvent::Build, out);
         }
     }
 

@@ -108,7 +108,7 @@ pub enum Event<O: Overlay> {
     Message(Id, O::Message),
     /// A connection to this peer has opened. The first ones are the way into the overlay.
     Met(Id),
-    /// The user shares an item.
+    /// The user shares an item. This may be repeated after nodes were added or removed.
     Shared(Item),
     /// The peer starts. An overlay has soft state only, so each start is like the first.
     Start,
@@ -116,6 +116,9 @@ pub enum Event<O: Overlay> {
     Timer(O::Timer),
     /// The user no longer shares the item with this hash.
     Unshared(Bytes<32>),
+    /// A peer has been removed from the network, and will not return. It is [`Lost`](Self::Lost)
+    /// first.
+    Left(Id),
 }
 
 /// The longest time that a search takes.

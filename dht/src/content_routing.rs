@@ -18,6 +18,7 @@ mod added;
 mod api;
 mod find;
 mod join;
+mod leave;
 mod message;
 mod parents;
 mod publish;
@@ -252,6 +253,8 @@ impl ContentRouting {
             Command::Find { query, mode, question, wanted } => {
                 self.on_find(now, query, mode, question, wanted, out)
             }
+            Command::Leave => self.leave(now, out),
+            Command::Left(node) => self.on_left(now, node, out),
             Command::Loaded { ticket, bytes } => {
                 self.step_content(
                     now,
@@ -267,6 +270,12 @@ impl ContentRouting {
             }
             Command::Providers { query, nodes } => self.on_providers(now, query, nodes, out),
             Command::Remove(hash) => self.on_remove(now, hash, out),
+            Command::Republish(hash) => self.republish(now, hash, out),
+            Command::SetIndexServers(servers) => {
+                let index = self.index.as_deref_mut();
+                let events = step(index, out, |index, out| index.set_servers(now, servers, out));
+                self.on_search_events(now, events, Witness::ThirdParty, out);
+            }
             Command::SetTimeouts { hop, request } => self.set_timeouts(hop, request),
             Command::SignWith(key) => self.set_provider_rules(ProviderRules(Some(key))),
             Command::Unreachable(peer) => self.on_unreachable(now, peer, out),

@@ -313,6 +313,12 @@ impl Kademlia {
         }
     }
 
+    /// Removes a node that has ended for good. One that has only failed keeps its place until
+    /// another node needs it.
+    pub(crate) fn forget(&mut self, node: Node) {
+        self.table.forget(node.id);
+    }
+
     /// The host has failed to reach a peer, perhaps for another protocol. If it is a contact, a
     /// ping finds out whether it has failed.
     pub(crate) fn on_unreachable(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {

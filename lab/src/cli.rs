@@ -9,6 +9,7 @@ mod classic;
 mod conformance;
 mod context;
 mod discover;
+mod down;
 mod experiment;
 mod fault;
 mod groups;
@@ -28,6 +29,7 @@ mod outputs;
 mod overlay;
 mod play;
 mod protocols;
+mod reset;
 mod scenario;
 pub(crate) mod signals;
 mod sim;
@@ -49,13 +51,16 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::parser::ValueSource;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use synod_text::escape;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::hints;
+use crate::quote::quote_path;
 use crate::shell::{Color, Shell, error_value, pretty, unwritten, write_line, write_remark};
+use crate::suggestions::{self, NetworkOptions};
 use context::Context;
 use outputs::Outputs;
 use signals::unless_interrupted;
@@ -74,6 +79,9 @@ struct Cli {
     outputs: Outputs,
     #[arg(skip)]
     needs_speed: bool,
+    /// Whether the command line has `--dir`.
+    #[arg(skip)]
+    has_dir: bool,
 }
 
 const EXAMPLES: &str = "\
@@ -94,7 +102,7 @@ struct Global {
         global = true,
         env = "SYNOD_DIR",
         hide_env_values = true,
-        default_value = ".synod/net",
+        default_value = DEFAULT_DIR,
         value_name = "DIR"
     )]
     #[arg(help_heading = "Global options")]
@@ -113,6 +121,9 @@ struct Global {
     _protocols: Vec<OsString>, // They are loaded before the line is parsed.
 }
 
+/// The default of `--dir`, which suggested commands leave out.
+const DEFAULT_DIR: &str = ".synod/net";
+
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Start a network of real nodes, on this machine or on several; create it if needed
@@ -120,13 +131,15 @@ enum Command {
     /// Stop every node of the network
     #[command(after_help = "Example:\n  synod down")]
     Down,
+    /// Delete the chain and begin a new one, with the same settings, nodes and wallets
+    Reset(reset::ResetArgs),
     /// Show the height, tip, connections and hash rate of every node
     Status(status::StatusArgs),
     /// Show the network, or a recording, as a live page in the browser
     View(view::ViewArgs),
     /// Show a node's log
     Logs(logs::LogsArgs),
-    /// Run one node in the foreground, or create the files of a new node
+    /// Add, change or remove nodes, or run one in the foreground
     Node(node::NodeArgs),
     /// Print an invitation, with which a node on another machine joins the network
     #[command(after_help = "Example:\n  synod invite > invitation.toml")]
@@ -271,6 +284,9 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let loaded = protocols::load(&arguments);
     let parsed = parse(&arguments);
+    if let Ok(cli) = &parsed {
+        suggestions::set_options(network_options(cli));
+    }
     let needs_protocols = match &parsed {
         // A network must stop even while its protocol's file has a mistake.
         Ok(cli) => !matches!(cli.command, Command::Down | Command::Machine(_) | Command::New(_)),
@@ -288,6 +304,23 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     }
     let shell = Shell::new(cli.global.json, cli.global.color);
     protocols::catch_failure(|| dispatch(cli, shell)).unwrap_or_else(|error| fail(shell, &error))
+}
+
+/// What suggested commands need to reach the same network as this one.
+fn network_options(cli: &Cli) -> NetworkOptions {
+    let dir = &cli.global.dir;
+    let protocols = synod_experiment::protocols::options();
+    let is_default = dir.as_os_str() == DEFAULT_DIR && std::env::var_os("SYNOD_DIR").is_none();
+    let all = match is_default {
+        true => protocols.clone(),
+        false => format!(" --dir {}{protocols}", quote_path(dir)),
+    };
+    let groups = groups::GROUPS.iter().filter(|group| group.uses_network);
+    NetworkOptions {
+        commands: groups.flat_map(|group| group.commands).copied().collect(),
+        inline: if cli.has_dir { all.clone() } else { protocols },
+        all,
+    }
 }
 
 fn fail(shell: Shell, error: &CommandError) -> Exit {
@@ -312,22 +345,23 @@ fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
     let mut matches = program.try_get_matches_from_mut(arguments)?;
     let outputs = Outputs::of(&matches);
     let needs_speed = slow_build::needs_speed(&matches);
+    let has_dir = matches.value_source("dir") == Some(ValueSource::CommandLine);
     let cli =
         Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))?;
-    Ok(Cli { outputs, needs_speed, ..cli })
+    Ok(Cli { outputs, needs_speed, has_dir, ..cli })
 }
 
 fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
     let context = Context { shell, dir: cli.global.dir, outputs: cli.outputs.check()? };
     match cli.command {
         // A node creates its own runtime.
-        Command::Node(args) => node::run(&context, args)?,
+        Command::Node(args) if args.command.is_none() => node::run(&context, args)?,
         Command::Join(args) => invite::join(&context, &args)?,
         Command::New(command) => new::run(&context, &command)?,
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut definition(), "synod", &mut script);
-            context.shell.print(String::from_utf8_lossy(&script).trim_end());
+            context.shell.print_verbatim(String::from_utf8_lossy(&script).trim_end());
         }
         Command::ManPages { folder } => {
             clap_mangen::generate_to(definition(), &folder)
@@ -372,12 +406,16 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Machine(args) => machines::supervise(args).await,
         Command::Merchant(args) => merchant::run(context, args).await,
         Command::Up(args) => up::run(context, args).await,
+        Command::Reset(args) => reset::run(context, args).await,
         Command::View(args) => view::run(context, args).await,
         Command::Tour(args) => tour::run(context.shell, args).await,
         Command::Logs(args) => logs::run(context, args).await,
         Command::Block(command) => chain::block(context, command).await,
-        Command::Down => unless_interrupted(up::down(context)).await,
+        Command::Down => unless_interrupted(down::run(context)).await,
         Command::Fault(command) => unless_interrupted(fault::run(context, command)).await,
+        Command::Node(node::NodeArgs { command: Some(command), .. }) => {
+            node::run_subcommand(context, command).await
+        }
         Command::Overlay(args) => overlay::overlay(context, args).await,
         Command::Peers(args) => overlay::peers(context, args).await,
         Command::Put(args) => discover::put(context, args).await,

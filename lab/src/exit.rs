@@ -65,6 +65,7 @@ impl From<&LocalnetError> for Exit {
                 Self::Generic
             }
             E::PeerList(_)
+            | E::RemovedPeer { .. }
             | E::UnknownPeer { .. }
             | E::InvalidRequest { .. }
             | E::SnapshotExists { .. }
@@ -96,12 +97,13 @@ impl From<&LocalnetError> for Exit {
             | E::Paused { .. }
             | E::PeerStopped { .. }
             | E::PortInUse { .. }
+            | E::Removal(_)
             | E::Running { .. }
             | E::Slurm { .. }
             | E::StoresDamaged { .. }
             | E::TimedOut { .. }
             | E::TooFewPeers { .. } => Self::Setup,
-            E::NoPeerAnswers { .. } => Self::Network,
+            E::NoPeerAnswers { .. } | E::WasReset => Self::Network,
             E::UnknownResult { .. } => Self::Unknown,
         }
     }

@@ -1,7 +1,9 @@
 //! Hints for errors of a local network, which name the commands that help.
 
 use synod_experiment::protocols::ProtocolError;
+use synod_ledger::PaymentError;
 use synod_localnet::LocalnetError;
+use synod_localnet::nodes::network::FOREIGN_GENESIS;
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
 
@@ -25,7 +27,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
         E::Conflicted { .. } => "`synod tx show ID` names the other transaction",
-        E::Contradiction { .. } => "to create another network, use another --dir",
+        E::Contradiction { option, .. } => of_contradiction(option),
         E::ForeignDirectory { .. } | E::NetworkExists { .. } => {
             "use --dir with an empty or new directory"
         }
@@ -49,7 +51,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             "`synod up` creates one; --dir or SYNOD_DIR selects another directory"
         }
         E::NotLoopback { .. } => {
-            "attacks only run on networks that `synod up` created, at the addresses that it chose"
+            "attacks only run on networks that synod created, at the addresses that it chose"
         }
         E::NoPeerAnswers { .. } | E::NotRunning { .. } => {
             "`synod up` or `synod fault restart NODE` starts nodes"
@@ -57,21 +59,16 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::NotShared { .. } => "`synod find HASH` shows which nodes share it",
         E::TooFewPeers { .. } => "`synod fault restart NODE` starts a node again",
         E::Paused { peer } => return Some(format!("`synod fault resume {peer}` continues it")),
-        E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs NODE` shows the whole log",
-        E::Protocol(error) => of_protocol(error)?,
-        E::StoresDamaged { running: 0, .. } => {
-            "check the disk. If another node has an intact store, move the damaged files store.* \
-             away, and `synod up` fetches the chain from it. Otherwise restore the whole network \
-             from a snapshot or a copy"
+        E::Payment(PaymentError::TooManyInputs { .. }) => {
+            "move a smaller amount, or combine the UTXOs with `synod tx send --from WALLET --to \
+             WALLET --all`"
         }
-        E::StoresDamaged { peers, .. } => {
-            let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
-            return Some(format!(
-                "check the disk, and move the files store.* out of each such folder. After `synod \
-                 fault restart {}`, the chain is fetched from the other nodes. Never give a \
-                 validator an older copy of its store, because it could vote twice",
-                names.join(",")
-            ));
+        E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs NODE` shows the whole log",
+        E::Removal(refusal) => return Some(refusal.hint()),
+        E::Protocol(error) => of_protocol(error)?,
+        E::StoresDamaged { peers, running, .. } => {
+            let names = Vec::from_iter(peers.iter().map(|peer| peer.name.as_str()));
+            return Some(of_damage(&names.join(","), *running));
         }
         E::Schema { .. } => "use the version of synod that created the network, or another --dir",
         E::InterruptedAfterSend { id } | E::UnknownResult { id, .. } => {
@@ -105,18 +102,46 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::Setting { .. }
         | E::Slurm { .. }
         | E::Toml { .. }
+        | E::RemovedPeer { .. }
         | E::UnknownPeer { .. }
         | E::UnknownSnapshot { .. }
         | E::InvalidRequest { .. }
-        | E::WalletExists { .. } => return None,
+        | E::WalletExists { .. }
+        | E::WasReset => return None,
     };
     Some(hint.to_owned())
+}
+
+fn of_contradiction(option: &str) -> &'static str {
+    match option {
+        "nodes" => {
+            "`synod node add` and `synod node remove` change this network; to create another \
+             network, use another --dir"
+        }
+        FOREIGN_GENESIS => "put the file back, or begin a new chain with `synod reset`",
+        _ => "to create another network, use another --dir",
+    }
+}
+
+/// The hint for damaged stores at the nodes `names`, beside which `running` nodes run.
+fn of_damage(names: &str, running: usize) -> String {
+    if running == 0 {
+        return "check the disk. If another node has an intact store, move the damaged files \
+                store.* away, and `synod up` fetches the chain from it. Otherwise restore the \
+                whole network from a snapshot or a copy, or begin a new chain with `synod reset`"
+            .to_owned();
+    }
+    format!(
+        "check the disk, and move the files store.* out of each such folder. After `synod fault \
+         restart {names}`, the chain is fetched from the other nodes. Never give a validator an \
+         older copy of its store, because it could vote twice"
+    )
 }
 
 const fn of_protocol(error: &ProtocolError) -> Option<&'static str> {
     match error {
         ProtocolError::Changed { .. } => Some(
-            "undo the change, or begin anew: a network in another --dir, an experiment without \
+            "undo the change, or begin anew: a network with `synod reset`, an experiment without \
              --resume",
         ),
         ProtocolError::Missing { .. } => Some(LOAD_PROTOCOL),

@@ -24,6 +24,7 @@ mod pasted;
 mod program;
 mod quote;
 mod shell;
+mod suggestions;
 mod units;
 
 pub use cli::run;

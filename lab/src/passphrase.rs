@@ -11,6 +11,7 @@ use synod_localnet::pay::wallets::PASSPHRASE_VARIABLE;
 use synod_machine::text;
 use synod_scenario::input;
 use tokio::runtime::Handle;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::task::block_in_place;
 use zeroize::Zeroizing;
@@ -108,11 +109,30 @@ fn prompt(wallet: &str, text: &str) -> Result<Zeroizing<String>, CommandError> {
             }
         }
     };
-    let line = block_in_place(|| Handle::current().block_on(read));
+    let line = match Handle::try_current() {
+        Ok(runtime) => block_in_place(|| runtime.block_on(read)),
+        Err(_) => on_own_runtime(read)
+            .map_err(|error| CommandError::io(Path::new("the async runtime"), error))?,
+    };
     // The user's line break was hidden, too. If standard error is closed, nobody sees it.
     let _ = writeln!(io::stderr());
     let line = from_utf8("the passphrase", line?)?;
     Ok(Zeroizing::new(line.trim_end_matches(['\r', '\n']).to_owned()))
+}
+
+/// Runs a prompt of `synod join`, which has no runtime and hears no signals until its node starts.
+fn on_own_runtime<T>(
+    read: impl Future<Output = Result<T, CommandError>>,
+) -> io::Result<Result<T, CommandError>> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
+        Ok(tokio::select! {
+            _ = interrupt.recv() => Err(LocalnetError::Interrupted.into()),
+            _ = terminate.recv() => Err(LocalnetError::Interrupted.into()),
+            line = read => line,
+        })
+    })
 }
 
 /// Reads a line from the terminal. The echo returns when the future is dropped.

@@ -2,7 +2,8 @@
 //! terminals.
 //!
 //! All output passes through this module, which makes control characters visible. No text of a user
-//! or a node can therefore give commands to a terminal.
+//! or a node can therefore give commands to a terminal. Texts for people and errors also get their
+//! [suggested commands](crate::suggestions) completed here.
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};
@@ -18,6 +19,7 @@ use synod_text::{counted, escape};
 
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::suggestions;
 
 /// When to use colours.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -60,9 +62,14 @@ impl Shell {
         if self.json { self.print(&pretty(value)) } else { self.print(&text()) }
     }
 
+    /// Like [`Self::result`], for a file or for what users have written, which suggests nothing.
+    pub(crate) fn result_verbatim<T: Serialize>(&self, value: &T, text: impl FnOnce() -> String) {
+        self.print_verbatim(&if self.json { pretty(value) } else { text() });
+    }
+
     /// Prints one line of a stream of JSON values.
     pub(crate) fn json_line<T: Serialize>(&self, value: &T) {
-        self.print(&compact(value));
+        self.print_verbatim(&compact(value));
     }
 
     /// Prints a line of text, unless the output is JSON.
@@ -75,6 +82,11 @@ impl Shell {
     /// Prints a line. If it cannot be written, the program ends with [`Exit::Output`], or
     /// successfully if the reader has closed the pipe, as in `synod chain | head`.
     pub(crate) fn print(&self, text: &str) {
+        self.print_verbatim(&self.completed(text));
+    }
+
+    /// Like [`Self::print`], but leaves the commands in the text as they are.
+    pub(crate) fn print_verbatim(&self, text: &str) {
         if let Err(error) = write_line(text) {
             std::process::exit(unwritten(&error) as i32);
         }
@@ -89,7 +101,7 @@ impl Shell {
     /// for example because the disk with the log is full or the terminal is gone. If the reader has
     /// closed the pipe, the program ends as in [`Self::print`].
     pub(crate) fn print_progress(&self, text: &str) {
-        match write_line(text) {
+        match write_line(&self.completed(text)) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
                 std::process::exit(Exit::Ok as i32)
             }
@@ -172,6 +184,11 @@ impl Shell {
         if self.color { cell.fg(color) } else { cell }
     }
 
+    /// The text with its suggestions completed, unless the output is JSON.
+    pub(crate) fn completed(&self, text: &str) -> String {
+        if self.json { text.to_owned() } else { suggestions::complete(text) }
+    }
+
     fn draw_target(&self) -> ProgressDrawTarget {
         let is_visible = !self.json && io::stderr().is_terminal();
         if is_visible { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() }
@@ -203,6 +220,7 @@ static COLOR_MARK: LazyLock<String> = LazyLock::new(|| {
 /// Writes a labelled message to standard error. Its further lines are indented, so that none can
 /// pose as another message.
 pub(crate) fn write_remark(label: &str, text: &str) {
+    let text = suggestions::complete(text);
     let text = escape::lines(text.trim_end_matches('\n')).replace('\n', "\n    ");
     // If standard error is closed, nobody reads it. The exit code still reports a failure.
     let _ = writeln!(io::stderr().lock(), "{label}: {text}");
@@ -236,7 +254,8 @@ pub(crate) fn path_text<S: Serializer>(path: &Path, serializer: S) -> Result<S::
 
 /// Returns an error as JSON.
 pub(crate) fn error_value(code: &str, message: &str, hint: Option<&str>) -> serde_json::Value {
-    match hint {
+    let message = suggestions::complete(message);
+    match hint.map(suggestions::complete) {
         Some(hint) => json!({ "error": { "code": code, "message": message, "hint": hint } }),
         None => json!({ "error": { "code": code, "message": message } }),
     }

@@ -11,6 +11,7 @@ use synod_node::config::ConfigError;
 use synod_text::duration::format_duration;
 
 use crate::control::faults::PeerListError;
+use crate::membership::remove::Refusal;
 
 /// Why an operation on a local network failed.
 #[derive(Debug, thiserror::Error)]
@@ -159,7 +160,10 @@ pub enum LocalnetError {
         engine: String,
     },
     /// The wallet has too little stake.
-    #[error("{wallet} has only {got} staked coins, so {expected} cannot be unlocked")]
+    #[error("{wallet} has {}", match *got {
+        Amount::ZERO => "no staked coins to unlock".to_owned(),
+        got => format!("only {got} staked coins, so {expected} cannot be unlocked"),
+    })]
     Stake {
         /// The wallet.
         wallet: String,
@@ -235,6 +239,9 @@ pub enum LocalnetError {
         /// The directory.
         dir: PathBuf,
     },
+    /// The chain that a command was following is gone.
+    #[error("the network was reset, and its transactions are gone; run the command again")]
+    WasReset,
     /// No node answers.
     #[error("no node of this network answers; the last error was: {last}")]
     NoPeerAnswers {
@@ -254,7 +261,7 @@ pub enum LocalnetError {
     /// The system does not list processes, by which nodes are recognised.
     #[error(
         "nodes cannot be supervised here, because this system does not list processes with their \
-         command lines; `synod up` runs on macOS, and on Linux with /proc mounted"
+         command lines; networks run on macOS, and on Linux with /proc mounted"
     )]
     NoProcessList,
     /// The operating system provides no random numbers.
@@ -307,6 +314,9 @@ pub enum LocalnetError {
         /// The node.
         peer: String,
     },
+    /// Nodes cannot be removed.
+    #[error(transparent)]
+    Removal(#[from] Refusal),
     /// The node is already running.
     #[error("{peer} is already running")]
     Running {
@@ -383,6 +393,14 @@ pub enum LocalnetError {
         id: TxId,
         /// The reason.
         reason: String,
+    },
+    /// The node with this name was removed.
+    #[error("{peer} was removed; the nodes are {known}")]
+    RemovedPeer {
+        /// The name.
+        peer: String,
+        /// The names of all nodes.
+        known: String,
     },
     /// No node has this name.
     #[error("no node is called {peer}; the nodes are {known}")]
@@ -496,6 +514,7 @@ impl LocalnetError {
             Self::SnapshotExists { .. } => "snapshot_exists",
             Self::SnapshotName { .. } => "snapshot_name",
             Self::UnknownSnapshot { .. } => "unknown_snapshot",
+            Self::WasReset => "network_reset",
             Self::NoPeerAnswers { .. } => "no_peer_answers",
             Self::NoPorts { .. } => "no_ports",
             Self::NoProcessList => "no_process_list",
@@ -510,6 +529,7 @@ impl LocalnetError {
             Self::PeerStopped { .. } => "peer_stopped",
             Self::Protocol(ProtocolError::Failed(_)) => "protocol_failed",
             Self::Protocol(_) => "protocol",
+            Self::Removal(refusal) => refusal.code(),
             Self::Running { .. } => "running",
             Self::Schema { .. } => "schema",
             Self::Parameter(_) | Self::Setting { .. } => "setting",
@@ -519,7 +539,7 @@ impl LocalnetError {
             Self::MachinesLate { .. } | Self::TimedOut { .. } => "timed_out",
             Self::TooFewPeers { .. } => "too_few_peers",
             Self::TransactionFile { .. } => "transaction_file",
-            Self::UnknownPeer { .. } => "unknown_peer",
+            Self::RemovedPeer { .. } | Self::UnknownPeer { .. } => "unknown_peer",
             Self::UnknownResult { .. } => "unknown_result",
             Self::UnknownWallet { .. } => "unknown_wallet",
             Self::Unreal { .. } => "unreal",

@@ -14,11 +14,13 @@
 pub mod attack;
 pub mod bench;
 pub mod control;
+pub mod description;
 mod error;
 pub mod inspect;
 pub mod load;
 pub mod machines;
 pub mod measure;
+pub mod membership;
 pub mod nodes;
 pub mod pay;
 pub mod scenario;

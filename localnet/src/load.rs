@@ -8,24 +8,20 @@ mod loan;
 mod machines;
 mod prepare;
 mod report;
+mod targets;
 
 use std::io::{self, Write};
-use std::sync::Arc;
 use std::time::Duration;
 
 use synod_ledger::Amount;
-use synod_load::{ClientCoins, Counts, Endpoint, ReadyPart, Witness, distribute, unless_stopped};
-use synod_node::api::client::Client;
+use synod_load::{ClientCoins, Counts, ReadyPart, Witness, distribute, unless_stopped};
 use synod_node::api::types::CoinInfo;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use self::loan::Loan;
-use self::machines::Site;
 use crate::error::LocalnetError;
-use crate::machines::Machines;
-use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::{self, Candidate};
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::UnlockedWallet;
 
@@ -36,56 +32,14 @@ pub use synod_load::{
     AMOUNT_DEFAULT, BATCH_MAX, LoadLimit, LoadPlan, LoadProgress, PAYERS_MAX, Schedule, coins_for,
     transaction_sizes,
 };
-
-/// A node that transactions are sent to.
-#[derive(Clone, Debug)]
-pub struct Target {
-    /// Its name.
-    pub name: String,
-    /// Its API.
-    pub client: Client,
-    /// See [`Candidate::weight`].
-    weight: u64,
-    site: Option<Site>,
-}
-
-impl Target {
-    /// The node whose API listens at `address`.
-    pub fn at(name: &str, address: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            client: Client::with_timeout(address, REQUEST_TIMEOUT),
-            weight: 0,
-            site: None,
-        }
-    }
-
-    /// The node at `index`.
-    pub fn of(network: &Network, index: usize) -> Self {
-        let site = network.machine_of(index).map(|machine| Site {
-            machines: Arc::new(Machines::of(network.dir())),
-            machine: machine.to_owned(),
-            peer: index,
-        });
-        let Candidate { name, weight, .. } = network.candidate(index);
-        let client = network.client_with_timeout(index, REQUEST_TIMEOUT);
-        Self { name, client, weight, site }
-    }
-
-    /// All full nodes of a network, but for those on failed machines. Light clients have no UTXO
-    /// set and only relay transactions.
-    pub fn all(network: &Network) -> Vec<Self> {
-        let full = Vec::from_iter(0..network.manifest().settings.full_count());
-        network.within_reach(&full).into_iter().map(|index| Self::of(network, index)).collect()
-    }
-}
+pub use targets::Targets;
 
 /// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out`
 /// immediately, as a line of JSON. Other transactions do not choose the UTXOs of the load
-/// meanwhile.
+/// meanwhile. It fails if the network is reset.
 pub async fn run(
     mut plan: LoadPlan,
-    targets: Vec<Target>,
+    targets: Targets,
     wallets: Vec<UnlockedWallet>,
     reservations: &Reservations,
     out: Option<&mut (dyn Write + Send)>,
@@ -100,10 +54,10 @@ pub async fn run(
         let message = "the network has no test wallets; name some with `--wallets`".to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
-    let reached = unless_stopped(witness_of(&targets), stop.clone()).await;
+    let reached = unless_stopped(targets.witness(), stop.clone()).await;
     let peer = reached.ok_or(LocalnetError::Interrupted)??;
     let mut keys: Vec<_> = wallets.iter().map(|wallet| &wallet.secret).collect();
-    let workers = machines::workers(&targets);
+    let workers = machines::workers(&targets.present);
     plan.clients = plan.clients.next_multiple_of(workers.len().max(1));
     let Some(payers) = plan.payers else {
         let reserving =
@@ -145,7 +99,7 @@ struct Funded<'a> {
     plan: &'a LoadPlan,
     clients: ClientCoins,
     witness: ReachablePeer,
-    targets: Vec<Target>,
+    targets: Targets,
     workers: Vec<machines::Worker>,
 }
 
@@ -158,15 +112,37 @@ impl Funded<'_> {
         on_progress: &mut (dyn FnMut(LoadProgress) + Send),
     ) -> Result<(Counts, Vec<MachineLoad>), LocalnetError> {
         let Self { plan, clients, witness, targets, mut workers } = self;
-        if workers.is_empty() {
-            let ready = sign(plan.clone(), clients, witness, stop.clone()).await;
-            let preferred = targets.len();
-            let counts = ready.run(endpoints(targets), preferred, out, stop, on_progress).await;
-            return Ok((counts.map_err(out_error)?, Vec::new()));
+        let mut reset = JoinSet::new();
+        reset.spawn(witness.clone().until_reset());
+        let sending = async {
+            if workers.is_empty() {
+                let ready = sign(plan.clone(), clients, witness, stop.clone()).await;
+                let counts = send_from_here(ready, targets, out, stop, on_progress).await?;
+                return Ok((counts, Vec::new()));
+            }
+            machines::hand_out(&mut workers, plan, &clients, targets.added_from, out.is_some())?;
+            machines::follow(workers, plan, out, stop, on_progress).await
+        };
+        tokio::select! {
+            _ = reset.join_next() => Err(LocalnetError::WasReset),
+            result = sending => result,
         }
-        machines::hand_out(&mut workers, plan, &clients, out.is_some())?;
-        machines::follow(workers, plan, out, stop, on_progress).await
     }
+}
+
+/// Runs the clients that are in this process.
+async fn send_from_here(
+    ready: ReadyPart,
+    targets: Targets,
+    out: Option<&mut (dyn Write + Send)>,
+    stop: watch::Receiver<bool>,
+    on_progress: &mut (dyn FnMut(LoadProgress) + Send),
+) -> Result<Counts, LocalnetError> {
+    let (updates, endpoints) = watch::channel(targets.endpoints());
+    // A task of its own, because this one is woken for each transaction. It ends with the set.
+    let mut following = JoinSet::new();
+    following.spawn(targets.follow(updates));
+    ready.run(endpoints, out, stop, on_progress).await.map_err(out_error)
 }
 
 /// Signs the transactions of the clients that run in this process.
@@ -185,7 +161,13 @@ impl From<ReachablePeer> for Witness {
         Self {
             client: peer.client.clone(),
             status: peer.status.clone(),
-            successor: Box::pin(async move { peer.successor(LAG_MAX).await.into() }),
+            successor: Box::pin(async move {
+                match peer.successor(LAG_MAX).await {
+                    Ok(next) => next.into(),
+                    // The reset ends the whole load.
+                    Err(_) => std::future::pending().await,
+                }
+            }),
         }
     }
 }
@@ -193,27 +175,11 @@ impl From<ReachablePeer> for Witness {
 /// How long the witness may lag. Its lag counts as latency, so this is short.
 const LAG_MAX: Duration = Duration::from_millis(100);
 
-fn endpoints(targets: Vec<Target>) -> Vec<Endpoint> {
-    targets.into_iter().map(|Target { name, client, .. }| Endpoint { name, client }).collect()
-}
-
 fn out_error(error: io::Error) -> LocalnetError {
     LocalnetError::io("--out".as_ref(), error)
-}
-
-/// The target whose chain the load follows at first.
-async fn witness_of(targets: &[Target]) -> Result<ReachablePeer, LocalnetError> {
-    let mut candidates = Vec::new();
-    for Target { name, client, weight, .. } in targets.iter().cloned() {
-        candidates.push(Candidate { name, client, weight });
-    }
-    witness::choose(candidates).await
 }
 
 /// Whether a new transaction can spend the UTXO at every node.
 pub const fn is_usable(coin: &CoinInfo) -> bool {
     coin.mature && !coin.pending && !coin.spent_by_pending
 }
-
-/// The time limit of a request. A node that exceeds it counts as unreachable.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

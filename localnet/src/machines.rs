@@ -15,6 +15,7 @@ mod collect;
 mod deadline;
 mod deploy;
 mod hosts;
+mod membership;
 mod placement;
 mod request;
 mod roster;
@@ -92,12 +93,12 @@ impl Machines {
 impl Network {
     /// Whether supervisors on other machines run the nodes.
     pub fn spans_machines(&self) -> bool {
-        self.machine_of(0).is_some()
+        self.machine_of(self.nodes().first()).is_some()
     }
 
     /// The machine of a node, unless this process runs it itself.
     pub fn machine_of(&self, index: usize) -> Option<&str> {
-        let place = self.peers().get(index)?.place.as_ref();
+        let place = self.nodes().get(index)?.place.as_ref();
         place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
     }
 

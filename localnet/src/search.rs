@@ -1,4 +1,5 @@
 //! Shared files, and the overlays that find them.
 
 pub mod content;
+pub mod handover;
 pub mod overlays;

@@ -2,12 +2,13 @@
 
 pub mod behaviours;
 pub mod create;
-pub(crate) mod deployment;
 pub mod files;
 pub mod invitation;
 pub mod join;
 pub mod lock;
 pub mod manifest;
+pub mod miner;
 pub mod ports;
+pub mod reset;
 pub mod settings;
 pub mod snapshots;

@@ -10,6 +10,7 @@
 mod access;
 pub mod balance;
 mod chain_events;
+pub mod drain;
 pub mod error;
 mod error_bodies;
 pub mod events;
@@ -61,6 +62,8 @@ pub struct Api {
     pub submits: Submits,
     /// Becomes true when the node stops.
     stop: watch::Receiver<bool>,
+    /// Keeps new work from a node that is drained.
+    gate: watch::Sender<drain::Gate>,
     /// The index of transactions by address.
     history: Arc<History>,
     /// Permits for concurrent reads.
@@ -117,6 +120,7 @@ pub fn router(
         registry: Arc::new(registry),
         submits: Submits::default(),
         stop,
+        gate: watch::Sender::default(),
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         scanners: Arc::new(Semaphore::new(READERS_MAX / 2)),
     };

@@ -1,5 +1,7 @@
 //! Requests to find, fetch and share content, and their results.
 
+use std::time::Duration;
+
 use synod_dht::Id;
 use synod_dht::content::AddError;
 use synod_dht::content_routing::{Dht, SearchMode};
@@ -8,6 +10,7 @@ use synod_dht::search::{Item, Question};
 use synod_machine::Bytes;
 use tokio::sync::oneshot;
 
+use crate::handle::NodeHandle;
 use crate::net::PeerId;
 
 /// What executes a search.
@@ -51,6 +54,11 @@ pub enum ContentRequest {
         /// Receives the result.
         reply: oneshot::Sender<FindResult>,
     },
+    /// Leave the overlays in order if the node is drained, because it then ends for good.
+    Leave {
+        /// Notified when the node may end.
+        reply: oneshot::Sender<()>,
+    },
     /// Find the nodes that are closest to a key.
     Lookup {
         /// The overlay, or `None` for libp2p's Kademlia.
@@ -60,6 +68,13 @@ pub enum ContentRequest {
         /// Receives the result.
         reply: oneshot::Sender<LookupResult>,
     },
+    /// Share blocks and transactions of this node's ledger, in place of a node that leaves.
+    Offer {
+        /// Their items.
+        items: Vec<Item>,
+        /// Receives the items, or none if the node does not share its ledger.
+        reply: oneshot::Sender<Vec<Item>>,
+    },
     /// Stop sharing an item.
     Remove {
         /// The hash of its content.
@@ -67,7 +82,26 @@ pub enum ContentRequest {
         /// Receives whether the item was shared.
         reply: oneshot::Sender<bool>,
     },
+    /// Publish the provider records of shared items now.
+    Republish {
+        /// The hashes of their content.
+        hashes: Vec<Bytes<32>>,
+        /// Receives those of the items that are shared.
+        reply: oneshot::Sender<Vec<Item>>,
+    },
 }
+
+impl NodeHandle {
+    /// Waits for a [`ContentRequest::Leave`], but not for long: records that are not handed over
+    /// are published again by their providers.
+    pub async fn leave_overlays(&self) {
+        let left = self.request_content(|reply| ContentRequest::Leave { reply });
+        let _ = tokio::time::timeout(LEAVE_TIME_MAX, left).await;
+    }
+}
+
+/// Enough for one unanswered request of Chord, and well within the time that a node has to stop.
+const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// The result of a fetch.
 #[derive(Clone, Debug, PartialEq)]

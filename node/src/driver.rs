@@ -13,20 +13,24 @@ mod disk;
 mod downloads;
 mod early_reads;
 mod ledger_sharing;
+mod minting;
 mod network;
 mod observe;
+mod overlay_changes;
 mod overlays;
 mod peer_table;
 mod play;
 mod prune;
+mod quorum;
 mod release;
+mod reload;
 mod requests;
 mod submissions;
 mod traffic;
 mod turn;
 mod waiting;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -49,9 +53,11 @@ use self::dialler::Dialler;
 use self::disk::{Batch, Disk};
 use self::downloads::Downloads;
 use self::early_reads::EarlyReads;
+pub use self::minting::MintingHold;
 use self::network::Gossiped;
 use self::peer_table::PeerTable;
 pub use self::play::Play;
+use self::quorum::QuorumWatch;
 pub use self::release::writes;
 use self::submissions::Submissions;
 pub use self::traffic::OverlayTraffic;
@@ -112,8 +118,12 @@ pub struct DriverParts {
     pub provider_key: ProviderKey,
     /// The network's limit on connections.
     pub connections_max: usize,
-    /// Whether the node was started without bootstrap addresses.
+    /// Whether the node has no bootstrap addresses.
     pub is_first: bool,
+    /// The nodes that have left the devnet.
+    pub removed: BTreeSet<PeerId>,
+    /// Set if the node must catch up before it mints, because another one may have used its key.
+    pub minting_hold: Option<MintingHold>,
     /// The seed of the overlays' random choices.
     pub seed: (u64, u64),
     /// What the driver needs for a devnet.
@@ -186,6 +196,8 @@ struct Driver {
     /// The last number that was used as a ticket or query id.
     last_ticket: u64,
     ledger_sharing: ledger_sharing::LedgerSharing,
+    /// Notified when the node has left the overlays.
+    leave_reply: Option<oneshot::Sender<()>>,
     info_refreshed_at: Option<Instant>,
     /// The height up to which all blocks are pruned, once it is known.
     pruned: Option<u64>,
@@ -194,8 +206,12 @@ struct Driver {
     /// The time of Kademlia's latest alarm that was logged.
     alarm_logged_at: Time,
     clock: Clock,
+    /// `None` unless the node is a validator.
+    quorum_watch: Option<QuorumWatch>,
     /// The last state of a full node that was settled, for queries.
     settled_state: Option<State>,
+    /// Whether the node is [drained](crate::api::drain), and so makes no blocks.
+    is_drained: bool,
     /// Whether somebody reads observations.
     is_observed: bool,
     /// Present while somebody reads the state of the consensus engine.
@@ -210,7 +226,8 @@ pub fn run(parts: DriverParts) -> Result<(), DriverError> {
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     runtime.block_on(async {
         let mut driver = Driver::start(parts)?;
-        if driver.parts.info.mining_paused || driver.parts.info.faults.behaviour.is_some() {
+        let DriverParts { info, minting_hold, .. } = &driver.parts;
+        if info.mining_paused || info.faults.behaviour.is_some() || minting_hold.is_some() {
             driver.apply_faults(None);
         }
         driver.start_play();
@@ -250,6 +267,7 @@ impl Driver {
             traffic: OverlayTraffic::default(),
             disk: Disk::start(Arc::clone(&parts.store)),
             downloads: Downloads::start(),
+            quorum_watch: QuorumWatch::of(host.protocol().chain_node()),
             parts,
             host,
             peer_table,
@@ -261,12 +279,14 @@ impl Driver {
             pending_queries: BTreeMap::new(),
             last_ticket: 0,
             ledger_sharing: ledger_sharing::LedgerSharing::default(),
+            leave_reply: None,
             info_refreshed_at: None,
             pruned: None,
             missing_logged_at: None,
             alarm_logged_at: Time::ZERO,
             clock,
             settled_state: None,
+            is_drained: false,
             is_observed: false,
             engine_watch: None,
             observed_gossip: BTreeMap::new(),
@@ -308,6 +328,8 @@ impl Driver {
             self.deliver_overdue_downloads();
             self.fire_timers();
             self.tend_overlays();
+            self.mint_if_caught_up();
+            self.watch_quorum();
         }
     }
 
@@ -319,6 +341,7 @@ impl Driver {
             .tick_at
             .map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
         let wait = wait.min(self.parts.play.sleep_max());
+        let wait = self.quorum_watch.as_ref().map_or(wait, |watch| wait.min(watch.sleep_max()));
         let has_room = self.has_room();
         let is_download_due = self.is_download_due();
         let parts = &mut self.parts;

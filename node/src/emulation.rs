@@ -1,12 +1,18 @@
-//! The settings that a scenario gives a real node.
+//! The settings that a devnet and its scenario give a real node.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::net;
 
-/// What makes a node a peer of a scenario, beyond its configuration. The default changes nothing.
+/// What makes a node a peer of a devnet, beyond its configuration. The default changes nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Emulation {
     /// Its links.
     pub routes: net::Routes,
+    /// The names of the devnet's present and removed nodes, by their peer ids.
+    pub names: BTreeMap<String, String>,
+    /// The nodes that have left the devnet, which it does not dial.
+    pub removed: BTreeSet<net::PeerId>,
     /// The parameters of the configured gossip.
     pub gossip: Option<synod_peer::Gossip>,
     /// The limits of its replica.

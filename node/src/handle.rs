@@ -20,22 +20,32 @@ use synod_ledger::{
 use synod_machine::{Counters, PeerId as Handle, Time};
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot};
 
-use crate::api::types::{ApiEvent, ClockWait, CommitsInfo, RefusedPeer, WaitingInfo};
+use crate::api::types::{ApiEvent, ClockWait, CommitsInfo, RefusedPeer, Reloaded, WaitingInfo};
 use crate::content_requests::ContentRequest;
 use crate::driver::OverlayTraffic;
 use crate::net::{Faults, PeerId};
 use crate::observers::Observers;
 use crate::play::PlayRequest;
+use crate::reload::{DriverUpdate, ReloadError, ReloadRequest};
 use crate::store::{StoreError, StoreSizes};
 
 /// A request to the protocol thread.
 pub enum DriverRequest {
     /// Find, fetch or share content.
     Discovery(ContentRequest),
+    /// Stop making blocks because the node is [drained](crate::api::drain), or go on.
+    Drain(bool),
     /// Make blocks or move the time of a devnet.
     Play(PlayRequest),
     /// Run a query between two steps.
     Query(Box<dyn FnOnce(&View<'_>) + Send>),
+    /// Apply reloaded files.
+    Reconfigure {
+        /// What they say.
+        update: Box<DriverUpdate>,
+        /// Notified when that is in effect.
+        reply: oneshot::Sender<()>,
+    },
     /// Replace the injected faults. The reply is sent once the network has them.
     SetFaults {
         /// The faults.
@@ -58,8 +68,10 @@ impl fmt::Debug for DriverRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Discovery(request) => write!(f, "{request:?}"),
+            Self::Drain(is_drained) => write!(f, "drained: {is_drained}"),
             Self::Play(request) => write!(f, "{request:?}"),
             Self::Query(_) => f.write_str("query"),
+            Self::Reconfigure { update, .. } => write!(f, "{update:?}"),
             Self::SetFaults { faults, mining_paused, .. } => {
                 write!(f, "set {faults:?}, mining paused: {mining_paused}")
             }
@@ -258,6 +270,9 @@ pub trait PeerNames {
 
 /// The recent blocks and transactions that are in memory.
 pub trait RecentBlocks {
+    /// The transactions that this node acknowledged, and that wait for a block.
+    fn open_transactions(&self) -> Vec<Tx>;
+
     /// The status of a transaction that this node acknowledged, until it is deep in the chain.
     fn tx_status(&self, id: &TxId) -> Option<TxStatus>;
 
@@ -272,6 +287,10 @@ pub trait RecentBlocks {
 }
 
 impl RecentBlocks for Replica {
+    fn open_transactions(&self) -> Vec<Tx> {
+        Self::open_transactions(self)
+    }
+
     fn tx_status(&self, id: &TxId) -> Option<TxStatus> {
         Self::tx_status(self, id)
     }
@@ -320,6 +339,8 @@ pub struct NodeInfo {
     pub hash_rate: f64,
     /// Hashes since the start.
     pub hashes_total: u64,
+    /// Under proof of stake: the address with whose key it signs blocks.
+    pub mints_for: Option<Address>,
 }
 
 /// A connected peer.
@@ -424,6 +445,8 @@ pub enum SubmitError {
 pub struct NodeHandle {
     inner: Arc<Inner>,
     pub(crate) observers: Observers,
+    /// `None` if the node does not reload its files.
+    reloads: Option<mpsc::Sender<ReloadRequest>>,
 }
 
 struct Inner {
@@ -445,6 +468,7 @@ impl NodeHandle {
         Self {
             inner: Arc::new(Inner { send: Box::new(send), events, archive, slots }),
             observers: Observers::new(),
+            reloads: None,
         }
     }
 
@@ -535,6 +559,35 @@ impl NodeHandle {
             mining_paused,
             reply,
         })?;
+        answer.await.map_err(|_| Stopped)
+    }
+
+    /// Stops or resumes the making of blocks, without waiting for the driver.
+    pub(crate) fn set_drained(&self, is_drained: bool) {
+        // A driver that has ended makes no blocks.
+        let _ = (self.inner.send)(DriverRequest::Drain(is_drained));
+    }
+
+    /// Allows this handle and its later clones to [`reload`](Self::reload). Returns the channel in
+    /// which their requests arrive, one at a time.
+    pub fn allow_reloads(&mut self) -> mpsc::Receiver<ReloadRequest> {
+        let (sender, requests) = mpsc::channel(1);
+        self.reloads = Some(sender);
+        requests
+    }
+
+    /// Makes the node read its files again, and waits until the changes are in effect.
+    pub async fn reload(&self) -> Result<Reloaded, ReloadError> {
+        let reloads = self.reloads.as_ref().ok_or(ReloadError::Forbidden)?;
+        let (reply, answer) = oneshot::channel();
+        reloads.send(reply).await.map_err(|_| Stopped)?;
+        answer.await.map_err(|_| Stopped)?
+    }
+
+    /// Gives the driver its part of the reloaded files.
+    pub async fn reconfigure(&self, update: DriverUpdate) -> Result<(), Stopped> {
+        let (reply, answer) = oneshot::channel();
+        (self.inner.send)(DriverRequest::Reconfigure { update: update.into(), reply })?;
         answer.await.map_err(|_| Stopped)
     }
 

@@ -19,6 +19,7 @@ pub mod miner;
 pub mod net;
 mod observers;
 pub mod play;
+pub mod reload;
 pub mod store;
 #[doc(hidden)]
 pub mod testing;

@@ -49,6 +49,7 @@ pub struct Found {
 
 /// The miner threads. They stop when this is dropped.
 pub struct Miner {
+    nonce_first: u64,
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -74,15 +75,22 @@ impl Miner {
             version: AtomicU64::new(0),
             work: Mutex::new(Work { is_paused: false, is_stopped: false, job: None }),
         });
-        let plans = plans(threads, hash_rate, nonce_first);
-        let threads = plans.map(|plan| {
-            let shared = Arc::clone(&shared);
+        let mut miner = Self { nonce_first, shared, threads: Vec::new() };
+        miner.set_hash_rate(threads, hash_rate);
+        miner
+    }
+
+    /// Replaces the threads by others with this hash rate. The job and the counters stay.
+    pub fn set_hash_rate(&mut self, threads: usize, hash_rate: u64) {
+        self.stop_threads();
+        self.shared.change(|work| work.is_stopped = false);
+        let nonce_first = self.nonce_first.wrapping_add(self.hashes_total());
+        for plan in plans(threads, hash_rate, nonce_first) {
+            let shared = Arc::clone(&self.shared);
             let thread = thread::Builder::new().name("miner".into());
-            thread
-                .spawn(move || shared.run_thread(plan))
-                .expect("the system has threads for the miner")
-        });
-        Self { threads: threads.collect(), shared }
+            let thread = thread.spawn(move || shared.run_thread(plan));
+            self.threads.push(thread.expect("the system has threads for the miner"));
+        }
     }
 
     /// Replaces the job. A job ends with its first valid nonce; the threads then wait for the next
@@ -105,15 +113,19 @@ impl Miner {
     pub fn hash_rate(&self) -> u64 {
         self.shared.lock_meter().rate(self.shared.started.elapsed())
     }
-}
 
-impl Drop for Miner {
-    fn drop(&mut self) {
+    fn stop_threads(&mut self) {
         self.shared.change(|work| work.is_stopped = true);
         for thread in self.threads.drain(..) {
             // A panic has been reported already, and `drop` must not panic again.
             let _ = thread.join();
         }
+    }
+}
+
+impl Drop for Miner {
+    fn drop(&mut self) {
+        self.stop_threads();
     }
 }
 

@@ -33,6 +33,7 @@ mod swarm_events;
 mod table;
 mod task;
 mod transport;
+mod update;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -63,6 +64,7 @@ use provide::Queries;
 use shape::Links;
 use table::Table;
 use task::Task;
+pub use update::NetUpdate;
 
 /// The version of the messages of a chain's engine.
 pub fn engine_version(genesis: &synod_ledger::Genesis) -> u32 {
@@ -189,6 +191,18 @@ pub enum NetCommand {
         topic: Topic,
         /// The content of each message.
         messages: Vec<Vec<u8>>,
+    },
+    /// Publish this node's provider record of a key now, if it provides the key.
+    Republish {
+        /// The key.
+        key: Bytes<32>,
+    },
+    /// Apply reloaded files.
+    Reconfigure {
+        /// What they say.
+        update: Box<NetUpdate>,
+        /// Notified when that is in effect.
+        reply: oneshot::Sender<()>,
     },
     /// Send a frame to several peers. If a peer is not connected or its queue is full, the frame to
     /// it is dropped and counted.

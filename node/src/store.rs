@@ -174,6 +174,12 @@ impl Store {
         if commit.is_empty() { Ok(()) } else { self.writer().commit(commit) }
     }
 
+    /// Makes a copy of a store that of the node with this public key, and closes it. That node
+    /// must have signed nothing on this chain.
+    pub fn give_to(self, peer: &Bytes<32>) -> Result<(), StoreError> {
+        self.tables.damage.catch(|| identity::write_peer(&self.tables, peer))
+    }
+
     /// The encoded record of `key`, if there is one.
     pub fn get(&self, key: &Key) -> Result<Option<Vec<u8>>, StoreError> {
         Ok(self.read(core::slice::from_ref(key), |_, bytes| Ok(bytes.to_vec()))?.pop().flatten())

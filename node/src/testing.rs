@@ -84,6 +84,7 @@ pub fn node_info() -> NodeInfo {
         faults: Faults::default(),
         mining_paused: false,
         hash_rate: 12.5,
+        mints_for: None,
         hashes_total: 99,
     }
 }

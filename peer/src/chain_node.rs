@@ -111,6 +111,7 @@ pub(crate) fn to_light_input(input: Input<Replica>) -> Option<Input<Light>> {
             | Command::Mined { .. }
             | Command::Misbehave(_)
             | Command::Play(_)
+            | Command::SetMiner(_)
             | Command::SuspendMinting(_),
         )
         | Input::Timer(_) => return None,

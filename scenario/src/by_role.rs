@@ -113,8 +113,7 @@ fn by_rank(plan: &ScenarioPlan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
         Makers::Miners => online().map(|(peer, _)| (peer, plan.power[peer.0 as usize])).collect(),
         Makers::Stakers => online().map(|(peer, standing)| (peer, standing.stake.0)).collect(),
         _ => {
-            let count = plan.chain.genesis().engine.validators().len();
-            let validators = || online().filter(|(peer, _)| (peer.0 as usize) < count);
+            let validators = || online().filter(|(peer, _)| plan.validators().contains(*peer));
             let mut votes: BTreeMap<PeerId, u64> =
                 validators().map(|(it, _)| (it, 1)).collect_map();
             for leader in validators().filter_map(|(_, standing)| standing.leader) {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_collections::Collect;
-use synod_consensus::engine::{EngineEvent, ValidatorId};
+use synod_consensus::engine::EngineEvent;
 use synod_consensus::{
     Chain, Command as ReplicaCommand, Event as ReplicaEvent, PaymentRoute, SafetyViolation,
     Solution, WaitingFor,
@@ -320,18 +320,19 @@ impl Trial {
     /// Why the validators make no blocks although transactions wait, or none that become final: the
     /// reason that most of them give. `None` if a quorum of them gives none.
     pub fn stall(&self, net: &NetOf<Self>) -> Option<String> {
-        let count = self.chain().genesis().engine.validators().len();
+        let validators = self.plan.validators();
         let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
         let stakes = self.chain().stakes();
         let mut content = 0;
-        for peer in net.peers().take(count) {
+        for peer in net.peers() {
+            let Some(id) = validators.id_of(peer) else { continue };
             let Some(replica) = net.full_peer(peer).map(Peer::replica) else { continue };
             match replica.waiting(net.clock(peer)).filter(|it| it.reason != WaitingFor::Payments) {
                 Some(waiting) => {
                     let reason = waiting.message.split(';').next().unwrap_or_default();
                     *reasons.entry(reason.to_owned()).or_default() += 1;
                 }
-                None => content += stakes.of(ValidatorId(peer.0 as u8)),
+                None => content += stakes.of(id),
             }
         }
         let most = reasons.into_iter().max_by_key(|(_, count)| *count).map(|(reason, _)| reason);
@@ -576,8 +577,8 @@ impl Experiment for Trial {
     fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
         self.overlays.iter().for_each(|overlays| overlays.on_connected(net, peer, other));
         let chain = &self.plan.chain;
-        let validator =
-            chain.genesis().engine.validators().get(self.twins.original(other).0 as usize);
+        let id = self.plan.validators().id_of(self.twins.original(other));
+        let validator = id.map(|id| &chain.genesis().engine.validators()[usize::from(id.0)]);
         let has_batches = chain.payment_route() == PaymentRoute::Batches;
         let made_up = || PublicKey(digest("transport key", &other.0));
         if let Some(key) = validator.map(|it| it.key).or_else(|| has_batches.then(made_up)) {

@@ -168,6 +168,41 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// A scenario with the fields that a file must have, and the defaults of all others.
+    #[doc(hidden)]
+    pub fn minimal(name: String, peers: u32, topology: Topology, links: Links, time: Span) -> Self {
+        Self {
+            name,
+            about: String::new(),
+            seed: first_seed(),
+            peers,
+            codec: false,
+            real_signatures: false,
+            confirmations: six_blocks(),
+            absent: PeerSelection::no_peers(),
+            light: PeerSelection::no_peers(),
+            chain: ChainConfig::default(),
+            mining: MiningConfig::default(),
+            gossip: GossipConfig::default(),
+            overlays: None,
+            searches: None,
+            topology,
+            links,
+            processor: None,
+            places: Vec::new(),
+            limits: LimitsConfig::default(),
+            disk: DiskConfig::default(),
+            churn: None,
+            load: None,
+            adversaries: Vec::new(),
+            schedule: Vec::new(),
+            actions: Vec::new(),
+            stop: StopConfig { blocks: None, time },
+            checks: agreement(),
+            outputs: OutputsConfig::default(),
+        }
+    }
+
     /// Parses and checks a scenario. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
         input::check_nesting(text)?;

@@ -40,6 +40,7 @@ pub mod shrink;
 pub mod stats;
 pub mod swarm;
 mod twins;
+mod validator_nodes;
 
 pub use arrival_schedule::ArrivalSchedule;
 pub use chain_experiment::{Acknowledged, Alarm, Trial};

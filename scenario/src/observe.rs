@@ -126,16 +126,16 @@ impl Observed {
             arrivals: Vec::new(),
             stamp: Time::ZERO,
         };
-        let signer_count = match plan.chain.genesis().engine.validators().len() {
-            0 if plan.chain.state().stakes().is_empty() => 0,
-            0 => peers,
-            validators => validators as u32,
+        let signers: Vec<PeerId> = match plan.validators().count() {
+            0 if plan.chain.state().stakes().is_empty() => Vec::new(),
+            0 => (0..peers).map(PeerId).collect(),
+            _ => plan.validators().nodes().collect(),
         };
         Self {
             peers,
             full: plan.full_count(),
             keeps_arrivals: false,
-            makers: (0..signer_count).map(PeerId).map(|it| (signer(it).address(), it)).collect(),
+            makers: signers.into_iter().map(|it| (signer(it).address(), it)).collect(),
             finality: Finality::new(plan),
             index: HashMap::from([(genesis.id, 0)]),
             found: vec![genesis],

@@ -390,11 +390,10 @@ impl Oracles {
         }
         let is_honest =
             |peer: PeerId| self.peers[peer.0 as usize].wiped.is_none() && !self.is_faulty(peer);
-        // A validator has the same number as its node.
         match observed
             .caught
             .keys()
-            .map(|validator| PeerId(u32::from(validator.0)))
+            .map(|validator| self.plan.validators().node_of(*validator))
             .find(|peer| is_honest(*peer))
         {
             Some(peer) => {

@@ -15,6 +15,7 @@ use crate::ChurnSchedule;
 use crate::arrival_schedule::{Pace, exponential, wait};
 use crate::config::{Action, Arrivals, Impact, Move};
 use crate::overlay::OverlayPlan;
+use crate::validator_nodes::ValidatorNodes;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -100,6 +101,12 @@ impl ScenarioPlan {
     /// Whether a node stores and checks whole blocks.
     pub fn is_full(&self, peer: PeerId) -> bool {
         self.roster.is_full(peer)
+    }
+
+    /// Which nodes are the chain's validators.
+    #[doc(hidden)]
+    pub fn validators(&self) -> ValidatorNodes {
+        ValidatorNodes::of(&self.chain)
     }
 
     /// What the scenario's files have and is not used, such as a column of a table.

@@ -1,8 +1,6 @@
 //! What real nodes make of a scenario: the fields that they refuse, and those that they only
 //! approximate. `synod-localnet` runs the rest.
 
-use synod_machine::PeerId;
-
 pub use crate::by_role::{Roles, Standing};
 pub use crate::chain_experiment::START_SPREAD;
 pub use crate::compat::real::*;
@@ -25,10 +23,12 @@ pub fn successors(replicas: u8) -> usize {
 /// scenario's.
 pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, &'static str)> {
     let chain = &scenario.chain;
-    let light_from = plan.full_count();
     let is_tuned = |overlays: &OverlaysConfig| {
         let OverlaysConfig { kinds, round, replicas, detection, regions, .. } = overlays.clone();
-        let usual = OverlaysConfig { successors: successors(replicas), ..Default::default() };
+        let mut usual = OverlaysConfig { successors: successors(replicas), ..Default::default() };
+        if overlays.servers.listed().count() == 1 {
+            usual.servers = overlays.servers.clone();
+        }
         *overlays != OverlaysConfig { kinds, round, replicas, detection, regions, ..usual }
     };
     let fields = [
@@ -57,11 +57,6 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "rumours need connections between all nodes",
         ),
         (
-            chain.enabled && (0..light_from).any(|peer| !plan.is_full(PeerId(peer))),
-            "light",
-            "light clients must be the last nodes",
-        ),
-        (
             plan.bundle() > 1,
             "load.bundle",
             "nodes take single transactions; remove the field, and set a rate that they can take",
@@ -69,8 +64,8 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
         (
             scenario.overlays.as_ref().is_some_and(is_tuned),
             "overlays",
-            "nodes take only `kinds`, `round`, `replicas`, `detection` and `regions`, and as many \
-             `successors` as more than nine replicas need",
+            "nodes take only `kinds`, `round`, `replicas`, `detection`, `regions`, one listed \
+             node in `servers`, and as many `successors` as more than nine replicas need",
         ),
         (!scenario.schedule.is_empty(), "schedule", "only the simulator sees all rounds at once"),
         (scenario.searches.is_some(), "searches", "`synod compare search --real` measures them"),
@@ -247,7 +242,7 @@ mod tests {
         let text = "
             name = 'unreal'
             peers = 4
-            light = [2]
+            overlays = { kinds = ['index'], servers = [1, 2] }
             gossip.kind = 'rumour'
             topology.kind = 'complete'
             links.delay = '1 ms'
@@ -256,7 +251,20 @@ mod tests {
                 { at = '1 s', do = 'heal' },
                 { at = '2 s', do = 'reap', peers = [0], most = 1 },
             ]";
-        assert_eq!(refused(text), ["gossip.kind", "light", "actions[1]"]);
+        assert_eq!(refused(text), ["gossip.kind", "overlays", "actions[1]"]);
+    }
+
+    #[test]
+    fn any_real_node_can_be_a_light_client_or_the_index_server() {
+        let text = "
+            name = 'anywhere'
+            peers = 4
+            light = [1]
+            overlays = { kinds = ['index'], servers = [2] }
+            topology.kind = 'complete'
+            links.delay = '1 ms'
+            stop.time = '1 min'";
+        assert_eq!(refused(text), [""; 0]);
     }
 
     #[test]

@@ -73,9 +73,8 @@ pub(crate) struct Twins {
 
 impl Twins {
     pub(crate) fn new(plan: &ScenarioPlan) -> Self {
-        let validators = plan.chain.genesis().engine.validators().len();
         let (originals, copies): (Vec<PeerId>, Vec<PeerId>) =
-            twins_in(&plan.adversaries).partition(|peer| (peer.0 as usize) < validators);
+            twins_in(&plan.adversaries).partition(|peer| plan.validators().contains(*peer));
         Self {
             originals: copies.into_iter().zip(originals).collect_map(),
             rng: Rng::new(plan.seed, 0, "twins"),

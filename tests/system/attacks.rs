@@ -80,7 +80,7 @@ async fn one_attempt_is_told_with_the_share_and_the_work_and_without_statistics(
 #[tokio::test(flavor = "multi_thread")]
 async fn an_attack_reports_the_share_that_it_had_and_warns_if_that_is_not_the_wish() {
     let mut net = Net::create(2, configure_fast_blocks);
-    let setting = format!("hash_rate = {}", net.network.manifest().settings.hash_rate);
+    let setting = format!("hash_rate = {}", net.network.description().deployment.hash_rate);
     for index in [0, 1] {
         let path = net.network.config_path(index);
         let own = format!("hash_rate = {index}");

@@ -7,7 +7,7 @@ use synod_ledger::{
     Address, Amount, Block, BlockId, BlockTree, Coin, Coinbase, CompactTarget, Header, OutPoint,
     Output, Payment, PaymentBuilder, Seal, SecretKey, Tx, TxId, U256,
 };
-use synod_localnet::setup::create::{node_config, save_config};
+use synod_localnet::setup::create::save_config;
 use synod_machine::{Bytes, Rng, Time, wire};
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Topic;
@@ -34,7 +34,7 @@ impl Victim {
     /// block.
     async fn without_miner() -> Self {
         let net = Net::create(1, |_| {});
-        let config = Config { mining: None, ..node_config(net.network.manifest(), 0) };
+        let config = Config { mining: None, ..net.network.description().node_config(0) };
         save_config(&net.network.config_path(0), &config).expect("a writable folder");
         Self::start(net, &[0]).await
     }

@@ -59,7 +59,7 @@ async fn check_no_payment_is_lost(consensus: Consensus) {
         net.network.kill(index).await.expect("the peer was running");
         net.start(&[index]).await;
         wait("payments to continue", async || acknowledged_ids(&out).len() > before + 5).await;
-        println!("kill {} of {kills}: {}", kill + 1, net.network.peers()[index].name);
+        println!("kill {} of {kills}: {}", kill + 1, net.network.nodes()[index].name);
     }
     let pid = nix::unistd::Pid::from_raw(
         i32::try_from(load.id().expect("the load runs")).expect("a pid"),
@@ -93,7 +93,7 @@ fn env_number(variable: &str) -> Option<usize> {
 
 /// Returns the ids of the acknowledged payments from the output of `synod load`. Ignores an
 /// incomplete last line.
-fn acknowledged_ids(path: &std::path::Path) -> BTreeSet<TxId> {
+pub(crate) fn acknowledged_ids(path: &std::path::Path) -> BTreeSet<TxId> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let complete = text.rsplit_once('\n').map_or("", |(complete, _)| complete);
     complete

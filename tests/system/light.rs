@@ -168,8 +168,9 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     // bodies.
     let all_peers: Vec<usize> = (0..=LIGHT).collect();
     let _ = net.network.stop(&all_peers, STOP_GRACE).await;
-    let settings = Settings { light: 0, ..net.network.manifest().settings.clone() };
-    net.network.reconfigure(settings).expect("a stopped network");
+    let settings = Settings { light: 0, ..net.network.description().settings() };
+    let full = net.network.description().with_settings(&settings).expect("valid settings");
+    net.network.reconfigure(full).expect("a stopped network");
     net.start(&all_peers).await;
     let tip = net.wait_same_tip(restarted.height.0 + 2).await;
     let upgraded = net.status(LIGHT).await;

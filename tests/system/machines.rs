@@ -150,7 +150,9 @@ async fn a_network_on_two_machines_takes_load_and_faults_and_goes_on_at_home() {
 
     let copied = Command::new("cp").args(["-a", "net", "copy"]).current_dir(&racks.0).status();
     assert!(copied.expect("cp starts").success());
-    racks.assert_fails("down --dir copy", 2, "this directory was copied");
+    for command in ["down", "node add", "reset --yes"] {
+        racks.assert_fails(&format!("{command} --dir copy"), 2, "this directory was copied");
+    }
 
     let tip = racks.peers("/status/tip")[0].as_str().expect("an id").to_owned();
     assert_eq!(racks.run("down")["stopped"], json!(["peer1", "peer2", "peer3", "peer4"]));
@@ -159,6 +161,54 @@ async fn a_network_on_two_machines_takes_load_and_faults_and_goes_on_at_home() {
     assert!(racks.run("logs peer2 -n 9999").to_string().contains(api));
     assert_eq!(racks.run("up --on here --detach").get("machines"), None);
     racks.run(&format!("block show {tip}"));
+}
+
+#[tokio::test]
+async fn nodes_come_and_go_on_machines_and_keep_their_places() {
+    let racks = Racks::new("rack1 2\nrack2 1\n");
+    racks.run("up --hosts hosts.txt --block-time 500ms --detach");
+    let mut load = racks.command("load --rate 4 --duration 9m --out sent.jsonl");
+    let mut load = Running(load.stdout(Stdio::null()).spawn().expect("the program starts"));
+    let sent = || fs::read_to_string(racks.0.path().join("sent.jsonl")).unwrap_or_default();
+    wait("the load", async || !sent().is_empty()).await;
+
+    racks.assert_fails("node add --machine rack9", 2, "machines are rack1, rack2");
+    racks.run("node add");
+    racks.run("node add --machine rack2 --hash-rate 0");
+    wait("the load to reach peer5", async || sent().contains("peer5")).await;
+    racks.run("node remove peer1");
+    let places = ["rack2", "rack1", "rack2", "rack2"];
+    assert_eq!(racks.peers("/machine"), places);
+    assert!(racks.find("peer1").is_empty());
+    assert!(racks.find("store.redb").iter().all(|store| !store.starts_with("./net")));
+    racks.run("node set peer5 --hash-rate 1k");
+    wait("peer5 to mine", async || racks.peers("/status/hash_rate")[3].as_f64() > Some(0.0)).await;
+
+    let old = racks.run("status")["chain_id"].clone();
+    racks.run("reset --yes");
+    wait("the load to end", async || load.0.try_wait().expect("a child").is_some()).await;
+    assert!(racks.peers("/status/chain/id").iter().all(|id| id.is_string() && *id != old));
+
+    racks.run("down");
+    racks.run("node add --machine rack2");
+    racks.run("up --detach");
+    assert_eq!(racks.peers("/machine"), [&places[..], &["rack2"]].concat());
+    racks.run(&format!("{PAY} --peer peer6"));
+}
+
+#[tokio::test]
+async fn a_failed_machine_gets_no_node_and_learns_of_changes_when_it_is_back() {
+    let racks = Racks::new("rack1 2\nrack2 2\n");
+    racks.run("up --hosts hosts.txt --consensus raft --validators 1 --detach");
+    racks.kill("rack2");
+    racks.wait_empty("rack2").await;
+    racks.assert_fails("node add --machine rack2", 4, "machine rack2");
+    racks.run("node add --count 2");
+    racks.run("node remove peer4 --force");
+    racks.run("fault restart rack2");
+    assert_eq!(racks.peers("/machine"), ["rack1", "rack2", "rack1", "rack1", "rack1"]);
+    assert!(racks.find("peer4").is_empty());
+    racks.run(&format!("{PAY} --peer peer2"));
 }
 
 #[tokio::test]
@@ -181,6 +231,30 @@ async fn the_peers_of_a_failed_machine_stay_down_until_it_is_back_or_abandoned()
     racks.assert_fails("up --on here --detach", 4, "--abandon rack2");
     racks.run("up --abandon rack2 --detach");
     wait("peer2 to catch up", async || racks.peers("/status/height") == [1, 1, 1, 1]).await;
+}
+
+#[tokio::test]
+async fn a_reset_reaches_machines_and_the_stores_of_one_that_has_failed() {
+    let racks = Racks::new("rack1\nrack2\n");
+    racks.run("up --hosts hosts.txt --nodes 4 --consensus pbft --detach");
+    let assert_new = |reset: Value| {
+        assert_eq!(racks.peers("/status/chain/id"), vec![reset["chain_id"].clone(); 4]);
+        assert_eq!(racks.peers("/status/height"), [0; 4]);
+        racks.run(PAY);
+    };
+    racks.run(PAY);
+    racks.run("fault wipe peer1,peer2");
+    assert_new(racks.run("reset --yes"));
+
+    racks.kill("rack2");
+    racks.wait_empty("rack2").await;
+    racks.rename("rack2", "broken");
+    racks.assert_fails("reset --yes", 4, "its nodes cannot be stopped");
+    racks.run("down");
+    let reset = racks.run("reset --yes");
+    racks.rename("broken", "rack2");
+    racks.run("up --detach");
+    assert_new(reset);
 }
 
 #[tokio::test]

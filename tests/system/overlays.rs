@@ -49,7 +49,7 @@ fn is_settled(overlays: &OverlaysInfo, peer_count: usize) -> bool {
 async fn wait_settled(net: &Net, indices: &[usize]) {
     for &index in indices {
         let state = format!("peer{} to join every overlay", index + 1);
-        wait(&state, async || is_settled(&overlays(net, index).await, net.network.peers().len()))
+        wait(&state, async || is_settled(&overlays(net, index).await, net.network.nodes().count()))
             .await;
     }
 }
@@ -70,7 +70,7 @@ async fn find_at_three(
     let mut found = Vec::new();
     let mut failures = Vec::new();
     for offset in [2, 4, 7] {
-        let searcher = (number + offset) % net.network.peers().len();
+        let searcher = (number + offset) % net.network.nodes().count();
         let answer = find(net, searcher, mode, question.clone()).await;
         assert_eq!(answer.failure.is_some(), answer.hits.is_empty(), "{answer:?}");
         match answer.failure {

@@ -20,7 +20,7 @@ fn set_coins(settings: &mut Settings, coins: u32) {
 /// Runs a command of `synod` several times at once. The last arguments of each run name one of the
 /// peers in turn.
 fn run_at_once(net: &Net, args: &[&str], count: usize) -> Vec<Output> {
-    let peers: Vec<&str> = net.network.peers().iter().map(|peer| peer.name.as_str()).collect();
+    let peers: Vec<&str> = net.network.nodes().values().map(|peer| peer.name.as_str()).collect();
     std::thread::scope(|scope| {
         let runs: Vec<_> = (0..count)
             .map(|index| {

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
+use crate::membership::logs::assert_logs_name_nodes;
+use crate::membership::reset::assert_resets;
 use crate::outside::{NetDir, get, list, text};
 use crate::support::{PATIENCE, Running, program};
 
@@ -28,17 +30,22 @@ fn networks_of_the_first_release_open_whole_even_if_their_migration_is_killed() 
             );
             assert_whole(&net, name);
             net.run("tx send --from alice --to bob --amount 1 --wait 1");
+            if kills == 0 {
+                assert_takes_a_node(&net, name);
+                assert_resets(&net);
+            }
         }
     }
 }
 
 /// The network's only peer has acknowledged the payment, and was stopped before its first block.
-#[test]
-fn a_payment_in_the_log_of_schema_6_is_still_known() {
+#[tokio::test]
+async fn a_payment_in_the_log_of_schema_6_is_still_known_and_logs_have_names() {
     let net = unpack(&sample("../schema-6/pending.tar.gz"));
     let id = "a977e65f26d18b5fee36b890d30d1760762abba05ecfd2ff4db84815ad7f1314";
     let payment = get(&net.up("")[0], &format!("/v1/transactions/{id}"));
     assert!(payment["status"] == "pending" || payment["status"] == "confirmed", "{payment}");
+    assert_logs_name_nodes(&net).await;
 }
 
 /// Its four validators were killed, so their last commits are in their logs.
@@ -52,6 +59,16 @@ fn the_logs_of_schema_7_are_read_even_if_the_migration_is_killed() {
     }
     assert_whole(&net, "../schema-7/killed");
     net.run("tx send --from alice --to bob --amount 1 --wait 1");
+    assert_takes_a_node(&net, "../schema-7/killed");
+}
+
+/// Adds a node, which must fetch the blocks of the release.
+fn assert_takes_a_node(net: &NetDir, name: &str) {
+    let added = &net.run("node add")["added"][0];
+    for expected in list(&said(name, "chain")["blocks"]) {
+        let block = get(text(&added["api"]), &format!("/v1/blocks/{}", text(&expected["id"])));
+        assert_eq!(block["height"], expected["height"], "{name}: {block}");
+    }
 }
 
 /// Starts a peer and kills it once its store was seen to change so often, or once it is ready.
@@ -84,11 +101,7 @@ fn kill_after_writes(peer: &Path, mut writes: usize) {
 /// Starts the network, and compares it with what the release said.
 fn assert_whole(net: &NetDir, name: &str) {
     let api = net.up("").remove(0);
-    let said = |what: &str| -> Value {
-        serde_json::from_slice(&fs::read(sample(&format!("{name}.{what}.json"))).expect("a sample"))
-            .expect("JSON")
-    };
-    for expected in list(&said("chain")["blocks"]) {
+    for expected in list(&said(name, "chain")["blocks"]) {
         let block = get(&api, &format!("/v1/blocks/{}", text(&expected["id"])));
         assert_eq!(block["height"], expected["height"], "{name}: {block}");
         for tx in list(&block["transactions"]) {
@@ -99,13 +112,19 @@ fn assert_whole(net: &NetDir, name: &str) {
             );
         }
     }
-    for wallet in list(&said("balances")["wallets"])
+    for wallet in list(&said(name, "balances")["wallets"])
         .iter()
         .filter(|wallet| !text(&wallet["wallet"]).starts_with("miner"))
     {
         let now = get(&api, &format!("/v1/addresses/{}", text(&wallet["address"])));
         assert_eq!(now["balance"], wallet["peers"][0]["balance"], "{name}: {}", wallet["wallet"]);
     }
+}
+
+/// What the release said about the chain or the balances of a network.
+fn said(name: &str, what: &str) -> Value {
+    let bytes = fs::read(sample(&format!("{name}.{what}.json"))).expect("a sample");
+    serde_json::from_slice(&bytes).expect("JSON")
 }
 
 fn unpack(archive: &Path) -> NetDir {

@@ -23,7 +23,7 @@ fn u64_field(report: &Value, name: &str) -> u64 {
 /// Checks that all peers agree on a tip above `height`, have the scheduled supply and are honest.
 async fn check_healthy(net: &Net, height: u64) {
     net.wait_same_tip(height + 1).await;
-    for index in 0..net.network.peers().len() {
+    for index in net.network.indices() {
         let status = net.status(index).await;
         assert_eq!(
             status.supply,

@@ -19,10 +19,12 @@ const SHORT: &str = "\
     bench-connect bench-decode block-show chain completions diff down fault-bandwidth fault-clock \
     fault-crash fault-delay fault-heal fault-link fault-loss fault-omit fault-partition \
     fault-pause fault-rest fault-restart fault-resume fault-show fault-turn fault-wipe find fund \
-    invite man-pages mempool new-classic new-engine new-overlay node-init overlay peers put reorg \
-    report scenario-export sim-list sim-schema snapshot-list snapshot-remove snapshot-revert \
-    snapshot-save stake-show time-forward time-show tx-list tx-show tx-sign wallet-balance \
-    wallet-export wallet-import wallet-list wallet-new wallet-show wallet-utxos";
+    invite man-pages mempool new-classic new-engine new-overlay node-init node-set overlay peers \
+    put reorg report reset scenario-export sim-list sim-schema snapshot-list snapshot-remove \
+    snapshot-revert snapshot-save stake-show time-forward time-show tx-list tx-show tx-sign \
+    wallet-balance wallet-export wallet-import wallet-list wallet-new wallet-show wallet-utxos";
+/// The commands that leave nodes running, and are signalled in the tests of membership.
+const CHANGES: [&str; 2] = ["node-add", "node-remove"];
 
 /// A report whose field `interrupted` is true.
 const REPORT: Partial = Partial::new("/interrupted", "true", "interrupted");
@@ -156,6 +158,7 @@ fn every_command_is_either_signalled_here_or_short() {
         &ON_VOTES,
     ];
     let lines = walked.into_iter().flatten().map(|case| case.line).chain(SHORT.split(' '));
+    let lines = lines.chain(CHANGES);
     let known: Vec<String> = lines.map(|line| format!("synod {line} ").replace(' ', "-")).collect();
     // There is a man page for each command, such as `synod-sim-run.1`.
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -119,7 +119,7 @@ async fn peers_end_when_their_directory_is_gone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_starts_again_after_another_program_took_a_port() {
     let net = Net::create(2, |_| {});
-    let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, net.network.peers()[0].api_port))
+    let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, net.network.nodes()[0].api_port))
         .expect("the port is free");
     let started = net.synod_json(&["up", "--detach"]);
     assert_eq!(started["new_ports"], serde_json::json!(["peer1"]), "{started}");

@@ -90,7 +90,7 @@ impl Net {
     }
 
     pub(crate) fn clients(&self) -> Vec<Client> {
-        (0..self.network.peers().len()).map(|index| self.client(index)).collect()
+        self.network.indices().into_iter().map(|index| self.client(index)).collect()
     }
 
     /// Returns the status of each peer, `None` for those that do not answer.
@@ -109,7 +109,7 @@ impl Net {
     /// They need not have it at the same moment: on a busy machine, the next block may be made
     /// before the last one has reached everybody.
     pub(crate) async fn wait_same_tip(&self, height: u64) -> Status {
-        let peers = self.network.peers().len();
+        let peers = self.network.nodes().count();
         let mut seen: BTreeMap<BlockId, BTreeMap<usize, Status>> = BTreeMap::new();
         let mut common = None;
         wait("all peers to have the same tip", async || {
@@ -152,14 +152,14 @@ impl Net {
 
 impl Drop for Net {
     fn drop(&mut self) {
-        for index in 0..self.network.peers().len() {
+        for index in self.network.indices() {
             // The peer may have ended already.
             let _ = self.network.signal(&[index], nix::sys::signal::Signal::SIGKILL);
         }
         if std::thread::panicking() {
-            for index in 0..self.network.peers().len() {
+            for index in self.network.indices() {
                 let log = self.network.log_tail(index).join("\n  ");
-                eprintln!("{}:\n  {log}", self.network.peers()[index].name);
+                eprintln!("{}:\n  {log}", self.network.nodes()[index].name);
             }
         }
     }
@@ -207,7 +207,7 @@ pub(crate) fn metric_on(page: &str, name: &str, label: &str) -> f64 {
 impl Net {
     /// Returns the address of a peer's HTTP API.
     pub(crate) fn api_address(&self, index: usize) -> String {
-        format!("127.0.0.1:{}", self.network.peers()[index].api_port)
+        format!("127.0.0.1:{}", self.network.nodes()[index].api_port)
     }
 }
 

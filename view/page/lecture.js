@@ -3,6 +3,7 @@
 
 import { fill, html, part, say } from "./dom.js";
 import { onKey } from "./keys.js";
+import { isMember } from "./model.js";
 import { marked, narrate, summary } from "./narration.js";
 import { isOverlayOnly, picture } from "./picture.js";
 import { sentence } from "./story.js";
@@ -15,7 +16,7 @@ const BEFORE_MS = 0.001;
 
 /** Who takes part. @param {Page["model"]} model @param {number} time @returns {Line} */
 function opening(model, time) {
-  const nodes = [...model.nodes.keys()].filter((node) => model.header.nodes[node].role !== "attacker");
+  const nodes = [...model.nodes.keys()].filter((node) => isMember(model.nodesAt(time)[node]));
   const text = () => {
     const traitors = nodes.filter((node) => model.isTraitor(node));
     const view = model.views.at(time);

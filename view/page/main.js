@@ -7,7 +7,7 @@ import { part, say } from "./dom.js";
 import { facts } from "./facts.js";
 import { faults } from "./faults.js";
 import { lecture } from "./lecture.js";
-import { Model } from "./model.js";
+import { isMember, Model } from "./model.js";
 import { Moment } from "./moment.js";
 import { network } from "./network.js";
 import { nodePanel } from "./node.js";
@@ -83,13 +83,16 @@ function start(header) {
   };
   window.onresize = () => page.choose({});
 
-  const nodes = count(
-    header.nodes.filter((node) => node.role !== "attacker").length,
-    header.is_simulated ? "simulated node" : "real node",
-  );
+  const showMembers = () => {
+    const all = model.nodesAt(clock.time);
+    const nodes = count(all.filter(isMember).length, header.is_simulated ? "simulated node" : "real node");
+    say("about", `${nodes}, ${engineName(header.engine)}${isLive ? "" : ", recorded"}. ${header.about}`);
+    // A node that has left cannot be clicked, so it would stay chosen.
+    page.choice.nodes = page.choice.nodes.filter((node) => all[node] && all[node].role !== "removed");
+  };
+  showMembers();
   document.title = `${header.name} · synod`;
   say("name", header.name);
-  say("about", `${nodes}, ${engineName(header.engine)}${isLive ? "" : ", recorded"}. ${header.about}`);
   document.body.classList.add(isLive ? "live" : "recorded", header.is_simulated ? "simulated" : "real");
   document.body.classList.toggle("chainless", !model.hasChain);
   part("save-recording").hidden = isExported;
@@ -134,6 +137,7 @@ function start(header) {
         part(`${tab}-pane`).hidden = tab !== page.choice.tab;
       }
       document.body.classList.toggle("lecture", isLecture);
+      showMembers();
       controls();
       for (const update of isLecture ? [slides.update] : [...panels, ...tabs[page.choice.tab]]) update();
       writeAddress(page);
@@ -171,7 +175,7 @@ readRecords((text) => {
         take?.(record);
         continue;
       }
-      // Only a tour has several headers. Others come from another server at the same address, which has another token.
+      // Only a tour has several headers. Others follow a reset, or come from another server at the same address.
       if (headers.some(({ lesson, name }) => !lesson || !record.lesson || name === record.name))
         return location.reload();
       headers.push(record);

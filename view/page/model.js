@@ -8,6 +8,12 @@ import { duration, learnKind, learnVotes, stopwatch } from "./words.js";
 /** The most names in a list. */
 const NAMED_MAX = 6;
 
+/** The events that change who can reach whom. */
+const TOPOLOGY_EVENTS = ["connection", "fault", "nodes", "partition", "state", "watch"];
+
+/** Whether a node belongs to the network. @param {NodeFacts | undefined} facts */
+export const isMember = (facts) => facts !== undefined && facts.role !== "attacker" && facts.role !== "removed";
+
 class NodeHistory {
   /** @type {Timeline<string>} */ behaviour = new Timeline();
   /** @type {Timeline<EngineState>} */ engine = new Timeline();
@@ -26,6 +32,7 @@ export class Model {
   /** The committed entries of replicated logs, by index. @type {Map<number, LogEntry>} */ committed = new Map();
   /** The first block on each parent. @type {Map<string, Block>} */ firstChild = new Map();
   graph = new Graph();
+  /** All nodes after each change of a real network. @type {Timeline<NodeFacts[]>} */ memberships = new Timeline();
   messages = new Messages();
   /** Has a value for each message and line of a run without a chain. @type {Timeline<null>} */ moves = new Timeline();
   /** @type {Timeline<number[][]>} */ partition = new Timeline();
@@ -50,7 +57,9 @@ export class Model {
 
   /** @param {Header} header */
   constructor(header) {
-    this.header = header;
+    /** Its list of nodes grows by those that are added. */
+    this.header = { ...header, nodes: [...header.nodes] };
+    this.firstNodes = header.nodes;
     /** The run of a classic has none: its nodes tell their own story, within milliseconds. */
     this.hasChain = header.engine !== "none";
     learnVotes(header.votes ?? []);
@@ -63,7 +72,7 @@ export class Model {
     const [time, node] = [record.time_ms, this.nodes[record.node]];
     this.start = Math.min(this.start, time);
     this.end = Math.max(this.end, time);
-    if (["connection", "fault", "partition", "state", "watch"].includes(record.event)) this.topology.add(time, null);
+    if (TOPOLOGY_EVENTS.includes(record.event)) this.topology.add(time, null);
     // Messages to a crashed node would keep a long pause from being skipped.
     const isLost = record.event === "story" && record.from !== undefined;
     if (!this.hasChain && !isLost && record.event !== "engine") this.moves.add(time, null);
@@ -91,6 +100,8 @@ export class Model {
         return node.engine.add(time, record);
       case "fault":
         return node.fault.add(time, record);
+      case "nodes":
+        return this.#changeNodes(time, record.nodes);
       case "partition":
         return this.partition.add(time, record.groups);
       case "payment":
@@ -122,6 +133,21 @@ export class Model {
       case "watch":
         return disconnect(node, time);
     }
+  }
+
+  /** @param {number} time @param {NodeFacts[]} all */
+  #changeNodes(time, all) {
+    for (const facts of all.slice(this.nodes.length)) {
+      this.header.nodes.push(facts);
+      this.nodes.push(new NodeHistory());
+    }
+    for (const [node, facts] of all.entries()) if (isMember(facts)) this.nodeByAddress.set(facts.address, node);
+    this.memberships.add(time, all);
+  }
+
+  /** The nodes at a time. The list ends before those that are added later. @param {number} time */
+  nodesAt(time) {
+    return this.memberships.at(time) ?? this.firstNodes;
   }
 
   /** @param {Block} block */
@@ -168,7 +194,10 @@ export class Model {
     if (block.seal.kind === "votes")
       return this.nodeByAddress.get(block.miner ?? "") ?? block.seal.view % this.validators;
     if (this.header.is_simulated) return block.node;
-    const owner = this.nodeByAddress.get(block.seal.kind === "stake" ? block.seal.owner : (block.miner ?? ""));
+    const address = block.seal.kind === "stake" ? block.seal.owner : (block.miner ?? "");
+    // Several nodes can mine for one wallet. The maker is the first to have its block.
+    if (this.nodesAt(block.time_ms)[block.node]?.address === address) return block.node;
+    const owner = this.nodeByAddress.get(address);
     return owner ?? (this.header.nodes[block.node].role === "attacker" ? block.node : undefined);
   }
 
@@ -184,6 +213,7 @@ export class Model {
 
   /** A node's routing tables at a time, or else its first ones. @param {number} node @param {number} time @returns {Tables | undefined} */
   tables(node, time) {
+    if (!isMember(this.nodesAt(time)[node])) return undefined;
     return this.nodes[node].tables.at(time) ?? this.nodes[node].tables.values[0];
   }
 
@@ -228,8 +258,9 @@ export class Model {
   /** The nodes that attack. @param {AttackStep} step */
   attackers(step) {
     if (step.is_on_copy) return [];
-    const hasOwnNode = step.attackers.length === 0 && this.header.nodes.at(-1)?.role === "attacker";
-    return hasOwnNode ? [this.nodes.length - 1] : step.attackers;
+    if (step.attackers.length > 0) return step.attackers;
+    const own = this.header.nodes.findLastIndex((node) => node.role === "attacker");
+    return own < 0 ? [] : [own];
   }
 }
 

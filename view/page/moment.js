@@ -12,8 +12,9 @@ export class Moment {
   constructor(model, time, earlier) {
     this.model = model;
     this.time = time;
-    const facts = model.header.nodes;
+    const facts = model.nodesAt(time);
     this.states = model.nodes.map((node, index) => {
+      if (!facts[index] || facts[index].role === "removed") return "absent";
       const state = node.state.at(time) ?? (model.header.is_simulated ? "stopped" : "running");
       return facts[index].role === "attacker" && node.state.at(time) !== "running" ? "absent" : state;
     });
@@ -23,7 +24,7 @@ export class Moment {
     const key = `${model.topology.count(time)} ${model.topology.times[0]} ${[...this.attackers]}`;
     /** @type {Topology} */
     this.topology = earlier?.topology.key === key ? earlier.topology : this.#topology(key);
-    this.tips = facts.map((_, node) => model.tip(node, time));
+    this.tips = model.nodes.map((_, node) => model.tip(node, time));
     /** The nodes that are not stopped, by their tip. @type {Map<Block, number[]>} */
     this.holders = new Map();
     for (const node of this.present) {

@@ -30,7 +30,7 @@ export function network(page) {
   let layout = { places: new Map(), links: [] };
   /** The ids that the layout is ordered by. @type {Ids | undefined} */
   let ids;
-  const isLarge = model.nodes.length > NODES_MAX;
+  let isLarge = false;
   const colours = getComputedStyle(part("network"));
   let [width, height, group, drawn] = [0, 0, -1, ""];
   /** @param {Point} place @returns {Point} */
@@ -70,10 +70,11 @@ export function network(page) {
   };
 
   const drawGroups = () => {
-    const count = Math.ceil(model.nodes.length / GROUP);
-    fill("nodes", ["groups", width, height], () =>
+    const { present } = page.moment;
+    const count = Math.ceil(present.length / GROUP);
+    fill("nodes", ["groups", present.length, width, height], () =>
       Array.from({ length: count }, (_, index) => {
-        const label = `${model.name(index * GROUP)} and the next ${GROUP - 1}`;
+        const label = `${model.name(present[index * GROUP])} and the next ${GROUP - 1}`;
         const click = () => {
           group = index;
           page.choose({});
@@ -201,7 +202,8 @@ export function network(page) {
 
   /** The names and labels of the layouts that the records allow. @returns {string[][]} */
   const offered = () => {
-    const roles = new Set(Object.keys(model.nodes[0].tables.values.at(-1)?.roles ?? {})).add("");
+    const [first = 0] = page.moment.present;
+    const roles = new Set(Object.keys(model.nodes[first].tables.values.at(-1)?.roles ?? {})).add("");
     if (model.hasZones) roles.add("zones");
     if (roles.size > 1 && model.header.modes.includes("superpeer")) roles.add("superpeer");
     const layouts = [...LAYOUTS].filter(([, [, role]]) => roles.has(role)).map(([name, [label]]) => [name, label]);
@@ -225,6 +227,7 @@ export function network(page) {
   const update = () => {
     const { moment, choice } = page;
     ({ clientWidth: width, clientHeight: height } = part("stage"));
+    isLarge = moment.present.length > NODES_MAX;
     const layouts = offered();
     const [name] = layouts.find(([name]) => name === choice.layout) ?? layouts[0];
     fill("layouts", [layouts, name], () =>

@@ -41,7 +41,7 @@ export function nodePanel(page) {
     const [tip, tables, { share, role }] = [
       moment.tips[node],
       model.nodes[node].tables.at(moment.time),
-      model.header.nodes[node],
+      model.nodesAt(moment.time)[node],
     ];
     const peers = (/** @type {boolean} */ isCut) =>
       moment.topology.links

@@ -65,7 +65,10 @@ function progress({ model, moment, clock }) {
 /** @param {Page} page @param {Search} search @param {number} most The most messages of any search. */
 function card(page, search, most) {
   const { model, choice } = page;
-  const place = (/** @type {number} */ node) => onCircle(node / page.moment.present.length, 34);
+  const { present } = page.moment;
+  // The numbers have gaps. A node that has left stands at the top.
+  const ranks = new Map(present.map((node, rank) => [node, rank]));
+  const place = (/** @type {number} */ node) => onCircle((ranks.get(node) ?? -0.5) / present.length, 34);
   const dot = (/** @type {number} */ node, /** @type {string} */ fill) =>
     svg("circle", { cx: place(node)[0], cy: place(node)[1], r: 4, fill });
   const lines = search.path.map(([from, to]) => `M${place(from)}L${place(to)}`).join("");

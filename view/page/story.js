@@ -1,6 +1,7 @@
 // What has happened, in sentences.
 
 import { fill, html, options } from "./dom.js";
+import { isMember } from "./model.js";
 import { tellEngine, tellHops, tellLeader } from "./protocol-story.js";
 import { messagesOf } from "./search.js";
 import { entry, Timeline } from "./timeline.js";
@@ -83,6 +84,8 @@ export class Story {
         for (const list of [this.lines, this.steps]) list.insert(time, line);
         return;
       }
+      case "nodes":
+        return this.#members(time, record.nodes);
       case "partition":
         return this.#partition(record);
       case "payment": {
@@ -114,6 +117,16 @@ export class Story {
       }
       case "view":
         return tellLeader(this, record);
+    }
+  }
+
+  /** @param {number} time @param {NodeFacts[]} all */
+  #members(time, all) {
+    const before = this.model.nodesAt(Infinity);
+    for (const [node, facts] of all.entries()) {
+      if (isMember(facts) === isMember(before[node])) continue;
+      const verb = isMember(facts) ? "joined" : "left";
+      this.join({ time_ms: time, node }, verb, (who) => `${who} ${verb} the network.`);
     }
   }
 

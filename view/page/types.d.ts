@@ -12,12 +12,7 @@ interface Header {
   votes?: string[];
   block_time_ms: number;
   speed: number;
-  nodes: {
-    name: string;
-    address?: string;
-    share?: number;
-    role?: "validator" | "light" | "attacker" | "traitor" | null;
-  }[];
+  nodes: NodeFacts[];
   wallets: string[];
   modes: string[];
   behaviours: [string, string][];
@@ -26,6 +21,13 @@ interface Header {
   theory: number[][];
   /** In a tour: when the lesson begins, the names and titles of all lessons, and its written text. */
   lesson?: { from_ms: number; tour: [string, string][]; text?: Narration };
+}
+
+interface NodeFacts {
+  name: string;
+  address?: string;
+  share?: number;
+  role?: "validator" | "light" | "attacker" | "traitor" | "removed" | null;
 }
 
 /** See view/src/narration.rs. */
@@ -209,6 +211,7 @@ type Entry = At &
     | ({ event: "engine" } & EngineState)
     | ({ event: "fault" } & Fault)
     | { event: "move"; text: string; nodes: number[]; begins: boolean }
+    | { event: "nodes"; nodes: NodeFacts[] }
     | { event: "partition"; groups: number[][] }
     | { event: "payment"; id: string; submitted: boolean }
     | ({ event: "receive" } & Receive)

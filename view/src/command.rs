@@ -91,6 +91,20 @@ impl Command {
         }
     }
 
+    /// Like [`nodes`](Self::nodes), to change them.
+    pub(crate) fn nodes_mut(&mut self) -> &mut [usize] {
+        match self {
+            Self::Attack { .. } | Self::Heal | Self::Pace { .. } => &mut [],
+            Self::Behave { nodes, .. } | Self::Delay { nodes, .. } | Self::Lose { nodes, .. } => {
+                nodes
+            }
+            Self::Cut { nodes } | Self::Kill { nodes } | Self::Pause { nodes } => nodes,
+            Self::Restart { nodes } | Self::Resume { nodes } => nodes,
+            Self::Link { nodes, .. } => nodes,
+            Self::Pay { node, .. } | Self::Search { node, .. } => std::slice::from_mut(node),
+        }
+    }
+
     /// Checks the command for a network of this many nodes.
     pub(crate) fn check(&self, node_count: usize) -> Result<(), String> {
         let require =

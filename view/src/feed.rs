@@ -53,10 +53,11 @@ pub struct Feed {
     readers: watch::Sender<usize>,
 }
 
-/// Each line has a number, in the order of writing. The header has the number 0.
+/// Each line has a number, in the order of writing. The first header has the number 0.
 #[derive(Debug, Default)]
 struct Lines {
     header: String,
+    header_number: u64,
     /// By class.
     lists: [VecDeque<(u64, Box<str>)>; 4],
     last: u64,
@@ -81,6 +82,13 @@ impl Feed {
             lines: Arc::new(Mutex::new(Lines { header, ..Lines::default() })),
             readers: watch::Sender::new(0),
         }
+    }
+
+    /// Forgets all records. Readers get the new header next.
+    pub(crate) fn restart(&self, header: &Header) {
+        let lines = &mut *self.lock();
+        let last = lines.last + 1;
+        *lines = Lines { header: json(header), header_number: last, last, ..Lines::default() };
     }
 
     pub(crate) fn observe(&self, mut observed: Detailed<usize>) {
@@ -136,7 +144,9 @@ impl Feed {
     /// number of the last of them.
     pub(crate) fn read(&self, after: Option<u64>, max: usize) -> Option<(String, u64)> {
         let lines = self.lock();
-        let Some(after) = after else { return Some((lines.header.clone(), 0)) };
+        let Some(after) = after.filter(|after| *after >= lines.header_number) else {
+            return Some((lines.header.clone(), lines.header_number));
+        };
         let mut lists = lines.lists.each_ref().map(|list| {
             list.range(list.partition_point(|(number, _)| *number <= after)..).peekable()
         });
@@ -156,14 +166,19 @@ impl Feed {
 
     /// All records, as the text of a recording.
     pub fn text(&self) -> String {
-        let parts = [None, Some(0)].into_iter().filter_map(|after| self.read(after, usize::MAX));
+        let header_number = self.lock().header_number;
+        let parts = [None, Some(header_number)]
+            .into_iter()
+            .filter_map(|after| self.read(after, usize::MAX));
         parts.map(|(text, _)| text + "\n").collect()
     }
 
     /// The number of records that were dropped because the feed was full.
     pub fn dropped(&self) -> u64 {
         let lines = self.lock();
-        lines.last - lines.lists.iter().map(VecDeque::len).sum::<usize>() as u64
+        lines.last
+            - lines.header_number
+            - lines.lists.iter().map(VecDeque::len).sum::<usize>() as u64
     }
 
     /// Adds a reader. Sources rest while there is none.

@@ -4,23 +4,26 @@
 
 mod commands;
 mod follow;
+mod members;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use synod_collections::SharedSort;
-use synod_localnet::nodes::network::Network;
+use synod_localnet::nodes::network::{ChangeWatch, Network};
 use synod_localnet::pay::wallets::{Wallets, is_test};
 use synod_node::api::types::FindMode;
 
+use self::members::Numbering;
 use crate::Feed;
 use crate::paths::Path;
-use crate::record::{FORMAT, Header, NodeFacts, Note, strategies, success_by_theory};
+use crate::record::{FORMAT, Header, Note, strategies, success_by_theory};
 use crate::sim::behaviours;
 use synod_scenario::attack::script::Target;
 
@@ -35,7 +38,13 @@ type CommandLine = Box<dyn Fn(&[OsString]) -> String + Send + Sync>;
 
 /// A running local network.
 pub struct RealNetwork {
-    network: Network,
+    /// As it was last read.
+    network: Mutex<Arc<Network>>,
+    numbering: Numbering,
+    /// Tells when the chain of the first header is reset.
+    chain: ChangeWatch,
+    /// Whether the records must outlast a reset.
+    is_recorded: AtomicBool,
     /// The program that executes commands.
     program: PathBuf,
     /// Turns the arguments of a command into the line that a person would type.
@@ -43,8 +52,8 @@ pub struct RealNetwork {
     feed: Feed,
     /// The time at which records begin, in milliseconds since the Unix epoch.
     origin_ms: f64,
-    /// The indices of the nodes by peer id. The attacker's node has the last one.
-    indices: Mutex<BTreeMap<String, usize>>,
+    /// The numbers of the nodes in the records, by peer id.
+    numbers: Mutex<BTreeMap<String, usize>>,
     /// The time of the last observation of each node that is being followed.
     read_ms: Mutex<BTreeMap<usize, f64>>,
     merged: tokio::sync::watch::Sender<follow::Merged>,
@@ -64,14 +73,18 @@ impl RealNetwork {
         program: PathBuf,
         command_line: impl Fn(&[OsString]) -> String + Send + Sync + 'static,
     ) -> Arc<Self> {
-        let indices = network.peers().iter().map(|peer| peer.peer_id.clone()).zip(0..).collect();
+        let numbering = Numbering { attacker: network.nodes().index_end() };
+        let numbers = numbering.by_peer_id(&network).collect();
         Arc::new(Self {
-            feed: Feed::new(&header(&network)),
-            network,
+            feed: Feed::new(&header(&network, numbering)),
+            chain: network.watch(),
+            network: Mutex::new(Arc::new(network)),
+            numbering,
+            is_recorded: AtomicBool::new(false),
             program,
             command_line: Box::new(command_line),
             origin_ms: unix_ms(),
-            indices: Mutex::new(indices),
+            numbers: Mutex::new(numbers),
             read_ms: Mutex::default(),
             merged: tokio::sync::watch::Sender::default(),
             running: Mutex::default(),
@@ -85,9 +98,36 @@ impl RealNetwork {
         &self.feed
     }
 
-    /// Follows the nodes whenever the feed has readers. Commands end when this future is dropped.
+    /// Keeps the nodes followed without a page. Returns at a reset, with which the records end.
+    pub async fn record(&self) {
+        self.is_recorded.store(true, Ordering::Relaxed);
+        let _reader = self.feed.reader();
+        self.chain.clone().until_reset().await;
+        self.note(&Note::End { text: "The network was reset".to_owned() });
+    }
+
+    /// Follows the network, and begins the feed anew after a reset. Commands end when this future
+    /// is dropped.
     pub(crate) async fn follow(&self) -> Infallible {
         let _stop_commands = commands::StopCommands(self);
+        let mut chain = self.chain.clone();
+        loop {
+            tokio::select! {
+                biased;
+                () = chain.until_reset() => {}
+                never = self.follow_while_read() => return never,
+            }
+            if self.is_recorded.load(Ordering::Relaxed) {
+                return std::future::pending().await;
+            }
+            let network = self.network();
+            self.feed.restart(&header(&network, self.numbering));
+            chain = network.watch();
+        }
+    }
+
+    /// Follows the nodes whenever the feed has readers.
+    async fn follow_while_read(&self) -> Infallible {
         let mut readers = self.feed.readers();
         loop {
             // The feed is the sender, so waiting does not fail.
@@ -110,14 +150,16 @@ impl RealNetwork {
 
     /// What the page shows of a selected node beside the records.
     pub(crate) async fn details(&self, node: usize) -> Option<Value> {
-        let peer = self.network.peers().get(node)?;
+        let network = self.network();
+        let node = self.numbering.index(node)?;
+        let peer = network.nodes().get(node)?;
         let status =
-            tokio::time::timeout(Duration::from_secs(1), self.network.client(node).status()).await;
+            tokio::time::timeout(Duration::from_secs(1), network.client(node).status()).await;
         Some(json!({
             "api": peer.api_address().to_string(),
             "status": status.ok().and_then(Result::ok),
-            "store_bytes": self.network.store_bytes(node),
-            "log": self.network.log_lines(node, LOG_LINES).unwrap_or_default(),
+            "store_bytes": network.store_bytes(node),
+            "log": network.log_lines(node, LOG_LINES).unwrap_or_default(),
         }))
     }
 
@@ -132,10 +174,6 @@ impl RealNetwork {
     fn note(&self, note: &Note) {
         self.feed.note(self.now_ms(), note);
     }
-
-    fn index_of(&self, peer_id: &str) -> Option<usize> {
-        lock(&self.indices).get(peer_id).copied()
-    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -147,49 +185,38 @@ fn unix_ms() -> f64 {
 }
 
 fn modes(network: &Network) -> impl Iterator<Item = FindMode> + use<> {
-    let settings = &network.manifest().settings;
-    let names: Vec<&str> = settings
+    let description = network.description();
+    let names: Vec<&str> = description
+        .overlays
         .dht
         .iter()
         .map(|dht| dht.name())
-        .chain(settings.search.iter().map(|it| it.name()))
+        .chain(description.overlays.search.iter().map(|it| it.name()))
         .collect();
     FindMode::all().into_iter().filter(move |mode| names.contains(&mode.name()))
 }
 
-fn header(network: &Network) -> Header {
-    let settings = &network.manifest().settings;
-    let full = settings.nodes - settings.light;
-    let validators = settings.validator_count();
-    let node = |(index, peer): (usize, &synod_localnet::setup::manifest::PeerEntry)| NodeFacts {
-        name: peer.name.clone(),
-        address: Some(peer.miner),
-        share: (index < full && validators == 0).then_some(1.0 / full as f64),
-        role: if index < validators {
-            Some("validator")
-        } else {
-            (index >= full).then_some("light")
-        },
-    };
-    let attacker =
-        NodeFacts { name: "attacker".to_owned(), role: Some("attacker"), ..NodeFacts::default() };
+fn header(network: &Network, numbering: Numbering) -> Header {
+    let description = network.description();
     let wallets = Wallets::of(network.dir());
     let mut payers = wallets.names().unwrap_or_default();
     payers.retain(|name| wallets.load(name).is_ok_and(|file| is_test(&file)));
     // Those that were funded come first.
-    payers.shared_sort_by_key(|name| settings.wallets.iter().all(|wallet| wallet.name != *name));
-    let block_time_ms = settings.block_time.as_millis() as u64;
-    let about = settings.consensus.about();
+    payers.shared_sort_by_key(|name| {
+        description.chain.wallets.iter().all(|wallet| wallet.name != *name)
+    });
+    let block_time_ms = description.chain.block_time.as_millis() as u64;
+    let about = description.chain.consensus.about();
     Header {
         format: FORMAT,
-        name: settings.name.clone(),
+        name: description.chain.name.clone(),
         about: String::new(),
         is_simulated: false,
         engine: about.name,
         votes: about.votes,
         block_time_ms,
         speed: 1.0,
-        nodes: network.peers().iter().enumerate().map(node).chain([attacker]).collect(),
+        nodes: numbering.facts(network),
         wallets: payers,
         modes: modes(network).map(FindMode::name).collect(),
         behaviours: behaviours(),

@@ -63,7 +63,7 @@ pub(crate) struct LessonFacts<'a> {
 }
 
 /// A node in the [`Header`].
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, PartialEq, Serialize)]
 pub(crate) struct NodeFacts {
     pub(crate) name: String,
     /// The address of its rewards and stake.
@@ -72,7 +72,8 @@ pub(crate) struct NodeFacts {
     /// Its share of the hash rate or stake at the beginning.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) share: Option<f64>,
-    /// `validator`, `light` or `attacker`. An attacker's node is only there during attacks.
+    /// `validator`, `light`, `removed` or `attacker`. An attacker's node is only there during
+    /// attacks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) role: Option<&'static str>,
 }
@@ -108,6 +109,11 @@ pub(crate) enum Note {
         text: String,
         nodes: Vec<u32>,
         begins: bool,
+    },
+    /// Nodes were added, changed or removed. This list takes the place of the header's, and each
+    /// node keeps its index.
+    Nodes {
+        nodes: Vec<NodeFacts>,
     },
     /// Each of these groups is cut off from all other nodes.
     Partition {

@@ -234,7 +234,7 @@ async fn scenario(State(shared): State<Arc<Shared>>) -> Response {
             "only a running network has an episode",
         );
     };
-    match network.scenario() {
+    match network.scenario().await {
         Ok(text) => ([(header::CONTENT_TYPE, "application/toml")], text).into_response(),
         Err(message) => refusal(StatusCode::CONFLICT, "refused", &message),
     }

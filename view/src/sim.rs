@@ -332,14 +332,14 @@ fn speed(plan: &ScenarioPlan) -> f64 {
 fn header(scenario: &Scenario, plan: &ScenarioPlan) -> Header {
     let engine = plan.chain.about().name;
     let keys = plan.chain.genesis().engine.validators();
-    let validators = keys.len();
+    let id_of = |node: usize| plan.validators().id_of(PeerId(node as u32));
     let total: u64 = plan.power.iter().sum();
     let node = |(node, power): (usize, &u64)| NodeFacts {
         name: name(node),
-        address: keys.get(node).map(|validator| validator.key.address()),
-        share: (validators == 0 && total > 0)
+        address: id_of(node).map(|id| keys[usize::from(id.0)].key.address()),
+        share: (keys.is_empty() && total > 0)
             .then(|| (1e6 * *power as f64 / total as f64).round() / 1e6),
-        role: (node < validators).then_some("validator"),
+        role: id_of(node).map(|_| "validator"),
     };
     Header {
         format: FORMAT,

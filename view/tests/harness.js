@@ -47,7 +47,7 @@ export class Bench {
       const [url] = /(?<=page is at |live at )http:\S+/.exec(line) ?? [];
       if (!url) continue;
       setImmediate(() => child.stdout.resume());
-      return { url, stop, pid: child.pid };
+      return { url, stop, ended, pid: child.pid };
     }
     assert.fail(`synod ${args.join(" ")} has served no page`);
   }

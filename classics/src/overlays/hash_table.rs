@@ -118,6 +118,7 @@ impl<R: Routing> Overlay for HashTable<R> {
                 Message::Find { search, asker: cx.own, question, hops: 0 },
                 cx,
             ),
+            Event::Left(peer) => self.on_left(peer, cx),
             Event::Lost(peer) => self.routing.on_event(Upkeep::Lost(peer), cx),
             Event::Message(from, message) => self.on_message(from, message, cx),
             Event::Met(peer) => self.routing.on_event(Upkeep::Met(peer), cx),
@@ -153,6 +154,16 @@ impl<R: Routing> Overlay for HashTable<R> {
 }
 
 impl<R: Routing> HashTable<R> {
+    fn on_left(&mut self, peer: Id, cx: &mut Cx<'_, R>) {
+        // A pointer to it would end a search before the root, which knows the other holders.
+        self.records.retain(|id, _| id.holder != peer);
+        // Another known node may fit its place in the table.
+        for node in self.routing.neighbours() {
+            self.routing.on_event(Upkeep::Met(node), cx);
+        }
+        cx.set_timer(Timer::Upkeep, cx.now);
+    }
+
     fn publish(&mut self, item: &Item, cx: &mut Cx<'_, R>) {
         if self.unconfirmed.is_empty() {
             self.retry = RETRY_DELAYS[0];

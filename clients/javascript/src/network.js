@@ -10,7 +10,7 @@ import { Wallet } from "./wallet.js";
 
 /**
  * @typedef {Record<string, string | number | bigint | boolean | string[] | undefined>} Options
- * Options of `synod up`. `true` sets a flag, and a list repeats the option.
+ * Options of a command of `synod`. `true` sets a flag, and a list repeats the option.
  */
 
 /**
@@ -45,6 +45,12 @@ export class Network {
   /** @type {import("node:child_process").ChildProcess | undefined} */
   #process;
   #folder;
+  /** @type {Map<string, Node>} */
+  #byName = new Map();
+  /** @type {Map<string, string>} */
+  #apis = new Map();
+  /** The text of `net.toml` when the nodes were listed. */
+  #manifest = "";
 
   constructor(/** @type {string} */ folder, /** @type {number} */ seed) {
     this.#folder = folder;
@@ -71,11 +77,11 @@ export class Network {
     try {
       const passed = Object.entries(all).filter(([name]) => !inherited.includes(name));
       const command = ["up", "--dir", network.dir, "--json", "--with-parent"];
-      command.push(...passed.flatMap(([name, value]) => optionWords(name, value)));
+      command.push(...wordsOf(Object.fromEntries(passed)));
       network.#process = spawn(PROGRAM, command, { stdio: ["ignore", "pipe", "inherit"] });
       const { consensus, peers } = await readStart(network.#process);
-      network.nodes = peers.map((/** @type {{ api: string }} */ peer) => new Node(peer.api));
-      const seed = /^seed = (\d+)$/m.exec(await readFile(join(network.dir, "net.toml"), "utf8"));
+      network.#takeNodes(peers, await network.#readManifest());
+      const seed = /^seed = (\d+)$/m.exec(network.#manifest);
       network.seed = Number(seed?.[1]);
       /** @type {Options} */
       const got = { consensus, nodes: peers.length, seed: seed?.[1] };
@@ -117,9 +123,77 @@ export class Network {
     return network;
   }
 
-  /** The first node. */
+  /** The first of the present nodes. */
   get node() {
     return this.nodes[0];
+  }
+
+  /** The names of `nodes`, in the same order. That of a removed node is never used again. */
+  get names() {
+    return [...this.#byName.keys()];
+  }
+
+  /**
+   * The node with a name such as `peer2`.
+   * @param {string} name
+   */
+  named(name) {
+    const node = this.#byName.get(name);
+    if (node) return node;
+    throw new RangeError(`the network has no node ${name}; it has ${this.names.join(", ")}`);
+  }
+
+  /**
+   * Adds a node, and returns it when it has caught up.
+   * @param {Options} [options] those of `synod node add`, such as `{ miner: "alice" }`
+   */
+  async addNode(options = {}) {
+    return (await this.addNodes(1, options))[0];
+  }
+
+  /**
+   * Like `addNode`, for several nodes.
+   * @param {number} count
+   * @param {Options} [options]
+   * @returns {Promise<Node[]>}
+   */
+  async addNodes(count, options = {}) {
+    const { added } = await this.synod("node", "add", `--count=${count}`, ...wordsOf(options));
+    return added.map((/** @type {{ name: string }} */ node) => this.named(node.name));
+  }
+
+  /**
+   * Changes a node.
+   * @param {Node | string} node
+   * @param {Options} options those of `synod node set`, such as `{ miner: "alice" }`
+   */
+  async setNode(node, options) {
+    await this.synod("node", "set", await this.#nameOf(node), ...wordsOf(options));
+  }
+
+  /**
+   * Removes a node, which first hands on what only it has.
+   * @param {Node | string} node
+   * @param {Options} [options] those of `synod node remove`
+   */
+  async removeNode(node, options = {}) {
+    await this.synod("node", "remove", await this.#nameOf(node), ...wordsOf(options));
+  }
+
+  /** Deletes the chain, and begins one with another id. Nodes and wallets stay. */
+  async reset() {
+    await this.synod("reset", "--yes");
+  }
+
+  /** Updates `nodes` after another program has added or removed some. */
+  async refresh() {
+    // An answer may be out of date when it comes, if several changes run at once.
+    for (;;) {
+      const manifest = await this.#readManifest();
+      if (manifest === this.#manifest) return;
+      const { peers } = await this.#run(["status"]);
+      if (manifest === (await this.#readManifest())) this.#takeNodes(peers, manifest);
+    }
   }
 
   /**
@@ -142,6 +216,12 @@ export class Network {
    * @returns {Promise<any>}
    */
   async synod(...words) {
+    const result = await this.#run(words);
+    await this.refresh();
+    return result;
+  }
+
+  async #run(/** @type {(string | number)[]} */ words) {
     const command = [...words.map(String), "--dir", this.dir, "--json"];
     const output = await new Promise((resolve, reject) => {
       execFile(PROGRAM, command, { maxBuffer: Infinity }, (error, output, errors) => {
@@ -150,6 +230,32 @@ export class Network {
       });
     });
     return JSON.parse(output);
+  }
+
+  #readManifest() {
+    return readFile(join(this.dir, "net.toml"), "utf8");
+  }
+
+  /**
+   * Lists the nodes of a status. Those that stay keep their objects.
+   * @param {{ name: string, api: string }[]} peers
+   * @param {string} manifest
+   */
+  #takeNodes(peers, manifest) {
+    const kept = peers.filter(({ name, api }) => this.#apis.get(name) === api);
+    const known = new Map(kept.map(({ name }) => [name, this.#byName.get(name)]));
+    this.#apis = new Map(peers.map(({ name, api }) => [name, api]));
+    this.#byName = new Map(peers.map(({ name, api }) => [name, known.get(name) ?? new Node(api)]));
+    this.nodes = [...this.#byName.values()];
+    this.#manifest = manifest;
+  }
+
+  async #nameOf(/** @type {Node | string} */ node) {
+    await this.refresh();
+    const wanted = typeof node === "string" ? this.named(node) : node;
+    const name = this.names.find((name) => this.#byName.get(name) === wanted);
+    if (name) return name;
+    throw new RangeError("this node is not one of the network's `nodes`");
   }
 
   /** Stops all nodes and removes the folder. */
@@ -176,6 +282,11 @@ function normalise(options) {
   const spell = (/** @type {string} */ name) =>
     name === "from" ? "copy-of" : name.replace(/_|(?<=[a-z])(?=[A-Z])/g, "-").toLowerCase();
   return Object.fromEntries(given.map(([name, value]) => [spell(name), value]));
+}
+
+/** @type {(options: Options) => string[]} */
+function wordsOf(options) {
+  return Object.entries(normalise(options)).flatMap(([name, value]) => optionWords(name, value));
 }
 
 /** @type {(name: string, value: Options[string]) => string[]} */

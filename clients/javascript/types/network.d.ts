@@ -27,8 +27,43 @@ export class Network {
     seed: number;
     /** @type {Node[]} */
     nodes: Node[];
-    /** The first node. */
+    /** The first of the present nodes. */
     get node(): Node;
+    /** The names of `nodes`, in the same order. That of a removed node is never used again. */
+    get names(): string[];
+    /**
+     * The node with a name such as `peer2`.
+     * @param {string} name
+     */
+    named(name: string): Node;
+    /**
+     * Adds a node, and returns it when it has caught up.
+     * @param {Options} [options] those of `synod node add`, such as `{ miner: "alice" }`
+     */
+    addNode(options?: Options): Promise<Node>;
+    /**
+     * Like `addNode`, for several nodes.
+     * @param {number} count
+     * @param {Options} [options]
+     * @returns {Promise<Node[]>}
+     */
+    addNodes(count: number, options?: Options): Promise<Node[]>;
+    /**
+     * Changes a node.
+     * @param {Node | string} node
+     * @param {Options} options those of `synod node set`, such as `{ miner: "alice" }`
+     */
+    setNode(node: Node | string, options: Options): Promise<void>;
+    /**
+     * Removes a node, which first hands on what only it has.
+     * @param {Node | string} node
+     * @param {Options} [options] those of `synod node remove`
+     */
+    removeNode(node: Node | string, options?: Options): Promise<void>;
+    /** Deletes the chain, and begins one with another id. Nodes and wallets stay. */
+    reset(): Promise<void>;
+    /** Updates `nodes` after another program has added or removed some. */
+    refresh(): Promise<void>;
     /**
      * A test wallet with coins: alice, bob, carol, dave or erin.
      * @param {string} name
@@ -46,7 +81,7 @@ export class Network {
     #private;
 }
 /**
- * Options of `synod up`. `true` sets a flag, and a list repeats the option.
+ * Options of a command of `synod`. `true` sets a flag, and a list repeats the option.
  */
 export type Options = Record<string, string | number | bigint | boolean | string[] | undefined>;
 import { Node } from "./node.js";

@@ -47,8 +47,7 @@ class Network:
         self._folder = Path(tempfile.mkdtemp(prefix="synod-"))
         self.dir = self._folder / "net"
         command = [self._program, "up", "--dir", str(self.dir), "--json", "--with-parent"]
-        for name, value in arguments.items():
-            command += option_words(name, value)
+        command += _words(arguments)
         self._errors = self._folder / "errors"
         try:
             with self._errors.open("wb") as errors:
@@ -57,8 +56,10 @@ class Network:
                     command, bufsize=0, stdout=subprocess.PIPE, stderr=errors
                 )
             started = self._read_start()
-            self.nodes = [Node(peer["api"]) for peer in started["peers"]]
-            self._seed = _read_seed(self.dir)
+            self._by_name: dict[str, Node] = {}
+            self._apis: dict[str, str] = {}
+            self._take_nodes(started, self._read_manifest())
+            self._seed = _read_seed(self._manifest)
             got = {"consensus": started["consensus"], "nodes": len(self.nodes), "seed": self._seed}
             for name, value in inherited.items():
                 if str(value) != str(got[name]):
@@ -69,8 +70,19 @@ class Network:
 
     @property
     def node(self) -> Node:
-        """The first node."""
+        """The first of the present nodes."""
         return self.nodes[0]
+
+    @property
+    def names(self) -> list[str]:
+        """The names of `nodes`, in the same order. That of a removed node is never used again."""
+        return list(self._by_name)
+
+    def named(self, name: str) -> Node:
+        """The node with a name such as `peer2`."""
+        if name not in self._by_name:
+            raise ValueError(f"the network has no node {name}; it has {', '.join(self.names)}")
+        return self._by_name[name]
 
     @property
     def seed(self) -> int:
@@ -86,14 +98,41 @@ class Network:
             return Wallet(bytes.fromhex(exported["secret_key"]))
         return Wallet.seeded(self._seed, name)
 
+    def add_node(self, **options: Option) -> Node:
+        """Adds a node, and returns it when it has caught up. The arguments are options of
+        `synod node add`, such as `miner="alice"`."""
+        return self.add_nodes(1, **options)[0]
+
+    def add_nodes(self, count: int, **options: Option) -> list[Node]:
+        """Like `add_node`, for several nodes."""
+        result = self.synod("node", "add", f"--count={count}", *_words(options))
+        return [self.named(node["name"]) for node in result["added"]]
+
+    def set_node(self, node: Node | str, **options: Option) -> None:
+        """Changes a node with the options of `synod node set`, such as `miner="alice"`."""
+        self.synod("node", "set", self._name_of(node), *_words(options))
+
+    def remove_node(self, node: Node | str, **options: Option) -> None:
+        """Removes a node, which first hands on what only it has. The arguments are options of
+        `synod node remove`."""
+        self.synod("node", "remove", self._name_of(node), *_words(options))
+
+    def reset(self) -> None:
+        """Deletes the chain, and begins one with another id. Nodes and wallets stay."""
+        self.synod("reset", "--yes")
+
+    def refresh(self) -> None:
+        """Updates `nodes` after another program has added or removed some."""
+        manifest = self._read_manifest()
+        if manifest != self._manifest:
+            self._take_nodes(self._run("status"), manifest)
+
     def synod(self, *arguments: str | int | os.PathLike[str]) -> Any:
         """Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and
         returns its result."""
-        command = [self._program, *map(str, arguments), "--dir", str(self.dir), "--json"]
-        result = subprocess.run(command, capture_output=True, check=False)
-        if result.returncode:
-            raise RuntimeError(_reason(result.stdout, result.stderr))
-        return json.loads(result.stdout)
+        result = self._run(*arguments)
+        self.refresh()
+        return result
 
     def close(self) -> None:
         """Stops all nodes and removes the folder. In a child of `fork`, it does nothing."""
@@ -115,6 +154,35 @@ class Network:
         trace: TracebackType | None,
     ) -> None:
         self.close()
+
+    def _run(self, *arguments: str | int | os.PathLike[str]) -> Any:
+        command = [self._program, *map(str, arguments), "--dir", str(self.dir), "--json"]
+        result = subprocess.run(command, capture_output=True, check=False)
+        if result.returncode:
+            raise RuntimeError(_reason(result.stdout, result.stderr))
+        return json.loads(result.stdout)
+
+    def _read_manifest(self) -> bytes:
+        return (self.dir / "net.toml").read_bytes()
+
+    def _take_nodes(self, status: dict[str, Any], manifest: bytes) -> None:
+        """Lists the nodes of a status. Those that stay at their address keep their objects."""
+        apis = {peer["name"]: peer["api"] for peer in status["peers"]}
+        self._by_name = {
+            name: self._by_name[name] if self._apis.get(name) == api else Node(api)
+            for name, api in apis.items()
+        }
+        self._apis = apis
+        self.nodes: list[Node] = list(self._by_name.values())
+        self._manifest: bytes = manifest
+
+    def _name_of(self, node: Node | str) -> str:
+        self.refresh()
+        wanted = self.named(node) if isinstance(node, str) else node
+        for name, own in self._by_name.items():
+            if own is wanted:
+                return name
+        raise ValueError("this node is not one of the network's `nodes`")
 
     def _read_start(self) -> dict[str, Any]:
         output = self._process.stdout
@@ -146,14 +214,18 @@ def _option(argument: str) -> str:
     return "copy-of" if name == "from" else name
 
 
+def _words(options: Mapping[str, Option]) -> list[str]:
+    return [word for name, value in options.items() for word in option_words(_option(name), value)]
+
+
 def _drain(output: IO[bytes]) -> None:
     with output:
         while output.read(1 << 16):
             pass
 
 
-def _read_seed(folder: Path) -> int | None:
-    found = re.search(rb"^seed = (\d+)$", (folder / "net.toml").read_bytes(), re.MULTILINE)
+def _read_seed(manifest: bytes) -> int | None:
+    found = re.search(rb"^seed = (\d+)$", manifest, re.MULTILINE)
     return int(found[1]) if found else None
 
 

@@ -94,6 +94,12 @@ impl Light {
         self.tx_relay.get(id).is_some()
     }
 
+    /// The transactions that are still being sent to full nodes, by id.
+    #[doc(hidden)]
+    pub fn relayed_transactions(&self) -> Vec<Tx> {
+        self.tx_relay.txs.values().map(|relayed| relayed.tx.clone()).collect()
+    }
+
     pub(super) fn submit(
         &mut self,
         now: Time,

@@ -2,7 +2,9 @@
 
 use alloc::boxed::Box;
 
-use synod_ledger::{Block, BlockId, Conflict, Evidence, Height, PublicKey, Tx, TxError, TxId};
+use synod_ledger::{
+    Address, Block, BlockId, Conflict, Evidence, Height, PublicKey, Tx, TxError, TxId,
+};
 use synod_machine::{Bytes, Key, Out, PeerId, Protocol, Reject};
 
 use crate::{MiningJob, Record, SafetyViolation, Solution, adversary, pbft, play};
@@ -89,6 +91,9 @@ pub enum Command {
     /// Replaces the [behaviour](crate::Params::behaviour) of a validator, until it restarts. The
     /// validator must have started with another one than `Honest`, and neither may be `twins`.
     Misbehave(adversary::Behaviour),
+    /// Replaces the [address](crate::Params::miner) that mined blocks pay, until the replica
+    /// restarts. Without one, it stops mining. Ignored unless the chain has proof of work.
+    SetMiner(Option<Address>),
 }
 
 /// An event for the host.

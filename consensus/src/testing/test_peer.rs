@@ -60,6 +60,7 @@ impl Tested for Light {
             | Command::Mined { .. }
             | Command::Misbehave(_)
             | Command::Play(_)
+            | Command::SetMiner(_)
             | Command::SuspendMinting(_) => {
                 panic!("a light peer neither reads records nor makes blocks")
             }
@@ -194,7 +195,7 @@ impl<P: Tested> TestPeer<P> {
         self.effects.clone()
     }
 
-    fn command(&mut self, command: Command) -> Vec<String> {
+    pub(crate) fn command(&mut self, command: Command) -> Vec<String> {
         self.step(Input::Command(P::command(command)))
     }
 

@@ -69,6 +69,7 @@ const KNOWN_MAX: usize = 1 << 14;
 /// An event without the types of the overlay.
 pub(super) enum ErasedEvent {
     Find(SearchId, Question),
+    Left(Id),
     Lost(Id),
     Message(Node, Vec<u8>),
     Met(Id),
@@ -111,6 +112,7 @@ impl<O: Overlay> ErasedOverlay for Typed<O> {
     ) {
         let event = match event {
             ErasedEvent::Find(search, question) => Event::Find(search, question),
+            ErasedEvent::Left(id) => Event::Left(id),
             ErasedEvent::Lost(id) => Event::Lost(id),
             ErasedEvent::Message(from, encoding) => match wire::decode_value(&encoding) {
                 Ok(message) => Event::Message(from.id, message),
@@ -244,6 +246,13 @@ impl AddedSearch {
         let search = self.peer.searches.iter().find(|(_, search)| search.query == query);
         if let Some((&id, _)) = search {
             self.peer.end(id, out);
+        }
+    }
+
+    /// Tells the overlay that a peer has ended for good, if it has heard of that peer.
+    pub(crate) fn on_left(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
+        if self.peer.nodes.contains_key(&node.id) {
+            self.tell(now, ErasedEvent::Left(node.id), out);
         }
     }
 

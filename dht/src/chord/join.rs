@@ -144,6 +144,12 @@ impl Chord {
         out.emit(Event::Left);
     }
 
+    /// Removes a node that has ended for good from all tables.
+    pub(crate) fn forget(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
+        self.on_node_failed(now, node, out);
+        self.forget_lost(node.id);
+    }
+
     /// A neighbour leaves the ring. If it was the first successor, the next one in the successor
     /// list takes its place.
     pub(super) fn on_leave(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {

@@ -59,6 +59,17 @@ pub enum Command {
     /// The given peer cannot be reached. A closed connection alone does not mean that, because a
     /// host may close idle ones and dial again.
     Unreachable(PeerId),
+    /// Leave the overlays that have a way to do so, before this peer ends for good. It has left
+    /// when its Chord node is no member any more.
+    Leave,
+    /// The given peer has ended for good.
+    Left(Node),
+    /// Publish the records of the shared item with this hash now, because other nodes have become
+    /// responsible for its keys.
+    Republish(Bytes<32>),
+    /// Use these servers of the index from now on. Only the first
+    /// [`SERVERS_MAX`](crate::search::index::SERVERS_MAX) are used.
+    SetIndexServers(Vec<Node>),
 }
 
 /// An event for the host.

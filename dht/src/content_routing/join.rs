@@ -59,6 +59,7 @@ pub(super) struct Joining {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Membership {
     Joining,
+    Left,
     Member,
     Outside { has_failed: bool },
 }
@@ -76,6 +77,14 @@ impl Joining {
             check_rounds: 1,
             successor: None,
         }
+    }
+
+    pub(super) const fn stay_out_of_chord(&mut self) {
+        self.chord = Membership::Left;
+    }
+
+    pub(super) fn forget(&mut self, node: Node) {
+        self.known.retain(|known| known.id != node.id);
     }
 }
 
@@ -167,7 +176,7 @@ impl ContentRouting {
             Dht::Chord => &mut joining.chord,
             Dht::Kademlia => &mut joining.kademlia,
         };
-        if *membership == Membership::Member {
+        if matches!(membership, Membership::Left | Membership::Member) {
             return;
         }
         if result.is_ok() {

@@ -149,6 +149,21 @@ impl ContentRouting {
         self.publish(now, out);
     }
 
+    /// Writes an item's records again. They count as unpublished until that has succeeded.
+    pub(super) fn republish(&mut self, now: Time, hash: Bytes<32>, out: &mut Out<Self>) {
+        let Some(item) = self.content.items().find(|item| item.hash == hash).cloned() else {
+            return;
+        };
+        for key in self.publisher.items.get(&hash).cloned().unwrap_or_default() {
+            for table in self.tables() {
+                self.publisher.records.entry((table, key)).or_default().is_written = false;
+                self.publisher.schedule(table, key, Some(now));
+            }
+        }
+        self.step_all_added(now, || Input::Command(search::Command::Share(item.clone())), out);
+        self.publish(now, out);
+    }
+
     /// Stops sharing an item. Its records stay in the DHTs until they expire, and this peer
     /// denies having it.
     pub(super) fn on_remove(&mut self, now: Time, hash: Bytes<32>, out: &mut Out<Self>) {

@@ -135,3 +135,15 @@ fn an_item_that_is_offered_twice_and_removed_once_is_no_longer_published() {
     step(&mut routing, START, Input::Command(Command::Remove(Bytes([7; 32]))));
     assert_eq!(routing.unpublished(), 0);
 }
+
+#[test]
+fn a_peer_that_has_left_chord_does_not_join_it_again() {
+    let mut routing = ContentRouting::restore(params(), core::iter::empty());
+    let is_member_after = |input| {
+        step(&mut routing, START, input);
+        routing.chord().is_some_and(Chord::is_member)
+    };
+    let inputs =
+        [Input::Timer(Timer::Join), Input::Command(Command::Leave), Input::Timer(Timer::Join)];
+    assert_eq!(inputs.map(is_member_after), [true, false, false]);
+}

@@ -206,6 +206,20 @@ impl RoutingTable {
         None
     }
 
+    /// Removes a contact or a spare. The first spare takes the place of a contact.
+    pub(super) fn forget(&mut self, id: Id) {
+        let Some(position) = self.nodes.iter().position(|node| node.id == id) else { return };
+        let index = self.bucket_index(id).expect("no other node has this node's identifier");
+        let bucket = &mut self.buckets[index];
+        if bucket.spares > 0 {
+            bucket.spares -= 1;
+        } else {
+            bucket.contacts -= 1;
+        }
+        self.changed = index as u8;
+        self.remove(index, position);
+    }
+
     /// Returns the `count` contacts closest to the target, the closest first, among those that
     /// `is_wanted` accepts.
     ///

@@ -120,6 +120,29 @@ impl Index {
         self.catalogue.as_ref().map_or(0, |catalogue| catalogue.item_count())
     }
 
+    /// Replaces the servers, and registers with the new ones. Open searches begin again.
+    pub(crate) fn set_servers(&mut self, now: Time, mut servers: Vec<Node>, out: &mut Out<Self>) {
+        servers.truncate(SERVERS_MAX);
+        if servers == self.params.servers {
+            return;
+        }
+        let own = self.params.own;
+        if servers.iter().any(|server| server.peer == own.peer) {
+            self.catalogue
+                .get_or_insert_default()
+                .register(now, own, true, self.shared.as_slice().to_vec())
+                .expect("shared items have the same limit");
+        } else {
+            self.catalogue = None;
+        }
+        self.is_registered_at = servers.iter().map(|_| false).collect();
+        self.params.servers = servers;
+        self.other_servers().into_iter().for_each(|server| self.register(server, out));
+        for query in self.searches.queries_by_state(|_| true) {
+            self.begin_search(now, query, out);
+        }
+    }
+
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
             Command::Find { query, question, wanted, options: () } => {
@@ -171,7 +194,14 @@ impl Index {
         }
         self.last_request = self.last_request.wrapping_add(1);
         let state = ServerRequest { request: self.last_request, server_index: 0 };
-        let search = self.searches.insert(query, question, wanted, state);
+        self.searches.insert(query, question, wanted, state);
+        self.begin_search(now, query, out);
+    }
+
+    /// A server answers its own search, and a client asks the first server.
+    fn begin_search(&mut self, now: Time, query: QueryId, out: &mut Out<Self>) {
+        let Some(search) = self.searches.get(query) else { return };
+        search.state.server_index = 0;
         let Some(catalogue) = &self.catalogue else { return self.ask_server(now, query, out) };
         let own = self.params.own;
         search.report_hits(own, own.peer, catalogue.hits(&search.question), 0, out);

@@ -44,7 +44,7 @@ pub(crate) async fn happen(
 ) -> Result<Outcome, String> {
     let all = network.open()?;
     let names: Vec<&str> =
-        event.peers.iter().map(|&index| all.peers()[index].name.as_str()).collect();
+        event.peers.iter().map(|&index| all.nodes()[index].name.as_str()).collect();
     let names = names.join(",");
     let fault =
         async |arguments: &[&str]| network.program.run(&[&["fault"], arguments].concat()).await;
@@ -125,7 +125,7 @@ async fn step_clock(
     let file = journal.path("clock");
     let index = event.peers[0];
     let all = network.open()?;
-    let name = all.peers()[index].name.as_str();
+    let name = all.nodes()[index].name.as_str();
     let client = all.client(index);
     set_clock(&file, 0)?;
     let start = Instant::now();
@@ -160,7 +160,7 @@ async fn fill_disk(
 ) -> Result<Outcome, String> {
     let index = event.peers[0];
     let all = network.open()?;
-    let name = all.peers()[index].name.as_str();
+    let name = all.nodes()[index].name.as_str();
     network.program.run(&["fault", "kill", name]).await?;
     let disk =
         SmallDisk::mount(&all.data_path(index), &journal.path("small-disk"), DISK_BYTES_FREE)

@@ -107,7 +107,7 @@ impl Resources {
         // A command that changes the network may be replacing its files.
         let Ok(network) = Network::open(&self.dir, Path::new("synod")) else { return Vec::new() };
         let mut samples = Vec::new();
-        for (index, peer) in network.peers().iter().enumerate() {
+        for (index, peer) in network.nodes().iter() {
             let Some(usage) = network.state(index).pid().and_then(ResourceUsage::of) else {
                 continue;
             };

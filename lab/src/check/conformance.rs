@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use synod_consensus::engine::{self, About};
-use synod_localnet::setup::settings::peer_name;
+use synod_localnet::description::peer_name;
 use synod_node::api::types::{BlockSummary, EngineInfo, WaitingFor};
 
 use super::network::Network;

@@ -38,7 +38,7 @@ pub(super) fn run(shell: Shell, args: ConformanceArgs) -> Result<(), CommandErro
     let ConformanceArgs { consensus, params } = args;
     // A wrong parameter is the user's mistake, and no failure of the engine.
     let fields = up::fields(&params);
-    Settings { consensus, params: fields, validators: 4, ..Settings::default() }.check()?;
+    Settings { consensus, params: fields, validators: 4, ..Settings::default() }.describe()?;
     let engine = consensus.about().name;
     let program = program()?;
     let options = Vec::from_iter(params.iter().map(|(name, it)| format!("--param={name}={it}")));

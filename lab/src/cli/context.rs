@@ -78,7 +78,7 @@ impl Context {
         let name = selected.address().and_then(|address| {
             let address = address.trim_start_matches("http://").trim_end_matches('/');
             let network = self.network().ok().filter(Network::spans_machines)?;
-            Some(network.peers().iter().find(|it| it.api_address() == address)?.name.clone())
+            Some(network.nodes().values().find(|it| it.api_address() == address)?.name.clone())
         });
         PeerArg { peer: name.or_else(|| selected.peer.clone()) }
     }

@@ -166,7 +166,7 @@ pub(super) async fn put(context: &Context, args: PutArgs) -> Result<(), CommandE
     let item = share(&peers, &new, &content).await?;
     wait_formed(context).await;
     let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
-    context.shell.result(&json!({ "item": item, "peers": names }), || {
+    context.shell.result_verbatim(&json!({ "item": item, "peers": names }), || {
         format!(
             "{} ({} bytes, {}) is shared by {}",
             item.name,
@@ -267,7 +267,7 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
         rows.push(ModeResult { result, fetched });
     }
     let value = json!({ "query": question, "peer": peer.name, "modes": rows });
-    context.shell.result(&value, || table(context, &rows, &peer_names));
+    context.shell.result_verbatim(&value, || table(context, &rows, &peer_names));
     let fetch_failed =
         |row: &ModeResult| row.fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some());
     Ok(if rows.iter().all(|row| row.result.found && !fetch_failed(row)) {

@@ -1,6 +1,5 @@
 //! `synod fault`: injects faults into a running network and removes them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Subcommand;
@@ -18,7 +17,7 @@ use synod_sim::model::{ModelError, Rate, Span};
 use super::context::Context;
 use super::machines::warn_of_silent;
 use super::status::clock_lead_line;
-use super::up::{dir_option, wait_for_leader};
+use super::up::wait_for_leader;
 use crate::error::CommandError;
 use crate::shell::{render, write_remark};
 use crate::units::{self, format_duration};
@@ -234,6 +233,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         FaultCommand::Show => return show(context, &network).await,
         other => other.describe(&network),
     };
+    let lock = network.lock_for_action().await?;
     let action = command.action(&network)?;
     let mut indices = synod_localnet::control::faults::indices_in(&action);
     match need {
@@ -242,16 +242,16 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
             if let Some(index) = indices.iter().find(|it| network.state(**it) == PeerState::Stopped)
             {
                 network.check_machine(*index)?;
-                let peer = network.peers()[*index].name.clone();
+                let peer = network.nodes()[*index].name.clone();
                 return Err(LocalnetError::NotRunning { peer }.into());
             }
         }
         Need::Shaping => network.check_shapeable(&indices)?,
         Need::Answer => indices = network.ready(&indices),
     }
-    network.execute(&action).await?;
+    network.execute_locked(lock, &action).await?;
     warn_of_silent(&network);
-    let has_gossipsub = network.manifest().settings.gossip == Gossip::Gossipsub;
+    let has_gossipsub = network.description().deployment.gossip == Gossip::Gossipsub;
     if has_gossipsub && matches!(action, Action::Omit { .. } | Action::Turn { .. }) {
         write_remark(
             "note",
@@ -260,13 +260,13 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
     }
     report(context, &network, name, &indices, &message);
     if matches!(action, Action::Clock { .. } | Action::Repair { .. }) {
-        warn_of_clock_leads(context, &network, &indices).await;
+        warn_of_clock_leads(&network, &indices).await;
     }
     Ok(())
 }
 
 /// Warns of those of these nodes whose time has not followed their clock backwards.
-async fn warn_of_clock_leads(context: &Context, network: &Network, indices: &[usize]) {
+async fn warn_of_clock_leads(network: &Network, indices: &[usize]) {
     let ready = network.ready(indices);
     let answers = join_all(ready.into_iter().map(|index| network.reach(index))).await;
     let mut names = Vec::new();
@@ -277,7 +277,7 @@ async fn warn_of_clock_leads(context: &Context, network: &Network, indices: &[us
         }
     }
     if !names.is_empty() {
-        let restart = format!("synod fault restart {}{}", names.join(","), dir_option(context));
+        let restart = format!("synod fault restart {}", names.join(","));
         write_remark("hint", &format!("a node takes its clock's time when it starts: {restart}"));
     }
 }
@@ -285,7 +285,7 @@ async fn warn_of_clock_leads(context: &Context, network: &Network, indices: &[us
 impl FaultCommand {
     /// The fault's name in JSON, what it needs, and the start of the text that reports it.
     fn describe(&self, network: &Network) -> (&'static str, Need, String) {
-        let has_validators = network.manifest().settings.consensus.has_validators();
+        let has_validators = network.description().chain.consensus.has_validators();
         let (name, need, message) = match self {
             Self::Bandwidth { .. } => ("bandwidth", Need::Shaping, "bandwidth limit changed:"),
             Self::Clock { .. } => ("clock", Need::Nothing, "clock changed:"),
@@ -334,7 +334,7 @@ impl FaultCommand {
             Self::Clock { ref peers, ahead, behind, drift_ppm } => {
                 let [ahead, behind] = [ahead, behind].map(span);
                 let action = Action::Clock { at, peers: named(peers)?, ahead, behind, drift_ppm };
-                let checked = action.draw(network.peers().len() as u32, 0);
+                let checked = action.draw(network.nodes().index_end() as u32, 0);
                 checked.map_err(|error| CommandError::usage(error.to_string()))?
             }
             Self::Delay { ref peers, delay, jitter } => {
@@ -392,19 +392,17 @@ async fn partition(
     network: &mut Network,
     text: &str,
 ) -> Result<(), CommandError> {
-    let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for (index, side) in network.parse_sides(text)?.into_iter().enumerate() {
-        members.entry(side).or_default().push(index);
-    }
-    let sides: Vec<PeerSelection> = members.values().map(|side| selection(side)).collect();
-    network.execute(&Action::Partition { at: Span::ZERO, sides }).await?;
+    let lock = network.lock_for_action().await?;
+    let members = network.parse_sides(text)?;
+    let sides: Vec<PeerSelection> = members.iter().map(|side| selection(side)).collect();
+    network.execute_locked(lock, &Action::Partition { at: Span::ZERO, sides }).await?;
     warn_of_silent(network);
     if !network.joined(&network.ready(&network.indices())).await.is_empty() {
         write_remark("warning", "a node that has joined is not cut off, and can connect the sides");
     }
-    let names = network.names();
+    let name = |index: &usize| network.nodes()[*index].name.as_str();
     let sides: Vec<Vec<&str>> =
-        members.values().map(|side| side.iter().map(|index| names[*index]).collect()).collect();
+        members.iter().map(|side| side.iter().map(name).collect()).collect();
     context.shell.result(&json!({ "fault": "partition", "sides": sides }), || {
         let lists: Vec<String> = sides.iter().map(|side| side.join(", ")).collect();
         format!("partitioned: {}", lists.join("  |  "))
@@ -414,7 +412,7 @@ async fn partition(
 
 async fn show(context: &Context, network: &Network) -> Result<(), CommandError> {
     let peers = network.faults().await?;
-    let has_validators = network.manifest().settings.consensus.has_validators();
+    let has_validators = network.description().chain.consensus.has_validators();
     context.shell.result(&json!({ "peers": peers }), || {
         let header = [
             "NODE",
@@ -429,7 +427,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
         ];
         let mut table = context.shell.table(&header);
         for PeerFaults { peer, faults, clock_lead_ms } in &peers {
-            let cut = network.peers().iter().filter(|entry| faults.cut.contains(&entry.peer_id));
+            let cut = network.nodes().values().filter(|entry| faults.cut.contains(&entry.peer_id));
             let cut: Vec<&str> = cut.map(|entry| entry.name.as_str()).collect();
             let Shape { delay_ms, jitter_ms, loss, bandwidth_bytes_per_s } = faults.default;
             table.add_row([
@@ -465,7 +463,7 @@ fn other_faults(faults: &Faults, clock_lead_ms: Option<u64>) -> String {
 
 fn report(context: &Context, network: &Network, fault: &str, indices: &[usize], message: &str) {
     let names: Vec<&str> =
-        indices.iter().map(|index| network.peers()[*index].name.as_str()).collect();
+        indices.iter().map(|index| network.nodes()[*index].name.as_str()).collect();
     context.shell.result(&json!({ "fault": fault, "peers": names }), || {
         format!("{message} {}", names.join(", "))
     });

@@ -3,25 +3,49 @@
 /// Commands that the help lists under one heading.
 pub(super) struct Group {
     pub(super) heading: &'static str,
+    /// Whether the commands work on the network in `--dir`.
+    pub(super) uses_network: bool,
     pub(super) commands: &'static [&'static str],
 }
 
 pub(super) const GROUPS: [Group; 8] = [
     Group {
         heading: "Network",
+        uses_network: true,
         commands: &[
-            "up", "down", "status", "view", "logs", "node", "invite", "join", "fault", "load",
-            "scenario",
+            "up", "down", "reset", "status", "view", "logs", "node", "invite", "join", "fault",
+            "load", "scenario",
         ],
     },
-    Group { heading: "Ledger", commands: &["wallet", "tx", "stake", "block", "chain", "mempool"] },
-    Group { heading: "Blocks on demand", commands: &["mine", "reorg", "fund", "time", "snapshot"] },
-    Group { heading: "Overlays", commands: &["put", "find", "peers", "overlay"] },
-    Group { heading: "Attacks", commands: &["attack", "merchant"] },
-    Group { heading: "Simulation", commands: &["sim", "swarm", "classic", "tour"] },
-    Group { heading: "Experiments", commands: &["compare", "run", "report", "diff", "bench"] },
+    Group {
+        heading: "Ledger",
+        uses_network: true,
+        commands: &["wallet", "tx", "stake", "block", "chain", "mempool"],
+    },
+    Group {
+        heading: "Blocks on demand",
+        uses_network: true,
+        commands: &["mine", "reorg", "fund", "time", "snapshot"],
+    },
+    Group {
+        heading: "Overlays",
+        uses_network: true,
+        commands: &["put", "find", "peers", "overlay"],
+    },
+    Group { heading: "Attacks", uses_network: true, commands: &["attack", "merchant"] },
+    Group {
+        heading: "Simulation",
+        uses_network: false,
+        commands: &["sim", "swarm", "classic", "tour"],
+    },
+    Group {
+        heading: "Experiments",
+        uses_network: false,
+        commands: &["compare", "run", "report", "diff", "bench"],
+    },
     Group {
         heading: "Other",
+        uses_network: false,
         commands: &["new", "conformance", "completions", "man-pages", "help"],
     },
 ];
@@ -33,7 +57,7 @@ pub(super) fn help_template(program: &clap::Command) -> String {
     let names = GROUPS.iter().flat_map(|group| group.commands);
     let width = names.map(|name| name.len()).max().unwrap_or_default();
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
-    for Group { heading, commands } in GROUPS {
+    for Group { heading, commands, .. } in GROUPS {
         template += &format!("{header}{heading}:{header:#}\n");
         for name in commands {
             let about = program.find_subcommand(name).and_then(clap::Command::get_about);

@@ -38,7 +38,7 @@ pub(super) fn invite(context: &Context) -> Result<(), CommandError> {
         let advice = "for nodes on other machines, start it with `synod up --hosts`";
         write_remark("note", &format!("this network listens on loopback; {advice}"));
     }
-    context.shell.result(&invitation, || invitation.to_toml().trim_end().to_owned());
+    context.shell.result_verbatim(&invitation, || invitation.to_toml().trim_end().to_owned());
     Ok(())
 }
 
@@ -49,8 +49,8 @@ pub(super) fn join(context: &Context, args: &JoinArgs) -> Result<(), CommandErro
         let text = format!("the invitation lacks {missing}; was it cut short? Defaults are used");
         write_remark("warning", &text);
     }
-    let peer =
-        NewPeer { ip: target.own_address()?, ..args.role.peer(context, target.transport())? };
+    let peer = args.role.peer(context, &target.genesis, target.transport())?;
+    let peer = NewPeer { ip: target.own_address()?, ..peer };
     let config = create_or_update_peer(&args.out, target, peer)?;
     node::serve(context, &config, false, None, Origin::Invitation)
 }

@@ -109,6 +109,8 @@ impl Screen {
     /// Replaces the previous text with `text`, or appends `text` if the output is not a terminal.
     /// The text begins with a table, which is shortened if the terminal has too few rows.
     pub(super) fn draw(&mut self, text: &str) {
+        // The options of a suggestion can add rows.
+        let text = &*self.shell.completed(text);
         let size = TerminalSize::of(self.shell);
         let text = size.map_or(Cow::Borrowed(text), |size| Cow::Owned(shorten(text, size)));
         if self.shell.terminal && self.rows > 0 {

@@ -11,12 +11,12 @@ use serde::Serialize;
 use synod_collections::SharedSort;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_ledger::Amount;
+use synod_localnet::description::Nodes;
 use synod_localnet::load::{
-    self, CoreWatch, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Target,
+    self, CoreWatch, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Targets,
 };
 use synod_localnet::nodes::network::Network;
 use synod_localnet::pay::wallets::UnlockedWallet;
-use synod_node::config::MineWhen;
 use synod_scenario::config::Action;
 use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
@@ -153,6 +153,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let bar = context.shell.bar(scheduled.unwrap_or(plan.duration.as_secs()));
     bar.set_message("preparing UTXOs and signatures");
     let start = OnceLock::new();
+    let nodes_before = network.as_ref().map(|network| network.nodes().clone());
     let mut cores = network.map(|network| CoreWatch::new(network, plan.duration));
     let on_progress = |progress: load::LoadProgress| {
         if let Some(cores) = &mut cores {
@@ -169,7 +170,12 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let running = load::run(plan, targets, wallets, &reservations, out, stop, on_progress);
     let report = until_signal(running, &stop_sender).await?;
     bar.finish_and_clear();
-    let measured = MeasuredLoad::new(&report, cores.and_then(CoreWatch::wait_share));
+    let mut measured = MeasuredLoad::new(&report, cores.and_then(CoreWatch::wait_share));
+    if let Some(before) = nodes_before
+        && let Ok(network) = context.network()
+    {
+        measured.compare_nodes(&before, network.nodes());
+    }
     context.shell.result(&measured, || text(context, &report));
     if !context.shell.json {
         measured.warn();
@@ -199,23 +205,45 @@ async fn until_signal<T>(running: impl Future<Output = T>, stop: &watch::Sender<
     }
 }
 
-/// A load's report, and whether the nodes had enough processor time.
+/// A load's report, whether the nodes had enough processor time, and which came and went.
 #[derive(Serialize)]
 struct MeasuredLoad<'a> {
     #[serde(flatten)]
     report: &'a LoadReport,
     core_wait_share: Option<f64>,
     lacked_cores: bool,
+    /// The names of the nodes that were added during the load.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    added: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    removed: Vec<String>,
 }
 
 impl<'a> MeasuredLoad<'a> {
     fn new(report: &'a LoadReport, core_wait_share: Option<f64>) -> Self {
         let lacked_cores = core_wait_share.is_some_and(|share| share > CORE_WAIT_SHARE_MAX);
-        Self { report, core_wait_share, lacked_cores }
+        Self { report, core_wait_share, lacked_cores, added: Vec::new(), removed: Vec::new() }
+    }
+
+    fn compare_nodes(&mut self, before: &Nodes, after: &Nodes) {
+        for (index, node) in after.ever() {
+            let is_new = index >= before.index_end();
+            if is_new {
+                self.added.push(node.name.clone());
+            }
+            if (is_new || before.contains(index)) && !after.contains(index) {
+                self.removed.push(node.name.clone());
+            }
+        }
     }
 
     fn warn(&self) {
         let LoadReport { accepted, combined, unreturned, .. } = *self.report;
+        for (change, names) in [("added", &self.added), ("removed", &self.removed)] {
+            if !names.is_empty() {
+                write_remark("note", &format!("{change} during the load: {}", names.join(", ")));
+            }
+        }
         if self.lacked_cores {
             let text = "the machine lacked processor time: nodes waited for a core, so these \
                         figures show its limit. Use fewer nodes, a lower rate or an idle machine";
@@ -241,7 +269,7 @@ fn own_network(context: &Context, peer: &PeerArg) -> Result<Option<Network>, Com
 }
 
 fn mines_on_demand(network: &Network) -> bool {
-    network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
+    network.description().mines_on_demand()
 }
 
 /// The actions of the network's journal.
@@ -256,16 +284,16 @@ fn faults_since(
     }
 }
 
-fn targets(context: &Context, peer: &PeerArg) -> Result<Vec<Target>, CommandError> {
+fn targets(context: &Context, peer: &PeerArg) -> Result<Targets, CommandError> {
     if let Some(address) = peer.address() {
-        return Ok(vec![Target::at(address, address)]);
+        return Ok(Targets::at(address, address));
     }
     let network = context.network()?;
     warn_of_silent(&network);
-    let Some(name) = &peer.peer else { return Ok(Target::all(&network)) };
+    let Some(name) = &peer.peer else { return Ok(Targets::all(&network)) };
     let index = network.find(name)?;
     network.check_not_paused(index)?;
-    Ok(vec![Target::of(&network, index)])
+    Ok(Targets::one(&network, index))
 }
 
 fn wallets(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, CommandError> {
@@ -273,7 +301,7 @@ fn wallets(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, Co
     if names.is_empty() {
         let network = context.network()?;
         names =
-            network.manifest().settings.wallets.iter().map(|wallet| wallet.name.clone()).collect();
+            network.description().chain.wallets.iter().map(|wallet| wallet.name.clone()).collect();
     }
     names.shared_sort();
     names.dedup();

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::context::Context;
 use super::signals::wait_for_signal;
 use crate::error::CommandError;
+use crate::shell::write_remark;
 
 /// `synod logs`.
 #[derive(Debug, Args)]
@@ -16,7 +17,7 @@ pub(super) struct LogsArgs {
     /// The node's name
     #[arg(value_name = "NODE")]
     peer: String,
-    /// Keep printing new lines, until Ctrl-C
+    /// Keep printing new lines, until Ctrl-C or the node is removed
     #[arg(short, long)]
     follow: bool,
     /// The number of latest lines to show
@@ -25,13 +26,13 @@ pub(super) struct LogsArgs {
 }
 
 pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), CommandError> {
-    let network = context.network()?;
+    let mut network = context.network()?;
     let index = network.find(&args.peer)?;
     let print = |lines: Vec<String>| {
         for line in lines {
             match context.shell.json {
                 true => context.shell.json_line(&json!({ "peer": args.peer, "line": line })),
-                false => context.shell.print(&line),
+                false => context.shell.print_verbatim(&line),
             }
         }
     };
@@ -49,7 +50,12 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
     let signal = wait_for_signal();
     let following = async {
         loop {
+            network.refresh();
             print(follower.new_lines()?);
+            if !network.nodes().contains(index) {
+                write_remark("note", &format!("{} was removed", args.peer));
+                return Ok(());
+            }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };

@@ -27,8 +27,9 @@ Example:
   synod merchant --address bob --confirmations auto --share 0.2 --risk 0.001
 
 While the node is away, for example because it restarts, the merchant waits for it. Without
---peer, it changes to another node if that has a better chain. With --json each line is a JSON
-value: first the events, then the totals.")]
+--peer, it changes to another node if that has a better chain. It always does if its node is
+removed, and it ends at a reset. With --json each line is a JSON value: first the events, then
+the totals.")]
 pub(super) struct MerchantArgs {
     /// The merchant's wallet or address
     #[arg(long, value_name = "WALLET|ADDRESS")]
@@ -124,7 +125,8 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     done
 }
 
-/// Prints the merchant's events until an error occurs. Leaves a witness that falls behind.
+/// Prints the merchant's events until an error occurs. Leaves a node that is removed, and a witness
+/// that falls behind.
 async fn trade(
     shell: Shell,
     mut peer: ReachablePeer,
@@ -135,8 +137,9 @@ async fn trade(
         // It runs beside the polls, because a poll that is cut short would lose its events.
         let successor = tokio::spawn(async move { witness.successor(CATCH_UP_TIME).await });
         trade_at(shell, &peer.name, merchant, || successor.is_finished()).await?;
-        let next = successor.await.expect("the task neither panics nor is aborted");
-        write_remark("note", &format!("{} is behind; watching at {}", peer.name, next.name));
+        let next = successor.await.expect("the task neither panics nor is aborted")?;
+        let reason = if peer.was_removed() { "was removed" } else { "is behind" };
+        write_remark("note", &format!("{} {reason}; watching at {}", peer.name, next.name));
         merchant.change_peer(next.client.clone(), &next.name);
         peer = next;
     }

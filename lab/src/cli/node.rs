@@ -1,37 +1,35 @@
-//! `synod node` runs one node in the foreground; `synod node init` creates the files of a node that
-//! joins a network.
+//! `synod node` runs one node in the foreground. Its subcommands add, change and remove the nodes
+//! of a network, or create the files of a node that joins one on its own.
+
+mod add;
+mod log;
+mod miner;
+mod remove;
+mod report;
+mod serve;
+mod set;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
 use synod_experiment::protocols;
+use synod_ledger::VersionedGenesis;
 use synod_localnet::LocalnetError;
-use synod_localnet::nodes::process;
 use synod_localnet::setup::create::LOOPBACK;
-use synod_localnet::setup::join::{
-    CONTACT_TIME, JoinTarget, NewPeer, create_peer, wait_for_contact,
-};
+use synod_localnet::setup::join::{JoinTarget, NewPeer, create_peer};
 use synod_localnet::setup::settings::{Gossip, Transport};
-use synod_node::api::client::Client;
-use synod_node::config::{
-    Config, MiningConfig, OverlaysConfig, RunFile, load_genesis, parse_hash_rate,
-};
+use synod_node::config::{OverlaysConfig, load_genesis, parse_hash_rate};
 use synod_node::net::Multiaddr;
-use synod_node_startup::StartError;
-use synod_text::escape;
-use tracing_subscriber::field::MakeExt as _;
-use tracing_subscriber::filter::{LevelFilter, Targets};
-use tracing_subscriber::fmt::format::debug_fn;
-use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::util::SubscriberInitExt;
 
+pub(super) use self::serve::{Origin, serve};
 use super::choices;
 use super::context::Context;
 use crate::error::CommandError;
+use crate::passphrase::PassphraseArg;
 use crate::quote::quote_path;
-use crate::shell::{Shell, write_remark};
+use crate::shell::write_remark;
 
 /// `synod node`.
 #[derive(Debug, Args)]
@@ -49,11 +47,12 @@ pub(super) struct NodeArgs {
     #[arg(long, hide = true, value_name = "PID")]
     attached: Option<u32>,
     #[command(subcommand)]
-    command: Option<NodeCommand>,
+    pub(super) command: Option<NodeCommand>,
 }
 
 const EXAMPLE: &str = "\
 Example:
+  synod node add                             # one more node in the network in --dir
   synod node init --out carl --name carl     # joins the network in --dir
   synod node --config carl/node.toml
   synod node --config carl/node.toml --light # as a light client, which stores headers only
@@ -64,6 +63,7 @@ Example:
 /// with its default. A test parses it.
 const LONG_HELP: &str = "\
 Example:
+  synod node add                             # one more node in the network in --dir
   synod node init --out carl --name carl     # joins the network in --dir
   synod node --config carl/node.toml
 
@@ -78,7 +78,7 @@ shown with their defaults:
                          0 selects a free port
   bootstrap = []                       # peers to connect to first: /ip4/ADDRESS/tcp/PORT/p2p/PEER
   api = \"127.0.0.1:0\"                  # the address of its HTTP API
-  faults = false                       # whether the API can inject link faults
+  faults = false                       # whether the API can inject faults and reload this file
   light = false                        # whether it stores headers only and fetches blocks and \
                          transactions from others
   prune = false                        # whether it deletes old blocks, which no reorganisation \
@@ -119,7 +119,13 @@ shown with their defaults:
                          ones";
 
 #[derive(Debug, Subcommand)]
-enum NodeCommand {
+pub(super) enum NodeCommand {
+    /// Add nodes to the network, and wait until they have caught up
+    Add(add::AddArgs),
+    /// Remove nodes from the network, after they have handed on what only they have
+    Remove(remove::RemoveArgs),
+    /// Change the hash rate of nodes, or the wallet for which they mine
+    Set(set::SetArgs),
     /// Create the configuration, key and genesis file of a node that joins a network
     Init(InitArgs),
 }
@@ -129,10 +135,11 @@ enum NodeCommand {
 #[command(after_help = "\
 Example:
   synod node init --out carl --name carl                       # joins the network in --dir
+  synod node init --out carl --miner alice                     # mints with alice's stake
   synod node init --out carl --genesis genesis.toml --bootstrap \
                         /ip4/127.0.0.1/tcp/4001/p2p/12D3KooW...
   synod node --config carl/node.toml")]
-struct InitArgs {
+pub(super) struct InitArgs {
     /// The new node's directory
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
@@ -170,10 +177,13 @@ pub(super) struct RoleArgs {
     /// others
     #[arg(long, conflicts_with = "miner")]
     light: bool,
-    /// Mine, and pay the rewards to this wallet or address [default: no mining]
-    #[arg(long, value_name = "WALLET", requires = "hash_rate")]
+    /// Mine for this wallet or address; under proof of stake, mint with this wallet's stake
+    /// [default: make no blocks]
+    #[arg(long, value_name = "WALLET")]
     miner: Option<String>,
-    /// The hash rate for mining, in hashes per second
+    #[command(flatten)]
+    passphrase: PassphraseArg,
+    /// The hash rate of --miner under proof of work, in hashes per second
     #[arg(long, value_name = "RATE", value_parser = parse_hash_rate, requires = "miner")]
     hash_rate: Option<u64>,
 }
@@ -183,123 +193,34 @@ impl RoleArgs {
     pub(super) fn peer(
         &self,
         context: &Context,
+        genesis: &VersionedGenesis,
         transport: Transport,
     ) -> Result<NewPeer, CommandError> {
-        let mining = match (&self.miner, self.hash_rate) {
-            (Some(miner), Some(hash_rate)) => Some(MiningConfig {
-                address: context.wallets().resolve(miner)?.address,
-                hash_rate,
-                threads: 1,
-            }),
-            _ => None,
+        let mining = match &self.miner {
+            Some(miner) => {
+                miner::for_guest(context, miner, &self.passphrase, self.hash_rate, genesis)?
+            }
+            None => None,
         };
         Ok(NewPeer { name: self.name.clone(), light: self.light, mining, transport, ip: LOOPBACK })
     }
 }
 
+/// Runs the node of `--config`.
 pub(super) fn run(context: &Context, args: NodeArgs) -> Result<(), CommandError> {
-    match (args.command, args.config) {
-        (Some(NodeCommand::Init(init)), _) => self::init(context, &init),
-        (None, Some(config)) => serve(context, &config, args.light, args.attached, Origin::File),
-        (None, None) => Err(CommandError::usage("missing option: --config FILE")),
-    }
+    let config = args.config.ok_or_else(|| CommandError::usage("missing option: --config FILE"))?;
+    serve(context, &config, args.light, args.attached, Origin::File)
 }
 
-/// The levels that `RUST_LOG` sets, for example `info,synod_node=debug`. Without valid levels,
-/// `info`.
-fn log_levels() -> Targets {
-    let levels = std::env::var("RUST_LOG").ok().filter(|levels| !levels.is_empty());
-    let levels = levels.and_then(|levels| levels.parse().ok());
-    levels.unwrap_or_else(|| Targets::new().with_default(LevelFilter::INFO))
-}
-
-/// Where a node's configuration comes from.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Origin {
-    /// The node is ready when its API answers. It may be the first of its network.
-    File,
-    /// The node is ready when it has reached the network.
-    Invitation,
-}
-
-pub(super) fn serve(
+pub(super) async fn run_subcommand(
     context: &Context,
-    config: &Path,
-    light: bool,
-    attached: Option<u32>,
-    origin: Origin,
+    command: NodeCommand,
 ) -> Result<(), CommandError> {
-    if let Some(supervisor) = attached {
-        process::end_with(supervisor).map_err(StartError::System)?;
-    }
-    process::raise_open_files();
-    synod_subprocess::set_mode(synod_subprocess::Mode::Node);
-    // Fields can have the text of other nodes, which must not add lines to the log.
-    let fields = debug_fn(|line, field, value| {
-        if field.name() != "message" {
-            write!(line, "{field}=")?;
-        }
-        line.write_str(&escape::line(&format!("{value:?}")))
-    });
-    let lines = tracing_subscriber::fmt::layer()
-        .fmt_fields(fields.delimited(" "))
-        .with_ansi(context.shell.color)
-        .with_writer(std::io::stderr);
-    tracing_subscriber::registry().with(lines).with(log_levels()).init();
-    let path = config;
-    let mut config = Config::load(path).map_err(StartError::Config)?;
-    if light {
-        if config.adversary.is_some() {
-            return Err(CommandError::Usage {
-                message: "`--light`: a light client cannot run the `adversary` that its \
-                          configuration sets"
-                    .to_owned(),
-            });
-        }
-        config.light = true;
-        config.mining = None;
-    }
-    let bootstrap = config.bootstrap.clone();
-    synod_node_startup::run(config, synod_localnet::scenario::emulation(path)?, &mut |run| {
-        if context.shell.json {
-            context.shell.json_line(run);
-        } else if origin == Origin::File {
-            context.shell.print(&ready_line(run));
-        }
-        if !bootstrap.is_empty() {
-            // The node calls this on its runtime.
-            tokio::spawn(report_contact(context.shell, run.clone(), bootstrap.clone(), origin));
-        }
-    })?;
-    Ok(())
-}
-
-fn ready_line(run: &RunFile) -> String {
-    format!("{} is ready: API on http://{}, peers on {}", run.name, run.api, run.listen.join(", "))
-}
-
-/// Warns if a node reaches no peer, and says when an invited one has.
-async fn report_contact(shell: Shell, run: RunFile, bootstrap: Vec<Multiaddr>, origin: Origin) {
-    let advice = match origin {
-        Origin::File => "Check that these peers run, and `bootstrap` in the configuration.",
-        Origin::Invitation => {
-            "If the network was created anew or has moved, ask for a new invitation."
-        }
-    };
-    let warn = |reasons: Vec<String>| {
-        let text = format!(
-            "{} has reached no peer in {} s. It keeps trying, with its API on \
-             http://{}\n{}\n{advice}",
-            run.name,
-            CONTACT_TIME.as_secs(),
-            run.api,
-            reasons.join("\n"),
-        );
-        write_remark("warning", &text);
-    };
-    wait_for_contact(&Client::new(&run.api.to_string()), &bootstrap, warn).await;
-    if origin == Origin::Invitation {
-        shell.print_text(&ready_line(&run));
+    match command {
+        NodeCommand::Add(args) => add::run(context, args).await,
+        NodeCommand::Init(args) => init(context, &args),
+        NodeCommand::Remove(args) => remove::run(context, args).await,
+        NodeCommand::Set(args) => set::run(context, args).await,
     }
 }
 
@@ -317,8 +238,17 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
     };
     target.payments = args.payments.or(target.payments);
     target.gossip = args.gossip.unwrap_or(target.gossip);
-    let new = args.role.peer(context, args.transport)?;
+    let new = args.role.peer(context, &target.genesis, args.transport)?;
+    let minter = new.mining.clone().map(|mining| mining.miner).filter(|miner| miner.mints());
+    if let (Some(minter), Some(dir)) = (&minter, &args.from_dir) {
+        minter.check_unused_in(dir, &target.genesis.chain_id().to_string())?;
+    }
     let peer = create_peer(&args.out, target, new)?;
+    if minter.is_some() {
+        let text = "the node has the wallet's key. Never run a copy of it as well: a stake with \
+                    which two nodes mint gets slashed";
+        write_remark("note", text);
+    }
     let result = json!({
         "config": peer.path.display().to_string(),
         "name": peer.config.name,
@@ -336,6 +266,10 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
+    use synod_node::config::Config;
+
     use super::*;
 
     #[test]

@@ -47,7 +47,7 @@ fn note(shell: Shell, text: &str) {
     }
     let mut out = std::io::stderr().lock();
     let clear = if out.is_terminal() { "\r\x1b[K" } else { "" };
-    let _ = writeln!(out, "{clear}{}", escape::line(text));
+    let _ = writeln!(out, "{clear}{}", escape::line(&shell.completed(text)));
 }
 
 /// The time between two questions to the node. A healthy pBFT network has confirmed the transaction

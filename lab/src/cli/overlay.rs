@@ -1,6 +1,6 @@
 //! `synod peers` and `synod overlay`: show connections, and the routing tables of the overlays.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -63,7 +63,12 @@ fn parse_mode(text: &str) -> Result<FindMode, String> {
 /// Waits until the overlays of nodes that have just started have formed, or warns that they have
 /// not.
 pub(super) async fn wait_formed(network: &Network, limit: Duration) {
-    let lacking = Vec::from_iter(network.wait_formed(limit).await).join(", ");
+    warn_unformed(&network.wait_formed(limit).await);
+}
+
+/// Warns of the overlays that a command has waited for in vain, if there are any.
+pub(super) fn warn_unformed(lacking: &BTreeSet<&'static str>) {
+    let lacking = Vec::from_iter(lacking.iter().copied()).join(", ");
     if !lacking.is_empty() {
         let text = format!("these overlays have not formed yet, so searches may fail: {lacking}");
         write_remark("warning", &text);
@@ -108,7 +113,7 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
 /// Asks a node of the network for its height. Its peers cannot tell: it announces its tip seconds
 /// late and not to all, and validators decide blocks without sending them.
 async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
-    if let Some(index) = network.peers().iter().position(|entry| entry.peer_id == peer.peer_id)
+    if let Some(index) = network.nodes().find_id(&peer.peer_id)
         && let Ok(reached) = network.reach(index).await
     {
         peer.height = Some(reached.status.height);
@@ -118,7 +123,8 @@ async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
 /// The nodes' names by peer id. Empty if there is no network directory.
 fn peer_names(context: &Context) -> BTreeMap<String, String> {
     let Ok(network) = context.network() else { return BTreeMap::new() };
-    network.peers().iter().map(|entry| (entry.peer_id.clone(), entry.name.clone())).collect_map()
+    // Routing tables may still have a node that was removed.
+    network.nodes().ever().map(|(_, node)| (node.peer_id.clone(), node.name.clone())).collect_map()
 }
 
 fn table_text(
@@ -174,7 +180,7 @@ pub(super) async fn overlay(context: &Context, args: OverlayArgs) -> Result<(), 
     let edges = edges(&vertices, &peer_names(context), args.mode);
     let dot = || dot(&vertices, &edges);
     if args.dot && !context.shell.json {
-        context.shell.print(&dot());
+        context.shell.print_verbatim(&dot());
         return Ok(());
     }
     let value = json!({ "peers": vertices, "edges": edges });

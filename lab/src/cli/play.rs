@@ -1,5 +1,6 @@
 //! Commands for devnets: blocks on demand, reorganisations, funds, time and snapshots.
 
+use std::fs::File;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -8,6 +9,7 @@ use serde_json::json;
 use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
 use synod_localnet::control::play::{self, Reorganised, Side};
+use synod_localnet::nodes::network::Network;
 use synod_localnet::nodes::reach::UnreachablePeer;
 use synod_localnet::setup::snapshots::{Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
@@ -102,10 +104,8 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
         args.to.map(|to| context.wallets().resolve(&to)).transpose()?.map(|named| named.address);
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
     let request = MineRequest { blocks, to, ..MineRequest::default() };
-    let network = context.network()?;
-    let (_lock, side) =
-        unless_interrupted(async { Ok((network.lock_play().await?, network.side().await?)) })
-            .await?;
+    let (network, _lock) = unless_interrupted(locked_network(context)).await?;
+    let side = unless_interrupted(async { Ok(network.side().await?) }).await?;
     let given_up = async {
         wait_for_signal().await;
         tokio::time::sleep(ANSWER_TIME_MAX).await;
@@ -134,8 +134,7 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
 const ANSWER_TIME_MAX: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), CommandError> {
-    let network = context.network()?;
-    let _lock = network.lock_play().await?;
+    let (network, _lock) = locked_network(context).await?;
     let side = network.side().await?;
     let replaced = args.replace.as_ref();
     let result = play::reorganise(&side, &context.wallets(), args.depth, replaced).await?;
@@ -145,8 +144,7 @@ pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), Comm
 
 pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), CommandError> {
     let to = context.wallets().resolve(&args.to)?.address;
-    let network = context.network()?;
-    let _lock = network.lock_play().await?;
+    let (network, _lock) = locked_network(context).await?;
     let side = network.side().await?;
     let receipt = play::fund(&network, &side, to, args.amount).await?;
     report(context, &side, &receipt, || {
@@ -161,8 +159,7 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
 }
 
 pub(super) async fn time(context: &Context, command: TimeCommand) -> Result<(), CommandError> {
-    let network = context.network()?;
-    let _lock = network.lock_play().await?;
+    let (network, _lock) = locked_network(context).await?;
     let text = |time| format!("the next block will be from {}", play::format_time(time));
     match command {
         TimeCommand::Forward { by } => {
@@ -205,6 +202,14 @@ pub(super) async fn snapshot(
         },
     }
     Ok(())
+}
+
+/// The devnet, as it is when this command gets its turn.
+async fn locked_network(context: &Context) -> Result<(Network, File), CommandError> {
+    let mut network = context.network()?;
+    let lock = network.lock_play().await?;
+    network.refresh();
+    Ok((network, lock))
 }
 
 /// Prints the result of a command that has acted on a side, and the nodes that it has left out.
@@ -253,6 +258,13 @@ fn describe(snapshot: &Snapshot) -> String {
 
 fn returned_text(returned: &Returned) -> String {
     let mut text = format!("back at {}", describe(&returned.snapshot));
+    if !returned.added_since.is_empty() {
+        text +=
+            &format!("\nadded since, and given that chain: {}", returned.added_since.join(", "));
+    }
+    if !returned.removed_since.is_empty() {
+        text += &format!("\nremoved since, and still gone: {}", returned.removed_since.join(", "));
+    }
     if !returned.dropped.is_empty() {
         text += "\ndropped transactions:";
         returned.dropped.iter().for_each(|id| text += &format!("\n  {id}"));

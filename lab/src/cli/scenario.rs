@@ -9,7 +9,7 @@ use synod_localnet::scenario;
 
 use super::context::{Context, program};
 use crate::error::CommandError;
-use crate::shell::write_remark;
+use crate::shell::{warn_once, write_remark};
 
 /// `synod scenario`.
 #[derive(Debug, Subcommand)]
@@ -21,7 +21,9 @@ Example:
   synod sim run episode.toml
   synod up --dir again --scenario episode.toml
 
-The scenario ends 30 seconds after its last fault. Transactions are not part of it.")]
+The scenario ends 30 seconds after its last fault. Transactions are not part of it. An added
+node starts late, and a removed one crashes for good. Warnings, and comments in the file, name what
+a scenario cannot say, such as a hash rate that changes.")]
     Export,
     /// Submit the transactions and execute the actions of a network's scenario, for `synod up`
     #[command(
@@ -41,8 +43,11 @@ The scenario ends 30 seconds after its last fault. Transactions are not part of 
 pub(super) async fn run(context: &Context, command: ScenarioCommand) -> Result<(), CommandError> {
     match command {
         ScenarioCommand::Export => {
-            let scenario = context.network()?.export()?;
-            context.shell.result(&scenario, || scenario.to_toml().trim_end().to_owned());
+            let export = context.network()?.export().await?;
+            warn_once(&export.caveats);
+            context
+                .shell
+                .result_verbatim(&export.scenario, || export.to_toml().trim_end().to_owned());
             Ok(())
         }
         ScenarioCommand::Play { config, attached } => {

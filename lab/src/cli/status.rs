@@ -32,7 +32,7 @@ pub(super) struct StatusArgs {
 /// Shows the status. Without `--watch`, the exit code is [`Exit::Check`] if the nodes report a
 /// safety violation.
 pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, CommandError> {
-    let network = context.network()?;
+    let mut network = context.network()?;
     if !args.watch {
         let status = network.status().await;
         context.shell.result(&status, || table(context.shell, &status));
@@ -44,6 +44,7 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
     let watching = async {
         let mut screen = Screen::new(context.shell, Shell::print);
         loop {
+            network.refresh();
             let status = network.status().await;
             if context.shell.json {
                 context.shell.json_line(&status);

@@ -1,5 +1,6 @@
 //! `synod tx`: signs, submits and lists transactions, and shows what became of them.
 
+pub(super) mod quantity;
 mod show;
 
 use std::fmt::Write as _;
@@ -20,6 +21,7 @@ use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::pay::wallets::{Named, UnlockedWallet};
 use synod_text::{counted, escape};
 
+use self::quantity::{QuantityArgs, combining_line, remainder_line};
 use self::show::ShowArgs;
 use super::context::{Context, PeerArg};
 use super::obstacles::explain_while;
@@ -37,6 +39,10 @@ pub(super) enum TxCommand {
 Example:
   synod tx send --from alice --to bob --amount 12.5
   synod tx send --from alice --to syn1... --amount 1 --fee 0.0001 --wait 3 --json
+  synod tx send --from alice --to bob --all
+
+--all sends the whole balance less the fee, with pending change. Stake, immature block rewards and
+UTXOs that another command has reserved stay in the wallet.
 
 The last line of the output is the transaction's id. `accepted` means that the node has stored
 the transaction on disk. Exit code 9 means that it was sent, but it is unknown whether it will be
@@ -50,7 +56,8 @@ Example:
   synod tx sign --from alice --spend 3fa1:0 --to alice --amount 5 --out back.tx   # a double spend
 
 Signing reserves nothing, so two files can spend the same UTXO, also without --spend. A chain
-confirms at most one of them. What is left of the UTXOs returns to the wallet as change.")]
+confirms at most one of them. What is left of the UTXOs returns to the wallet as change. With
+--spend, --all means all of the named UTXOs.")]
     Sign(SignArgs),
     /// Submit a transaction that `synod tx sign` has written to a file
     #[command(after_help = "\
@@ -129,9 +136,8 @@ struct OrderArgs {
     /// The recipient: a wallet or an address
     #[arg(long, value_name = "WALLET|ADDRESS")]
     to: String,
-    /// The amount in coins, such as 12.5
-    #[arg(long, allow_negative_numbers = true)]
-    amount: Amount,
+    #[command(flatten)]
+    amount: QuantityArgs,
     /// The fee in coins [default: the network's minimum]
     #[arg(long, allow_negative_numbers = true)]
     fee: Option<Amount>,
@@ -208,34 +214,38 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
 async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
     let Prepared { order, recipient, wallet, peer } =
         args.order.prepare(context, &args.peer, &args.passphrase).await?;
-    let SignedPayment { tx, fee, .. } =
+    let SignedPayment { tx, fee, remainder, .. } =
         payments::sign(&peer, &wallet, &context.reservations(), order, &args.spend).await?;
     TransactionFile::create(&args.out, &tx)?;
+    let amount = tx.outputs[0].amount;
     let change = tx.outputs.get(1).map_or(Amount::ZERO, |output| output.amount);
     let spends: Vec<_> = tx.inputs.iter().map(|input| input.coin).collect();
     let file = args.out.to_string_lossy();
-    let value = json!({
+    let mut value = json!({
         "id": tx.id(),
         "file": file,
         "from": wallet.name,
         "to": order.to,
-        "amount": order.amount,
+        "amount": amount,
         "fee": fee,
         "change": change,
         "spends": spends,
         "peer": peer.name,
     });
+    if let Some(remainder) = remainder {
+        value["remainder"] = json!(remainder);
+    }
     context.shell.result(&value, || {
         let spent = match spends.as_slice() {
             [utxo] => format!("UTXO {}:{}", short(utxo.tx), utxo.index),
             several => counted(several.len(), "UTXO"),
         };
         format!(
-            "{} coins from {} to {recipient}, fee {fee}: signed, not submitted\n\
-             {} spends {spent} and returns {change} as change\n{}",
-            order.amount,
+            "{amount} coins from {} to {recipient}, fee {fee}: signed, not submitted\n\
+             {} spends {spent} and returns {change} as change{}\n{}",
             wallet.name,
             escape::line(&file),
+            remainder_line(&wallet.name, remainder),
             tx.id()
         )
     });
@@ -286,7 +296,7 @@ impl OrderArgs {
     ) -> Result<Prepared, CommandError> {
         let Named { wallet: name, address } = context.wallets().resolve(&self.to)?;
         Ok(Prepared {
-            order: PaymentOrder { to: address, amount: self.amount, fee: self.fee },
+            order: PaymentOrder { to: address, amount: self.amount.quantity(), fee: self.fee },
             recipient: name.unwrap_or_else(|| address.to_string()),
             wallet: context.unlock(&self.from, passphrase)?,
             peer: context.reach(peer).await?,
@@ -397,6 +407,8 @@ fn receipt_text(receipt: &PaymentReceipt, recipient: &str) -> String {
             receipt.peer
         );
     }
+    text += &combining_line(receipt.combining_fees);
+    text += &remainder_line(&receipt.from, receipt.remainder);
     let _ = write!(text, "\n{}", receipt.id);
     text
 }
@@ -444,6 +456,8 @@ mod tests {
             block: Some(BlockId::default()),
             height: Some(Height(7)),
             validators: Vec::new(),
+            combining_fees: None,
+            remainder: None,
         };
         let expected = format!(
             "12.5 coins from alice to bob, fee 0.00001: confirmed by peer1 in block 7, 3 \

@@ -13,7 +13,6 @@ use synod_view::{Feed, RealNetwork, Server, Source, recording};
 
 use super::context::{Context, program};
 use super::signals::wait_for_signal;
-use super::up::dir_option;
 use crate::error::CommandError;
 use crate::quote::quote;
 use crate::shell::Shell;
@@ -35,7 +34,7 @@ pub(super) struct ViewArgs {
     /// Write a page that plays the recording without synod to this file, and serve nothing
     #[arg(long, value_name = "HTML", requires = "file", conflicts_with_all = ["port", "no_open"])]
     export: Option<PathBuf>,
-    /// Write what happens in the network until Ctrl-C to this file
+    /// Write what happens in the network to this file, until Ctrl-C or a reset
     #[arg(long, value_name = "FILE", conflicts_with = "file")]
     record: Option<PathBuf>,
     #[command(flatten)]
@@ -64,15 +63,17 @@ pub(super) async fn run(context: &Context, args: ViewArgs) -> Result<(), Command
         // Fails with a hint if no node runs.
         context.reachable().await?;
         let network = real_network(context)?;
-        let feed = network.feed().clone();
-        let _reader = args.record.is_some().then(|| feed.reader());
-        return show(
-            context.shell,
-            Source::Network(network),
-            &args.page,
-            args.record.as_deref().map(|path| (path, &feed)),
-        )
-        .await;
+        let source = Source::Network(Arc::clone(&network));
+        let record = args.record.as_deref().map(|path| (path, network.feed()));
+        let showing = show(context.shell, source, &args.page, record);
+        let Some((path, feed)) = record else { return showing.await };
+        tokio::select! {
+            biased;
+            () = network.record() => {}
+            shown = showing => return shown,
+        }
+        crate::shell::write_remark("note", "the network was reset, which ends the recording");
+        return save(context.shell, path, feed);
     };
     let feed = recording::read(&files::read(path)?)
         .map_err(|source| CommandError::View { path: Some(path.clone()), source })?;
@@ -100,7 +101,7 @@ pub(super) fn export(
 
 /// The page's source for the network in the directory.
 pub(super) fn real_network(context: &Context) -> Result<Arc<RealNetwork>, CommandError> {
-    let dir = dir_option(context);
+    let dir = crate::suggestions::options();
     let line = move |arguments: &[OsString]| {
         format!("synod{dir} {}", arguments.iter().map(quote).collect::<Vec<_>>().join(" "))
     };

@@ -234,19 +234,16 @@ async fn balance(
 }
 
 fn balance_table(context: &Context, wallets: &[Balances]) -> String {
-    let mut header = vec![
-        "WALLET",
-        "NODE",
-        "#HEIGHT",
-        "#BALANCE",
-        "#SPENDABLE",
-        "#IMMATURE",
-        "#PENDING IN",
-        "#PENDING OUT",
-    ];
+    let answers = || wallets.iter().flat_map(|wallet| &wallet.peers);
+    let has_stakes = answers()
+        .any(|answer| matches!(answer, BalanceAnswer::Known(known) if known.staked.is_some()));
+    let mut header = vec!["WALLET", "NODE", "#HEIGHT", "#BALANCE", "#SPENDABLE"];
+    if has_stakes {
+        header.extend(["#STAKED", "#UNLOCKING"]);
+    }
+    header.extend(["#IMMATURE", "#PENDING IN", "#PENDING OUT"]);
     let number_columns = header.len() - 2;
-    let mut answers = wallets.iter().flat_map(|wallet| &wallet.peers);
-    if answers.any(|answer| matches!(answer, BalanceAnswer::Missing(_))) {
+    if answers().any(|answer| matches!(answer, BalanceAnswer::Missing(_))) {
         header.push("ERROR");
     }
     let mut table = context.shell.table(&header);
@@ -256,14 +253,13 @@ fn balance_table(context: &Context, wallets: &[Balances]) -> String {
             table.add_row(match answer {
                 BalanceAnswer::Known(known) => {
                     let mut row = vec![name.clone(), known.peer.clone(), known.height.to_string()];
-                    let amounts = [
-                        known.balance,
-                        known.spendable,
-                        known.immature,
-                        known.pending_in,
-                        known.pending_out,
-                    ];
-                    row.extend(amounts.map(|amount| amount.to_string()));
+                    let mut amounts = vec![known.balance, known.spendable];
+                    if has_stakes {
+                        amounts
+                            .extend([known.staked, known.unlocking].map(Option::unwrap_or_default));
+                    }
+                    amounts.extend([known.immature_rewards(), known.pending_in, known.pending_out]);
+                    row.extend(amounts.iter().map(ToString::to_string));
                     row
                 }
                 BalanceAnswer::Missing(missing) => {
@@ -389,7 +385,7 @@ fn export(
         return Err(CommandError::usage(message));
     }
     let text = synod_formats::to_json_pretty(&file).expect("a key file can be written as JSON");
-    context.shell.print(&text);
+    context.shell.print_verbatim(&text);
     Ok(())
 }
 

@@ -339,7 +339,7 @@ impl LoadContext {
     /// next one, unless the transaction spends an unconfirmed UTXO, which only the selected node is
     /// sure to know.
     async fn send(&self, tx: &Tx, selected: &SelectedCoins) -> Answer {
-        let peer_count = self.targets.len();
+        let peer_count = self.targets().all.len();
         let mut answer = Answer::Unreachable;
         for offset in 0..peer_count {
             let peer = (selected.peer + offset) % peer_count;
@@ -369,11 +369,11 @@ impl LoadContext {
         let result = if self.plan.batch_max > 1 {
             let (reply, answer) = oneshot::channel();
             // The queue is closed only if the whole load was cancelled.
-            let _ = self.queues[peer].send(Queued { tx: tx.clone(), reply });
+            let _ = self.targets().states[peer].queue.send(Queued { tx: tx.clone(), reply });
             let Ok(result) = answer.await else { return Answer::Unreachable };
             result
         } else {
-            self.targets[peer].client.submit(tx).await
+            self.client(peer).submit(tx).await
         };
         match result {
             // Another program has made the same transaction with the same key.
@@ -398,8 +398,9 @@ impl LoadContext {
     /// transaction cannot be confirmed twice. If the transaction was lost and not repeated, its
     /// UTXO would stay unusable until the load ends.
     async fn submit_again(&self, tx: &Tx, first_peer: usize) {
-        let peer = (first_peer + 1) % self.targets.len();
-        if self.is_up(peer) {
+        let peer_count = self.targets().all.len();
+        let mut others = (1..peer_count).map(|offset| (first_peer + offset) % peer_count);
+        if let Some(peer) = others.find(|peer| self.is_up(*peer)) {
             // Ignore the answer: the result stays unknown until the transaction is confirmed.
             self.send_to(tx, peer).await;
         }

@@ -19,6 +19,7 @@ mod client;
 mod coins;
 mod context;
 mod counts;
+mod endpoints;
 mod follow;
 mod part;
 mod plan;
@@ -31,8 +32,8 @@ mod witness;
 
 pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
-pub use context::Endpoint;
 pub use counts::{Acknowledged, Counts, LoadLimit, LoadProgress, Spending};
+pub use endpoints::Endpoint;
 pub use part::{ClientCoins, ReadyPart, TICK};
 pub use plan::{AMOUNT_DEFAULT, LoadPlan, PAYERS_MAX, coins_for, transaction_sizes};
 pub use schedule::Schedule;

@@ -2,8 +2,7 @@
 
 use std::io::{self, Write};
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -22,8 +21,7 @@ use zeroize::Zeroize as _;
 use crate::context::LoadContext;
 use crate::signing::{self, Payers, SignedAhead};
 use crate::{
-    CoinPool, Counts, Endpoint, LoadPlan, LoadProgress, OwnCoin, Witness, batches, client, follow,
-    tally,
+    CoinPool, Counts, Endpoint, LoadPlan, LoadProgress, OwnCoin, Witness, client, follow, tally,
 };
 
 /// The UTXOs of some clients, and the secret keys of all wallets of the load.
@@ -87,40 +85,41 @@ impl ReadyPart {
         Self { plan, clients, pools, payers, witness }
     }
 
-    /// Sends the transactions to the first `preferred` targets, or to others while those are down.
+    /// Sends the transactions to `targets`, which may change, but must never be empty.
     /// Writes each acknowledgement to `out` as a line of JSON, and fails only if it cannot.
     #[inline(never)]
     pub fn run<'a, 'out: 'a>(
         self,
-        targets: Vec<Endpoint>,
-        preferred: usize,
+        mut targets: watch::Receiver<Vec<Endpoint>>,
         out: Option<&'out mut (dyn Write + Send)>,
         stop: watch::Receiver<bool>,
         on_progress: &'a mut (dyn FnMut(LoadProgress) + Send),
     ) -> BoxFuture<'a, io::Result<Counts>> {
         let Self { plan, clients, pools, payers, witness } = self;
-        let (queues, queued): (_, Vec<_>) =
-            targets.iter().map(|_| mpsc::unbounded_channel()).unzip();
         let common = Arc::new(LoadContext {
             schedule: plan.schedule(),
             backlog_max: plan.backlog_max.unwrap_or_else(|| backlog_max(&witness.status)),
-            queues,
             // Start slightly later, so that the first transaction is not late.
             start: Instant::now() + START_DELAY,
-            down_until_ms: targets.iter().map(|_| AtomicU64::new(0)).collect(),
             payers,
             clients,
-            targets,
-            preferred,
+            targets: RwLock::default(),
             plan,
         });
         Box::pin(async move {
             // These tasks end when the set is dropped.
             let mut senders = JoinSet::new();
-            for (peer, queue) in queued.into_iter().enumerate() {
-                senders.spawn(batches::run(Arc::clone(&common), peer, queue).boxed());
+            common.set_targets(&targets.borrow_and_update(), &mut senders);
+            let running = run_clients(Arc::clone(&common), witness, pools, out, stop, on_progress);
+            tokio::pin!(running);
+            loop {
+                tokio::select! {
+                    counts = &mut running => return counts,
+                    Ok(()) = targets.changed() => {
+                        common.set_targets(&targets.borrow(), &mut senders);
+                    }
+                }
             }
-            run_clients(common, witness, pools, out, stop, on_progress).await
         })
     }
 }
@@ -166,7 +165,9 @@ async fn run_clients(
     }
     // Only the clients keep senders, so that the channel closes when the last client ends.
     drop(outcome_sender);
-    let follower = tokio::spawn(follow::run(Arc::clone(&common), witness, listeners).boxed());
+    // The task ends when the set is dropped.
+    let mut follower = JoinSet::new();
+    follower.spawn(follow::run(Arc::clone(&common), witness, listeners).boxed());
     let mut tally = tally::LoadTally::new(common.start);
     let processor_time = processor_time_used();
     let mut tick = tokio::time::interval(TICK);
@@ -177,14 +178,14 @@ async fn run_clients(
         tokio::select! {
             biased;
             outcome = outcomes.recv(), if settle_until.is_none() => match outcome {
-                Some(outcome) => tally.count_outcome(outcome, &common.targets, &mut out)?,
+                Some(outcome) => tally.count_outcome(outcome, &common.targets().all, &mut out)?,
                 None => settle_until = Some(Instant::now() + common.plan.settle),
             },
             Some(step) = steps.recv() => tally.apply_step(&step),
             _ = tick.tick() => on_progress(tally.progress()),
         }
     }
-    follower.abort();
+    drop(follower);
     on_progress(tally.progress());
     let times = tally::Times {
         interrupted_after: stop.borrow().then(|| common.start.elapsed()),

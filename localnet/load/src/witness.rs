@@ -11,7 +11,7 @@ pub struct Witness {
     pub client: Client,
     /// Its status when it was chosen.
     pub status: Status,
-    /// Completes when another node has got ahead of it.
+    /// Completes when another node has got ahead of it, or it is removed.
     pub successor: BoxFuture<'static, Self>,
 }
 

@@ -1,4 +1,7 @@
 //! The network under attack: its peers, the merchant and the attacker's wallet.
+//!
+//! An attack's script numbers the full nodes without gaps, and the validators first. Attacks use
+//! these numbers. [`AttackedNetwork::index`] gives the index that a node has in its network.
 
 mod conflicting_payments;
 mod preconditions;
@@ -16,16 +19,14 @@ use synod_node::config::load_genesis;
 use synod_scenario::attack::script::Target;
 
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
+use crate::description::{Description, Node};
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, PeerState};
+use crate::nodes::network::{ATTACK_LOCK, Network, PeerState};
 use crate::pay::wallets::UnlockedWallet;
 use crate::setup::lock::NetworkLock;
-use crate::setup::settings::{Settings, peer_name};
 
 /// The pause between two polls.
 pub(super) const POLL: Duration = Duration::from_millis(50);
-/// The file that a running attack locks, so that no other attack starts.
-const LOCK_FILE: &str = "attack.lock";
 /// The time limit for the attacker's node to join the network.
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time limit for restarting nodes with another behaviour.
@@ -46,14 +47,16 @@ pub struct Roles {
 pub struct AttackedNetwork {
     /// Its peers.
     pub network: Network,
-    /// The indices of the full nodes that do not belong to the attacker. All of them run.
+    /// The index of each full node, by its number.
+    members: Vec<usize>,
+    /// The numbers of the full nodes that do not belong to the attacker. All of them run.
     pub full_peers: Vec<usize>,
-    /// The index of the merchant's node.
+    /// The number of the merchant's node.
     pub merchant_peer: usize,
-    /// The indices of the nodes whose miners are paused.
+    /// The numbers of the nodes whose miners are paused.
     paused_miners: BTreeSet<usize>,
-    /// The settings before nodes were corrupted, while they are.
-    honest_settings: Option<Settings>,
+    /// The network before nodes were corrupted, while they are.
+    honest: Option<Description>,
     roles: Roles,
     genesis: VersionedGenesis,
 }
@@ -61,15 +64,21 @@ pub struct AttackedNetwork {
 impl AttackedNetwork {
     /// Opens a network for an attack. Fails unless it has at least two full nodes, all of them run
     /// and none is partitioned, and all nodes listen only where `synod up` has put them.
-    pub async fn open(network: Network, roles: Roles) -> Result<Self, LocalnetError> {
-        network.manifest().check_protocol()?;
+    pub async fn open(mut network: Network, roles: Roles) -> Result<Self, LocalnetError> {
+        network.complete_abandoned_change().await?;
+        network.refresh();
+        network.description().check_protocol()?;
         let genesis = load_genesis(&network.genesis_path())?;
-        let full_peers: Vec<usize> = (0..network.manifest().settings.full_count()).collect();
+        let mut members = network.validators().nodes();
+        members.extend(
+            network.nodes().full().into_iter().filter(|it| !network.validators().contains(*it)),
+        );
         let mut target = Self {
             merchant_peer: 0,
-            full_peers,
+            full_peers: (0..members.len()).collect(),
+            members,
             paused_miners: BTreeSet::new(),
-            honest_settings: None,
+            honest: None,
             roles,
             genesis,
             network,
@@ -78,14 +87,14 @@ impl AttackedNetwork {
         if target.full_peers.len() < 2 {
             return Err(LocalnetError::TooFewPeers { wanted: 2, running: target.full_peers.len() });
         }
-        for index in target.full_peers.clone() {
-            let peer = target.name(index).to_owned();
-            target.network.check_machine(index)?;
-            if !matches!(target.network.state(index), PeerState::Ready(_)) {
+        for number in target.full_peers.clone() {
+            let peer = target.name(number).to_owned();
+            target.network.check_machine(target.index(number))?;
+            if !matches!(target.network.state(target.index(number)), PeerState::Ready(_)) {
                 return Err(LocalnetError::NotRunning { peer });
             }
             let faults = target
-                .client(index)
+                .client(number)
                 .faults()
                 .await
                 .map_err(|error| LocalnetError::api(&peer, error))?;
@@ -95,28 +104,24 @@ impl AttackedNetwork {
                 return Err(LocalnetError::InvalidRequest { message });
             }
             if faults.resting {
-                target.paused_miners.insert(index);
+                target.paused_miners.insert(number);
             }
-            target.check_links(index).await?;
+            target.check_links(target.index(number)).await?;
         }
         target.merchant_peer = match &target.roles.peer {
-            Some(name) => target.network.find(name)?,
+            Some(name) => target.find(name, "the merchant's node")?,
             // The last full node, because attacks observe the honest chain at the first.
             None => target.full_peers[target.full_peers.len() - 1],
         };
-        if !target.full_peers.contains(&target.merchant_peer) {
-            return Err(LocalnetError::InvalidRequest {
-                message: "the merchant's node must be a full node".to_owned(),
-            });
-        }
         Ok(target)
     }
 
     /// The network as an attack's script sees it.
     pub fn target(&self) -> Result<Target, LocalnetError> {
-        let names = self.full_peers.iter().map(|index| self.name(*index).to_owned()).collect();
+        let names = self.full_peers.iter().map(|number| self.name(*number).to_owned()).collect();
         let mut target = Target::new(self.network.chain()?, names, self.merchant_peer);
-        target.has_equal_miners = self.paused_miners.is_empty();
+        target.has_equal_miners =
+            self.paused_miners.is_empty() && self.hash_rates().min() == self.hash_rates().max();
         Ok(target)
     }
 
@@ -124,30 +129,69 @@ impl AttackedNetwork {
     pub(super) fn with_network(&self, network: Network) -> Self {
         Self {
             network,
+            members: self.members.clone(),
             full_peers: self.full_peers.clone(),
             merchant_peer: self.merchant_peer,
             paused_miners: self.paused_miners.clone(),
-            honest_settings: None,
+            honest: None,
             roles: self.roles.clone(),
             genesis: self.genesis.clone(),
         }
     }
 
-    /// The number of honest mining nodes.
-    pub fn miner_count(&self) -> usize {
-        self.full_peers.iter().filter(|index| !self.paused_miners.contains(index)).count()
+    /// The index in the network of the node with this number.
+    pub fn index(&self, number: usize) -> usize {
+        self.members[number]
     }
 
-    /// Locks this network against other attacks until the returned file is dropped.
+    /// Like [`index`](Self::index), for several nodes.
+    pub(super) fn indices(&self, numbers: &[usize]) -> Vec<usize> {
+        numbers.iter().map(|number| self.index(*number)).collect()
+    }
+
+    /// The index of each full node, by its number.
+    pub(super) fn members(&self) -> &[usize] {
+        &self.members
+    }
+
+    /// The node with this number.
+    pub(super) fn node(&self, number: usize) -> &Node {
+        &self.network.nodes()[self.index(number)]
+    }
+
+    /// The number of the node called `name`, which is to be `role`.
+    pub(super) fn find(&self, name: &str, role: &str) -> Result<usize, LocalnetError> {
+        let index = self.network.find(name)?;
+        let number = self.members.iter().position(|member| *member == index);
+        number.ok_or_else(|| LocalnetError::InvalidRequest {
+            message: format!("{role} must be a full node"),
+        })
+    }
+
+    /// The hashes per second of all honest miners that are not paused.
+    pub(super) fn honest_hash_rate(&self) -> u64 {
+        self.hash_rates().fold(0, u64::saturating_add)
+    }
+
+    fn hash_rates(&self) -> impl Iterator<Item = u64> {
+        let mining = self.full_peers.iter().filter(|number| !self.paused_miners.contains(number));
+        mining.map(|number| self.network.description().hash_rate(self.index(*number)))
+    }
+
+    /// Locks this network against changes and other attacks until the returned file is dropped.
     pub fn lock(&self) -> Result<File, LocalnetError> {
-        let path = self.network.dir().join(LOCK_FILE);
+        let path = self.network.dir().join(ATTACK_LOCK);
         let file = File::options().create(true).truncate(false).write(true).open(&path);
         let file = file.map_err(|error| LocalnetError::io(&path, error))?;
         match file.try_lock() {
+            Ok(()) if self.network.has_pending_change() || self.network.refreshed().is_some() => {
+                let message = "another command has just changed the network; try again".to_owned();
+                Err(LocalnetError::InvalidRequest { message })
+            }
             Ok(()) => Ok(file),
             Err(TryLockError::WouldBlock) => {
-                let message =
-                    "another attack is running on this network; wait until it ends".to_owned();
+                let other = if self.network.is_changing() { "a change" } else { "another attack" };
+                let message = format!("{other} is running on this network; wait until it ends");
                 Err(LocalnetError::InvalidRequest { message })
             }
             Err(TryLockError::Error(error)) => Err(LocalnetError::io(&path, error)),
@@ -171,23 +215,23 @@ impl AttackedNetwork {
     /// `synod up` makes them honest again. The caller holds [`Self::lock_against_up`].
     pub(super) async fn corrupt(
         &mut self,
-        indices: &[usize],
+        numbers: &[usize],
         behaviour: &str,
     ) -> Result<(), LocalnetError> {
-        let mut settings = self.network.manifest().settings.clone();
-        self.honest_settings.get_or_insert_with(|| settings.clone());
-        settings
-            .adversaries
-            .extend(indices.iter().map(|&it| (peer_name(it), behaviour.to_owned())));
-        self.network.reconfigure_for_now(settings)?;
-        self.network.restart(indices, RESTART_TIMEOUT).await
+        let mut corrupted = self.network.description().clone();
+        self.honest.get_or_insert_with(|| corrupted.clone());
+        for &number in numbers {
+            corrupted.nodes[self.index(number)].adversary = Some(behaviour.to_owned());
+        }
+        self.network.reconfigure_for_now(corrupted)?;
+        self.network.restart(&self.indices(numbers), RESTART_TIMEOUT).await
     }
 
     /// Restarts these nodes as they were before [`Self::corrupt`], if that was called.
-    pub(super) async fn restore(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let Some(settings) = self.honest_settings.take() else { return Ok(()) };
-        self.network.reconfigure(settings)?;
-        self.network.restart(indices, RESTART_TIMEOUT).await
+    pub(super) async fn restore(&mut self, numbers: &[usize]) -> Result<(), LocalnetError> {
+        let Some(honest) = self.honest.take() else { return Ok(()) };
+        self.network.reconfigure(honest)?;
+        self.network.restart(&self.indices(numbers), RESTART_TIMEOUT).await
     }
 
     /// The chain's genesis.
@@ -211,21 +255,21 @@ impl AttackedNetwork {
     }
 
     /// The client of a node's API.
-    pub fn client(&self, index: usize) -> Client {
-        self.network.client(index)
+    pub fn client(&self, number: usize) -> Client {
+        self.network.client(self.index(number))
     }
 
     /// A node's name.
-    pub fn name(&self, index: usize) -> &str {
-        &self.network.peers()[index].name
+    pub fn name(&self, number: usize) -> &str {
+        &self.node(number).name
     }
 
     /// A node's status.
-    pub async fn status(&self, index: usize) -> Result<Status, LocalnetError> {
-        self.client(index)
+    pub async fn status(&self, number: usize) -> Result<Status, LocalnetError> {
+        self.client(number)
             .status()
             .await
-            .map_err(|error| LocalnetError::api(self.name(index), error))
+            .map_err(|error| LocalnetError::api(self.name(number), error))
     }
 
     /// Waits until all `full_peers` and the nodes in `others` have the same tip.
@@ -236,7 +280,7 @@ impl AttackedNetwork {
     ) -> Result<BlockId, LocalnetError> {
         let mut common = None;
         wait_until("all nodes to have the same tip", limit, async || {
-            let clients = self.full_peers.iter().map(|&index| self.client(index));
+            let clients = self.full_peers.iter().map(|&number| self.client(number));
             let all: Vec<Client> =
                 clients.chain(others.iter().map(|client| (*client).clone())).collect();
             let statuses = join_all(all.iter().map(Client::status)).await;
@@ -250,49 +294,55 @@ impl AttackedNetwork {
     }
 
     /// Selects nodes other than the merchant's, in order, until together they have at least `share`
-    /// of all stake. Returns their indices and their actual share.
+    /// of all stake. Returns their numbers and their actual share.
     pub async fn peers_with_stake(&self, share: f64) -> Result<(Vec<usize>, f64), LocalnetError> {
-        let mut indices = Vec::new();
+        let mut numbers = Vec::new();
         let mut selected_stake = 0;
         let mut selected_share = 0.0;
-        for index in self.full_peers.iter().copied().filter(|index| *index != self.merchant_peer) {
-            if selected_share >= share && !indices.is_empty() {
+        for number in self.full_peers.iter().copied().filter(|number| *number != self.merchant_peer)
+        {
+            if selected_share >= share && !numbers.is_empty() {
                 break;
             }
-            let Some(stake) = self.stake(index).await?.filter(|stake| stake.locked.0 > 0) else {
+            let Some(stake) = self.stake(number).await?.filter(|stake| stake.locked.0 > 0) else {
                 continue;
             };
-            indices.push(index);
+            numbers.push(number);
             selected_stake += stake.locked.0;
             selected_share = selected_stake as f64 / stake.total.0 as f64;
         }
-        if indices.is_empty() || selected_share < share {
+        if numbers.is_empty() || selected_share < share {
             let message = format!(
                 "all nodes except the merchant's have {selected_share:.3} of all stake; choose a \
                  smaller --share"
             );
             return Err(LocalnetError::InvalidRequest { message });
         }
-        Ok((indices, selected_share))
+        if selected_share >= 1.0 {
+            let message = "the attacker would have all stake, so no honest node would make a \
+                           block; choose a smaller --share, or a --peer with a stake";
+            return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
+        }
+        Ok((numbers, selected_share))
     }
 
     /// Removes nodes that the attacker controls from `full_peers`.
-    pub fn exclude(&mut self, indices: &[usize]) {
-        self.full_peers.retain(|index| !indices.contains(index));
+    pub fn exclude(&mut self, numbers: &[usize]) {
+        self.full_peers.retain(|number| !numbers.contains(number));
     }
 
     /// A node's stake as the merchant's node reports it; `None` if the chain has no stakes.
-    pub async fn stake(&self, index: usize) -> Result<Option<StakeInfo>, LocalnetError> {
-        self.stake_reported_by(self.merchant_peer, index).await
+    pub async fn stake(&self, number: usize) -> Result<Option<StakeInfo>, LocalnetError> {
+        self.stake_reported_by(self.merchant_peer, number).await
     }
 
     /// A node's stake as `witness` reports it.
     pub async fn stake_reported_by(
         &self,
         witness: usize,
-        index: usize,
+        number: usize,
     ) -> Result<Option<StakeInfo>, LocalnetError> {
-        let address = self.network.peers()[index].miner;
+        let address = self.node(number).miner;
         let info = self.client(witness).address(address, AddressQuery { coins: Some(1) }).await;
         Ok(info.map_err(|error| LocalnetError::api(self.name(witness), error))?.stake)
     }
@@ -304,7 +354,7 @@ impl AttackedNetwork {
         node: &Client,
     ) -> Result<(), LocalnetError> {
         let expected: BTreeSet<String> =
-            self.full_peers.iter().map(|&index| self.peer_id(index)).collect_set();
+            self.full_peers.iter().map(|&number| self.peer_id(number)).collect_set();
         wait_until("the attacker's node to join", JOIN_TIMEOUT, async || {
             let peers = node.peers().await.map_err(|error| LocalnetError::api(name, error))?;
             let connected: BTreeSet<String> =
@@ -316,19 +366,16 @@ impl AttackedNetwork {
 
     /// Ends all partitions, including those at the attacker's nodes.
     pub async fn heal(&self) -> Result<(), LocalnetError> {
-        let heal = async |index| {
-            let set = set_faults(self.client(index), |faults| faults.cut.clear());
-            set.await.map_err(|error| LocalnetError::api(self.name(index), error))
+        let heal = async |number| {
+            let set = set_faults(self.client(number), |faults| faults.cut.clear());
+            set.await.map_err(|error| LocalnetError::api(self.name(number), error))
         };
-        join_all((0..self.network.manifest().settings.full_count()).map(heal))
-            .await
-            .into_iter()
-            .collect()
+        join_all((0..self.members.len()).map(heal)).await.into_iter().collect()
     }
 
     /// The libp2p peer id of a node.
-    pub fn peer_id(&self, index: usize) -> String {
-        self.network.peers()[index].peer_id.clone()
+    pub fn peer_id(&self, number: usize) -> String {
+        self.node(number).peer_id.clone()
     }
 }
 

@@ -35,8 +35,8 @@ struct ControlledNode {
     /// The node's name in messages.
     name: String,
     client: Client,
-    /// The node's index in the network's peers; `None` for the additional node.
-    peer_index: Option<usize>,
+    /// The node's number in the attack; `None` for the additional node.
+    peer_number: Option<usize>,
 }
 
 /// The attacker's resources at one moment.
@@ -53,7 +53,7 @@ pub(super) struct AttackerResources {
 impl ControlledNode {
     fn additional(node: &AttackerNode) -> Self {
         let name = super::attacker_node::NAME.to_owned();
-        Self { name, client: node.client().clone(), peer_index: None }
+        Self { name, client: node.client().clone(), peer_number: None }
     }
 
     fn api_error(&self, error: ClientError) -> LocalnetError {
@@ -65,8 +65,8 @@ impl ControlledNode {
         target: &AttackedNetwork,
     ) -> Result<AttackerResources, LocalnetError> {
         let page = self.client.metrics().await.map_err(|error| self.api_error(error))?;
-        let stake = match self.peer_index {
-            Some(index) => target.stake(index).await?.map_or(Amount::ZERO, |stake| stake.locked),
+        let stake = match self.peer_number {
+            Some(number) => target.stake(number).await?.map_or(Amount::ZERO, |stake| stake.locked),
             None => Amount::ZERO,
         };
         Ok(AttackerResources {
@@ -93,15 +93,15 @@ impl Attacker {
     }
 
     /// Takes control of some of the network's nodes.
-    pub(super) fn with_stakes(target: &AttackedNetwork, indices: &[usize]) -> Self {
-        let controlled = |&index: &usize| ControlledNode {
-            name: target.name(index).to_owned(),
-            client: target.client(index),
-            peer_index: Some(index),
+    pub(super) fn with_stakes(target: &AttackedNetwork, numbers: &[usize]) -> Self {
+        let controlled = |&number: &usize| ControlledNode {
+            name: target.name(number).to_owned(),
+            client: target.client(number),
+            peer_number: Some(number),
         };
-        let payees = indices.iter().map(|&index| target.network.peers()[index].miner).collect_set();
+        let payees = numbers.iter().map(|&number| target.node(number).miner).collect_set();
         Self {
-            nodes: indices.iter().map(controlled).collect(),
+            nodes: numbers.iter().map(controlled).collect(),
             payees,
             additional_node: None,
             used_earlier: AttackerResources::default(),
@@ -134,12 +134,12 @@ impl Attacker {
         }
     }
 
-    /// The indices of the network's nodes that it controls.
+    /// The numbers of the network's nodes that it controls.
     pub(super) fn peers(&self) -> Vec<usize> {
-        self.nodes.iter().filter_map(|node| node.peer_index).collect()
+        self.nodes.iter().filter_map(|node| node.peer_number).collect()
     }
 
-    /// The indices of the nodes. The additional node has the index `own`.
+    /// The numbers of the nodes. The additional node has the number `own`.
     pub(super) fn nodes(&self, own: usize) -> Vec<usize> {
         if self.additional_node.is_some() { vec![own] } else { self.peers() }
     }

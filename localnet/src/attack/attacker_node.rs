@@ -29,7 +29,7 @@ pub fn running_attacker(network: &Network) -> Option<RunFile> {
 /// The directory of a network that spans machines may be shared, so no node runs there.
 fn folder_of(network: &Network) -> PathBuf {
     match network.spans_machines().then(local_folder) {
-        Some(Ok(local)) => local.join(FOLDER).join(&network.manifest().chain_id),
+        Some(Ok(local)) => local.join(FOLDER).join(&network.description().chain.id),
         Some(Err(_)) | None => network.dir().join(FOLDER),
     }
 }
@@ -68,8 +68,7 @@ impl Drop for NodeFolder {
 impl AttackerNode {
     /// A node that will mine with `share` of the total hash power. The total includes its own.
     pub(super) fn new(target: &AttackedNetwork, program: &Path, share: f64) -> Self {
-        let peer_hash_rate = target.network.manifest().settings.hash_rate;
-        let honest_hash_rate = peer_hash_rate.saturating_mul(target.miner_count() as u64);
+        let honest_hash_rate = target.honest_hash_rate();
         let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
         Self {
             running: None,
@@ -126,22 +125,20 @@ async fn launch(
     mining: Option<MiningConfig>,
     adversary: Option<&str>,
 ) -> Result<(StandaloneNode, Client), LocalnetError> {
-    let settings = &target.network.manifest().settings;
-    let bootstrap = target
-        .full_peers
-        .iter()
-        .flat_map(|&index| target.network.peers()[index].addresses(settings.transport));
+    let description = target.network.description();
+    let bootstrap =
+        target.full_peers.iter().flat_map(|&number| description.addresses(target.index(number)));
     let options = NodeOptions {
         adversary: adversary.map(str::to_owned),
         bootstrap: bootstrap.collect(),
         // The node connects only to the peers of the attacked network.
         bootstrap_only: true,
         faults: true,
-        gossip: settings.gossip,
+        gossip: description.deployment.gossip,
         mining,
-        payments: settings.payments,
+        payments: description.chain.payments,
         neighbours: target.full_peers.len(),
-        transport: match settings.transport {
+        transport: match description.deployment.transport {
             Transport::Quic => Transport::Quic,
             Transport::Both | Transport::Tcp => Transport::Tcp,
         },

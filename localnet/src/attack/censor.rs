@@ -86,7 +86,7 @@ async fn open(network: Network) -> Result<AttackedNetwork, LocalnetError> {
     let target = AttackedNetwork::open(network, roles).await?;
     target.check_honest()?;
     // Light clients are in the overlays, too.
-    for index in target.full_peers.len()..target.network.peers().len() {
+    for index in target.network.nodes().light() {
         target.network.reach(index).await?;
         target.check_links(index).await?;
     }
@@ -119,7 +119,7 @@ impl<'a> Censorship<'a> {
         options: &'a CensorOptions,
         on_step: &'a mut dyn FnMut(&TimelineEntry),
     ) -> Result<Self, LocalnetError> {
-        let overlays = attacked_overlays(network.manifest());
+        let overlays = attacked_overlays(network.description());
         if overlays.dht.is_empty() {
             return Err(refusal(
                 "Sybils attack chord and kademlia-lab, and this network has neither; start it \
@@ -155,7 +155,7 @@ impl<'a> Censorship<'a> {
         let report = CensorReport {
             attack: "censor",
             dir: network.dir().display().to_string(),
-            chain_id: network.manifest().chain_id.clone(),
+            chain_id: network.description().chain.id.clone(),
             query: question.clone(),
             key: key.into(),
             was_shared: shelves.len() < honest.len(),

@@ -4,7 +4,6 @@
 use std::path::Path;
 
 use synod_consensus::engine::Makers;
-use synod_node::config::MineWhen;
 use synod_scenario::attack::script::{Attack, Outcome};
 
 use super::attacked_network::AttackedNetwork;
@@ -79,11 +78,11 @@ impl Series {
         mut attack: Attack,
         options: DoubleSpendOptions,
     ) -> Result<Self, LocalnetError> {
-        let settings = &network.network.manifest().settings;
-        if settings.transport == Transport::Quic && attack.needs.makes_blocks {
+        let description = network.network.description();
+        if description.deployment.transport == Transport::Quic && attack.needs.makes_blocks {
             return Err(LocalnetError::FaultsNeedTcp);
         }
-        let waits = settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand);
+        let waits = description.mines_on_demand();
         if waits && attack.target.validators() > 0 {
             let message = "this network makes blocks only for `synod mine`, so no merchant would \
                            deliver; attack one that makes them by itself";
@@ -97,7 +96,7 @@ impl Series {
         }
         let lock = network.lock()?;
         let mut attackers = Vec::new();
-        if settings.consensus.makers() == Makers::Stakers {
+        if description.chain.consensus.makers() == Makers::Stakers {
             (attackers, attack.params.share) =
                 network.peers_with_stake(attack.params.share).await?;
             network.exclude(&attackers);
@@ -139,7 +138,7 @@ impl Series {
     ) -> Result<(), LocalnetError> {
         let Self { network, attack, options, attackers, runs, .. } = self;
         let is_on_copy = options.is_on_copy(attack);
-        let mut journal = Journal::begin(network.network.dir(), attack, attackers, is_on_copy);
+        let mut journal = Journal::begin(network, attack, attackers, is_on_copy);
         let mut attacker = match attack.needs.makes_blocks {
             true if !attackers.is_empty() => Some(Attacker::with_stakes(network, attackers)),
             true => {

@@ -130,7 +130,7 @@ pub async fn equivocate(
     Ok(EquivocationReport {
         attack: "equivocation",
         dir,
-        chain_id: network.network.manifest().chain_id.clone(),
+        chain_id: network.network.description().chain.id.clone(),
         validators,
         faulty_max: byzantine_max(&attack.target.chain),
         colluders: colluders.map(|peer| network.name(peer).to_owned()).collect(),

@@ -10,11 +10,11 @@ use futures::future::{join_all, try_join_all};
 use synod_node::config::{Config, NetworkConfig, OverlaysConfig};
 
 use super::attacker_node::NodeFolder;
+use crate::description::Node;
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, PeerState, STOP_GRACE};
 use crate::nodes::standalone::StandaloneNode;
 use crate::setup::create::{self, CONFIG, DATA, STORE};
-use crate::setup::manifest::PeerEntry;
 use crate::setup::{files, ports};
 
 /// The time limit for nodes to come back.
@@ -43,11 +43,10 @@ impl FarSide {
         self.moved = honest;
         network.stop(&self.moved, STOP_GRACE).await?;
         let members = [&self.moved[..], colluders].concat();
-        let ports = ports::free(members.len(), &network.manifest().ports().collect())?;
-        let entry =
-            |(index, port): (&usize, u16)| PeerEntry { port, ..network.peers()[*index].clone() };
-        let entries: Vec<PeerEntry> = members.iter().zip(ports).map(entry).collect();
-        let transport = network.manifest().settings.transport;
+        let ports = ports::free(members.len(), &network.nodes().ports().collect())?;
+        let entry = |(index, port): (&usize, u16)| Node { port, ..network.nodes()[*index].clone() };
+        let entries: Vec<Node> = members.iter().zip(ports).map(entry).collect();
+        let transport = network.description().deployment.transport;
         network.wait_for_ports(&self.moved).await;
         for (&index, entry) in members.iter().zip(&entries) {
             let own = folder.join(&entry.name);

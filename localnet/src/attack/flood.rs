@@ -17,7 +17,7 @@ use super::attacked_network::AttackedNetwork;
 use super::attacker_node::AttackerNode;
 use super::header_requests::{HeaderRequester, RequestCounts};
 use crate::error::LocalnetError;
-use crate::load::{self, LoadPlan, LoadReport, Target};
+use crate::load::{self, LoadPlan, LoadReport, Targets};
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::UnlockedWallet;
 
@@ -142,7 +142,7 @@ async fn flood_until(
     Ok(FloodReport {
         attack: "flood",
         dir: target.network.dir().display().to_string(),
-        chain_id: target.network.manifest().chain_id.clone(),
+        chain_id: target.network.description().chain.id.clone(),
         peer: target.name(target.merchant_peer).to_owned(),
         params,
         is_complete: during.as_ref().is_some_and(|during| !during.interrupted),
@@ -217,9 +217,9 @@ async fn pay(
         backlog_max: None,
         warm_up: Duration::ZERO,
     };
-    let peer = Target::of(&target.network, target.merchant_peer);
+    let peer = Targets::one(&target.network, target.index(target.merchant_peer));
     let reservations = Reservations::of(target.network.dir());
-    load::run(plan, vec![peer], vec![payer], &reservations, None, stop, |_| {}).await
+    load::run(plan, peer, vec![payer], &reservations, None, stop, |_| {}).await
 }
 
 /// Submits the attacker's transactions to the attacker's own node. Returns the numbers of accepted
@@ -248,18 +248,18 @@ async fn spend(
         backlog_max: None,
         warm_up: Duration::ZERO,
     };
-    let own_node = Target::at("the attacker's node", node.client().base());
+    let own_node = Targets::at("the attacker's node", node.client().base());
     let wallet = target.attacker_wallet().clone();
     let reservations = Reservations::of(target.network.dir());
-    let report =
-        load::run(plan, vec![own_node], vec![wallet], &reservations, None, stop, |_| {}).await?;
+    let report = load::run(plan, own_node, vec![wallet], &reservations, None, stop, |_| {}).await?;
     Ok((report.accepted, report.scheduled - report.accepted))
 }
 
 /// The address at which the flooded node listens for its peers.
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
-    let peer = &target.network.peers()[target.merchant_peer];
-    if target.network.manifest().settings.transport == crate::setup::settings::Transport::Quic {
+    let peer = target.node(target.merchant_peer);
+    if target.network.description().deployment.transport == crate::setup::settings::Transport::Quic
+    {
         let message =
             "a flood of connections needs TCP; create a network with `synod up --transport tcp`"
                 .to_owned();

@@ -57,10 +57,10 @@ pub(super) struct RequestCounts {
 impl HeaderRequester {
     /// Connects to the merchant's node as a new peer.
     pub(super) async fn connect(target: &AttackedNetwork) -> Result<Self, LocalnetError> {
-        let settings = &target.network.manifest().settings;
-        let entry = &target.network.peers()[target.merchant_peer];
+        let description = target.network.description();
+        let entry = target.node(target.merchant_peer);
         let target_peer: PeerId = entry.peer_id.parse().expect("the manifest has valid ids");
-        let addresses = listen_addresses(settings.transport, entry.ip(), entry.port);
+        let addresses = listen_addresses(description.deployment.transport, entry.ip(), entry.port);
         let mut secret = [0; 32];
         getrandom::fill(&mut secret).map_err(|_| LocalnetError::NoRandomness)?;
         let defaults = NetworkConfig::default();
@@ -76,7 +76,7 @@ impl HeaderRequester {
             agent: concat!("synod/", env!("CARGO_PKG_VERSION")).into(),
             connections_max: 8,
             discover: false,
-            gossip: settings.gossip,
+            gossip: description.deployment.gossip,
             gossip_subscribed: false,
             gossip_signed: defaults.gossip_signed,
             kad_public: false,

@@ -214,7 +214,8 @@ impl<'a> Host<'a> {
                 self.hashes = self.resources().await?.hashes.saturating_sub(self.before.hashes);
             }
             Request::Split(far) => {
-                let colluders = &self.attack.needs.colluders;
+                let far = self.network.indices(&far);
+                let colluders = &self.network.indices(&self.attack.needs.colluders);
                 self.far_side.split(&mut self.network.network, far, colluders).await?;
             }
             Request::Submit(submissions) => {

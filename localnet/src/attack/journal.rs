@@ -10,6 +10,8 @@ use synod_ledger::Amount;
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::{Attack, Ended, Outcome, Payments, Share, Split};
 
+use super::attacked_network::AttackedNetwork;
+
 /// The journal's path in a network's directory. Each command that attacks begins it anew.
 pub fn journal_path(dir: &Path) -> PathBuf {
     dir.join("attack.log")
@@ -99,19 +101,25 @@ impl AttackStep {
 /// Writes the journal. An attack goes on without it, so errors are ignored.
 pub(super) struct Journal {
     path: PathBuf,
+    /// The index in the network of each node that the script numbers.
+    indices: Vec<usize>,
     pub(super) step: AttackStep,
 }
 
 impl Journal {
     pub(super) fn begin(
-        dir: &Path,
+        network: &AttackedNetwork,
         attack: &Attack,
         attackers: &[usize],
         is_on_copy: bool,
     ) -> Self {
-        let path = journal_path(dir);
+        let path = journal_path(network.network.dir());
         let _ = std::fs::write(&path, "");
-        Self { path, step: AttackStep::of(attack, attackers, is_on_copy) }
+        Self {
+            path,
+            indices: network.members().to_vec(),
+            step: AttackStep::of(attack, attackers, is_on_copy),
+        }
     }
 
     pub(super) fn tell(&self, text: String) {
@@ -124,7 +132,21 @@ impl Journal {
         }
     }
 
+    /// A step with the nodes' indices, by which readers know them, in place of their numbers.
+    fn with_indices(&self, mut step: AttackStep) -> AttackStep {
+        let mut lists = vec![&mut step.attackers];
+        if let Some(split) = &mut step.split {
+            lists.extend([&mut split.twins, &mut split.culprits]);
+            lists.extend(split.sides.iter_mut().map(|side| &mut side.honest));
+        }
+        for node in lists.into_iter().flatten().chain([&mut step.merchant]) {
+            *node = self.indices[*node];
+        }
+        step
+    }
+
     fn write(&self, step: &AttackStep) {
+        let step = &self.with_indices(step.clone());
         let line = synod_formats::to_json(step).expect("a step can be written as JSON") + "\n";
         let file = OpenOptions::new().create(true).append(true).open(&self.path);
         let _ = file.and_then(|mut file| file.write_all(line.as_bytes()));

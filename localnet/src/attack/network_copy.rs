@@ -29,7 +29,7 @@ impl NetworkCopy {
         let network = Network::open(&dir, original.network.program())?;
         let mut copy = Self { attacked: original.with_network(network), _folder: folder };
         let network = &mut copy.attacked.network;
-        let peers = &copy.attacked.full_peers;
+        let peers = &original.indices(&original.full_peers);
         peers.iter().try_for_each(|index| network.start(*index, true))?;
         network.wait_ready(peers, START_TIMEOUT, |_| {}).await?;
         network.wait_connected(peers, START_TIMEOUT, |_| {}).await?;
@@ -39,7 +39,8 @@ impl NetworkCopy {
 
 impl Drop for NetworkCopy {
     fn drop(&mut self) {
-        let AttackedNetwork { network, full_peers, .. } = &mut self.attacked;
+        let full_peers = &self.attacked.indices(&self.attacked.full_peers);
+        let network = &mut self.attacked.network;
         // A node that cannot be killed ends with this process.
         let _ = network.signal(full_peers, Signal::SIGKILL);
         let deadline = Instant::now() + KILL_TIMEOUT;

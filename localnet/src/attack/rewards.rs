@@ -22,7 +22,8 @@ use crate::error::LocalnetError;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RewardsOptions {
     /// The name of the attacker's node, against stake.
-    pub minter: String,
+    /// By default, it is the first one with a stake.
+    pub minter: Option<String>,
     /// Against work, the pool's share of the total hash rate. The total includes its own.
     pub share: f64,
     /// The assumed energy of a hash, in joules.
@@ -58,7 +59,7 @@ pub async fn attack_rewards(
     let _lock = network.lock()?;
     let _restarts = has_stakers.then(|| network.lock_against_up()).transpose()?;
     let mut attacker = if has_stakers {
-        take_over(&mut network, &options.minter).await?
+        take_over(&mut network, options.minter.as_deref()).await?
     } else {
         pool(&network, program, options.share)?
     };
@@ -73,18 +74,37 @@ pub async fn attack_rewards(
     RewardsReport::new(&network, &attack, peers.first().copied(), options, played).await
 }
 
-async fn take_over(network: &mut AttackedNetwork, minter: &str) -> Result<Attacker, LocalnetError> {
-    let index = network.network.find(minter)?;
-    let name = network.name(index);
-    if index == network.merchant_peer {
+async fn take_over(
+    network: &mut AttackedNetwork,
+    minter: Option<&str>,
+) -> Result<Attacker, LocalnetError> {
+    let number = match minter {
+        Some(name) => network.find(name, "the minter")?,
+        None => first_staker(network).await?,
+    };
+    let name = network.name(number);
+    if number == network.merchant_peer {
         let message = format!("{name} is the node that observes the attack; choose another --peer");
         return Err(invalid(message));
     }
-    if network.stake(index).await?.is_none_or(|stake| stake.locked == Amount::ZERO) {
+    if network.stake(number).await?.is_none_or(|stake| stake.locked == Amount::ZERO) {
         return Err(invalid(format!("{name} has no stake; choose another --minter")));
     }
-    network.exclude(&[index]);
-    Ok(Attacker::with_stakes(network, &[index]))
+    network.exclude(&[number]);
+    Ok(Attacker::with_stakes(network, &[number]))
+}
+
+/// The first node with a stake, other than the one that observes the attack.
+async fn first_staker(network: &AttackedNetwork) -> Result<usize, LocalnetError> {
+    for &number in network.full_peers.iter().filter(|it| **it != network.merchant_peer) {
+        if network.stake(number).await?.is_some_and(|stake| stake.locked > Amount::ZERO) {
+            return Ok(number);
+        }
+    }
+    let observer = network.name(network.merchant_peer);
+    Err(invalid(format!(
+        "no node besides {observer}, which observes the attack, has a stake; choose another --peer"
+    )))
 }
 
 fn pool(network: &AttackedNetwork, program: &Path, share: f64) -> Result<Attacker, LocalnetError> {

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::signature_limit::{NODES, SignatureLimit};
 use super::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
-use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Target};
+use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Targets};
 use crate::nodes::network::Network;
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::Wallets;
@@ -93,7 +93,7 @@ async fn run(
     program: &Path,
 ) -> Result<(LoadReport, f64), LocalnetError> {
     with_network(settings, program, async |network| {
-        let load = send(network, plan, Target::all(network));
+        let load = send(network, plan, Targets::all(network));
         tokio::pin!(load);
         let mut samples = tokio::time::interval(Duration::from_secs(1));
         let mut bytes_max = 0;
@@ -114,11 +114,11 @@ async fn run(
 pub(super) async fn send(
     network: &Network,
     plan: LoadPlan,
-    targets: Vec<Target>,
+    targets: Targets,
 ) -> Result<LoadReport, LocalnetError> {
     let wallets = Wallets::of(network.dir());
     let mut payers = Vec::new();
-    for wallet in &network.manifest().settings.wallets {
+    for wallet in &network.description().chain.wallets {
         payers.extend(wallets.unlock_test(&wallet.name)?);
     }
     let reservations = Reservations::of(network.dir());

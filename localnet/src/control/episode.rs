@@ -1,13 +1,15 @@
 //! The episode of a network: what has happened to it since it was started, and the scenario that
 //! repeats it in either host.
 //!
-//! Actions are in `episode.jsonl`. Faults that were set through a node's API are in that node's own
-//! file, and signals that were sent by hand show in the state of its process.
+//! Actions and changes of the nodes are in `episode.jsonl`. Faults that were set through a node's
+//! API are in that node's own file, and signals that were sent by hand show in the state of its
+//! process.
 
 mod changes;
 mod description;
+mod export;
+mod roster;
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -15,14 +17,13 @@ use std::time::SystemTime;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use synod_collections::{Collect, SharedSort};
 use synod_node::fault_files::{CHANGES_FILE, FaultChange};
-use synod_scenario::Scenario;
 use synod_scenario::config::{Action, Tail};
-use synod_scenario::real::START_SPREAD;
 use synod_sim::model::Span;
 
-use crate::control::faults::{indices_in, selection};
+pub use self::export::Export;
+use self::roster::Roster;
+use crate::control::faults::selection;
 use crate::error::LocalnetError;
 use crate::machines::Request;
 use crate::nodes::network::{Network, PeerState};
@@ -30,18 +31,22 @@ use crate::setup::create;
 
 /// The file in a network's directory, with an [`Entry`] in each line.
 pub(crate) const EPISODE: &str = "episode.jsonl";
-/// How long a scenario goes on after its last action.
-const AFTERMATH: Span = Span::from_millis(30_000);
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Entry {
     /// An action was executed. Its own time means nothing.
     Action { time_unix_ms: u64, action: Action },
-    /// All nodes but these were connected. In a scenario, that is so after [`START_SPREAD`].
+    /// All nodes but these were connected. In a scenario, that is so after `START_SPREAD`.
     Connected { time_unix_ms: u64, absent: Vec<usize> },
+    /// A node is about to be removed, and its folder with these traces.
+    Leaving { traces: Traces },
+    /// The network has these nodes from now on.
+    Roster { time_unix_ms: u64, roster: Roster },
     /// The network has begun to run, or was stopped as a whole.
     Running { is_running: bool },
+    /// The added node at `index` has copied the cuts of the node at `beside`.
+    Side { index: usize, beside: usize },
 }
 
 /// What a node's files and process tell about faults that were no actions.
@@ -67,65 +72,6 @@ fn unix_ms(time: SystemTime) -> u64 {
 }
 
 impl Network {
-    /// A scenario of this network with all faults since it was last started, at their times.
-    pub fn export(&self) -> Result<Scenario, LocalnetError> {
-        let mut scenario = description::of(self)?;
-        let mut timed = Vec::new();
-        let mut origin = None;
-        let mut never_started = Vec::new();
-        for entry in read_lines(&self.episode_path())? {
-            match entry {
-                Entry::Action { time_unix_ms, action } => timed.push((time_unix_ms, action)),
-                Entry::Connected { time_unix_ms, absent } => {
-                    origin = Some(time_unix_ms);
-                    scenario.absent = selection(&absent);
-                    never_started = absent;
-                }
-                Entry::Running { .. } => {}
-            }
-        }
-        let mut signals = Vec::new();
-        let is_running = self.is_episode_open() || self.running_count() > 0;
-        for Traces { index, changes, signal, has_shut_down } in self.traces(&self.indices())? {
-            // To stop the whole network is no fault.
-            let signal = signal.filter(|_| is_running || !has_shut_down);
-            let ours = |time: u64| time.saturating_add_signed(-self.clock_ahead_ms(index) as i64);
-            for change in changes {
-                let actions = changes::actions(self.peers(), index, &change);
-                timed.extend(actions.into_iter().map(|action| (ours(change.time_unix_ms), action)));
-            }
-            signals.extend(signal.map(|(time, action)| (index, (ours(time), action))));
-        }
-        timed.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
-        let explained = halted_by(&timed, never_started);
-        signals.retain(|(index, _)| !explained.contains(index));
-        timed.extend(signals.into_iter().map(|(_, signal)| signal));
-        timed.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
-        let origin = origin.or(timed.first().map(|(time, _)| *time)).unwrap_or_default();
-        let spread_ms = START_SPREAD.as_millis() as u64;
-        // A repair gives a real adversary its configured behaviour back, and a simulated one none.
-        let configured = scenario.actions.clone();
-        for (time_unix_ms, action) in timed {
-            let at = Span::from_millis((time_unix_ms + spread_ms).saturating_sub(origin));
-            let is_repaired = |turn: &&Action| match action {
-                Action::Repair { .. } => action.peers().contains(&turn.peers()[0]),
-                _ => matches!(action, Action::Heal { .. }),
-            };
-            let actions = [&action].into_iter().chain(configured.iter().filter(is_repaired));
-            scenario.actions.extend(actions.map(|action| action.clone().with_time(at)));
-        }
-        let last = scenario.actions.last().map_or(Span::ZERO, Action::at);
-        let load_from = scenario.load.as_ref().map_or(Span::ZERO, |load| load.from);
-        scenario.stop.time = Span::from_nanos(last.max(load_from).nanos() + AFTERMATH.nanos());
-        scenario.stop.blocks = None;
-        match scenario.check() {
-            Ok(()) => Ok(scenario),
-            Err(error) => Err(LocalnetError::Check {
-                what: format!("no scenario describes this network: {error}"),
-            }),
-        }
-    }
-
     /// The actions that were executed since `start`, with their times counted from there.
     pub fn actions_since(&self, start: SystemTime) -> Result<Vec<Action>, LocalnetError> {
         let since_start = |entry| match entry {
@@ -133,19 +79,53 @@ impl Network {
                 let millis = time_unix_ms.checked_sub(unix_ms(start))?;
                 Some(action.with_time(Span::from_millis(millis)))
             }
-            Entry::Connected { .. } | Entry::Running { .. } => None,
+            _ => None,
         };
         Ok(read_lines(&self.episode_path())?.into_iter().filter_map(since_start).collect())
     }
 
-    /// Forgets the last episode.
+    /// Forgets the last episode, and notes the nodes with which the next begins.
     pub(crate) fn begin_episode(&self) -> Result<(), LocalnetError> {
         for index in self.indices() {
             // Most nodes have no such file.
             let _ = fs::remove_file(self.data_path(index).join(CHANGES_FILE));
         }
         let path = self.episode_path();
-        fs::write(&path, "").map_err(|error| LocalnetError::io(&path, error))
+        fs::write(&path, "").map_err(|error| LocalnetError::io(&path, error))?;
+        self.append(&Entry::Roster {
+            time_unix_ms: now_unix_ms(),
+            roster: Roster::of(self.description()),
+        })
+    }
+
+    /// Notes the nodes of a running network, if they differ from the last note. A change calls it
+    /// before and after its commit: an episode of an earlier release begins without such a note.
+    pub(crate) fn note_nodes(&self) -> Result<(), LocalnetError> {
+        let roster = Roster::of(self.description());
+        let last =
+            read_lines(&self.episode_path())?.into_iter().rev().find_map(|entry| match entry {
+                Entry::Roster { roster, .. } => Some(roster),
+                _ => None,
+            });
+        if last.as_ref() == Some(&roster) || !self.is_episode_open() {
+            return Ok(());
+        }
+        self.append(&Entry::Roster { time_unix_ms: now_unix_ms(), roster })
+    }
+
+    /// Notes that the added node at `index` has copied the cuts of the node at `beside`.
+    pub(crate) fn note_side(&self, index: usize, beside: usize) -> Result<(), LocalnetError> {
+        self.append(&Entry::Side { index, beside })
+    }
+
+    /// Keeps the faults that were set through the APIs of nodes whose folders are to be deleted.
+    pub(crate) fn note_leaving(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        // A damaged folder must not keep its node from being removed.
+        let traces = indices.iter().flat_map(|index| self.traces(&[*index]).unwrap_or_default());
+        for traces in traces.filter(|traces| !traces.changes.is_empty()) {
+            self.append(&Entry::Leaving { traces: Traces { signal: None, ..traces } })?;
+        }
+        Ok(())
     }
 
     /// Notes that the nodes at `indices` are connected.
@@ -168,8 +148,8 @@ impl Network {
     fn is_episode_open(&self) -> bool {
         let entries = read_lines(&self.episode_path()).unwrap_or_default();
         let last = entries.into_iter().rev().find_map(|entry| match entry {
-            Entry::Action { .. } | Entry::Connected { .. } => None,
             Entry::Running { is_running } => Some(is_running),
+            _ => None,
         });
         last == Some(true)
     }
@@ -177,8 +157,8 @@ impl Network {
     /// When the nodes were connected, in milliseconds since the Unix epoch.
     pub(crate) fn connected_unix_ms(&self) -> Result<Option<u64>, LocalnetError> {
         Ok(read_lines(&self.episode_path())?.into_iter().find_map(|entry| match entry {
-            Entry::Action { .. } | Entry::Running { .. } => None,
             Entry::Connected { time_unix_ms, .. } => Some(time_unix_ms),
+            _ => None,
         }))
     }
 
@@ -229,24 +209,6 @@ impl Network {
     }
 }
 
-/// The nodes that are dead or paused after these actions, if the `absent` ones were before.
-fn halted_by(timed: &[(u64, Action)], absent: Vec<usize>) -> BTreeSet<usize> {
-    let mut halted = absent.collect_set();
-    for (_, action) in timed {
-        match action {
-            Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
-                halted.extend(indices_in(action));
-            }
-            Action::Heal { .. } => halted.clear(),
-            Action::Resume { .. } | Action::Start { .. } => {
-                indices_in(action).iter().for_each(|index| _ = halted.remove(index));
-            }
-            _ => {}
-        }
-    }
-    halted
-}
-
 /// The values in a file with one in each line. A line that a crash has cut short is left out.
 fn read_lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, LocalnetError> {
     let bytes = match fs::read(path) {
@@ -260,10 +222,11 @@ fn read_lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, LocalnetError>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::control::faults::indices_in;
     use crate::setup::settings::Settings;
 
-    #[test]
-    fn actions_are_timed_from_when_the_peers_were_connected() {
+    #[tokio::test]
+    async fn actions_are_timed_from_when_the_peers_were_connected() {
         let base = tempfile::tempdir().expect("a directory");
         let network = Network::create(&base.path().join("net"), &Settings::default(), "-".as_ref())
             .expect("the directory is new");
@@ -277,7 +240,7 @@ mod tests {
         network.note(40_000, &Action::Heal { at: Span::ZERO }).expect("written");
         let mut file = File::options().append(true).open(network.episode_path()).expect("a file");
         file.write_all(b"{\"time_unix").expect("written");
-        let scenario = network.export().expect("a scenario");
+        let scenario = network.export().await.expect("a scenario").scenario;
         let expected =
             [Action::Heal { at: Span::ZERO }, pause.with_time(Span::from_millis(13_500))];
         assert_eq!(scenario.actions, expected);
@@ -291,18 +254,18 @@ mod tests {
         let settings = Settings { nodes: 2, ..Settings::default() };
         let mut network = Network::create(&base.path().join("net"), &settings, "-".as_ref())
             .expect("the directory is new");
-        let crashed = |network: &Network| -> Vec<usize> {
-            let actions = network.export().expect("a scenario").actions;
+        let crashed = async |network: &Network| -> Vec<usize> {
+            let actions = network.export().await.expect("a scenario").scenario.actions;
             actions
                 .iter()
                 .filter(|it| matches!(it, Action::Crash { .. }))
                 .flat_map(indices_in)
                 .collect()
         };
-        assert_eq!(crashed(&network), [0; 0], "it has never run");
+        assert_eq!(crashed(&network).await, [0; 0], "it has never run");
         network.note_connected(&[1]).expect("written");
-        assert_eq!(crashed(&network), [1], "the other peer was absent from the beginning");
+        assert_eq!(crashed(&network).await, [1], "the other peer was absent from the beginning");
         network.stop_all().await.expect("no peer runs");
-        assert_eq!(crashed(&network), [0; 0]);
+        assert_eq!(crashed(&network).await, [0; 0]);
     }
 }

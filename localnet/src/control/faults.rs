@@ -23,11 +23,11 @@ use synod_node::store::log_paths;
 use synod_scenario::config::{Action, PeerSelection};
 
 use crate::control::episode::now_unix_ms;
+use crate::description::Nodes;
 use crate::error::LocalnetError;
 use crate::machines::Request;
 use crate::nodes::network::{Network, POLL, PeerState};
 use crate::setup::create::STORE;
-use crate::setup::manifest::PeerEntry;
 use crate::setup::settings::Transport;
 
 pub use self::peer_list::PeerListError;
@@ -58,21 +58,39 @@ impl Network {
     /// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
     /// for its nodes.
     pub fn parse_peers(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
-        Ok(peer_list::parse_peers(&self.with_machines_replaced(text), &self.names())?)
+        let positions = peer_list::parse_peers(&self.with_machines_replaced(text), &self.names());
+        let positions = positions.map_err(|error| self.list_error(error))?;
+        let indices = self.indices();
+        Ok(positions.into_iter().map(|position| indices[position]).collect())
     }
 
-    /// The side of each node in a partition, such as `peer1,peer2|peer3|rest`. If the text is a
-    /// single list, all nodes that are not in the list form the second side.
-    pub fn parse_sides(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
-        Ok(peer_list::parse_sides(&self.with_machines_replaced(text), &self.names())?)
+    /// The indices of the nodes on each side of a partition, such as `peer1,peer2|peer3|rest`. If
+    /// the text is a single list, all nodes that are not in the list form the second side.
+    pub fn parse_sides(&self, text: &str) -> Result<Vec<Vec<usize>>, LocalnetError> {
+        let sides = peer_list::parse_sides(&self.with_machines_replaced(text), &self.names());
+        let sides = sides.map_err(|error| self.list_error(error))?;
+        let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+        for (index, side) in self.indices().into_iter().zip(sides) {
+            members.entry(side).or_default().push(index);
+        }
+        Ok(members.into_values().collect())
+    }
+
+    /// Tells a node that was removed from one that has never existed.
+    fn list_error(&self, error: PeerListError) -> LocalnetError {
+        if let PeerListError::Unknown { peer, .. } = &error
+            && let Err(removed @ LocalnetError::RemovedPeer { .. }) = self.find(peer)
+        {
+            return removed;
+        }
+        error.into()
     }
 
     /// Writes the names of a machine's nodes in place of its own, in a list or a partition.
     fn with_machines_replaced(&self, text: &str) -> String {
-        let names = self.names();
         let machines = self.by_machine(&self.indices());
         let replace = |word| match machines.get(str::trim(word)) {
-            Some(peers) => peers.iter().map(|index| names[*index]).collect(),
+            Some(peers) => peers.iter().map(|index| self.nodes()[*index].name.as_str()).collect(),
             None => vec![word],
         };
         let lists = text.split('|').map(|list| Vec::from_iter(list.split(',').flat_map(replace)));
@@ -83,31 +101,55 @@ impl Network {
     /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
     /// down, or to start one that runs. A machine that has failed misses the action.
     pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
-        let _lock = self.lock_faults().await?;
+        let lock = self.lock_for_action().await?;
+        self.execute_locked(lock, action).await
+    }
+
+    /// Waits for other faults and for nodes that are being added, and reads the nodes again. Until
+    /// the file is dropped no node is added, so `all` and `rest` in a list leave none out.
+    pub async fn lock_for_action(&mut self) -> Result<File, LocalnetError> {
+        let lock = self.lock_faults().await?;
+        // A node that was added meanwhile would bridge a partition that leaves it out.
+        self.complete_abandoned_change().await?;
+        self.refresh();
+        Ok(lock)
+    }
+
+    /// Like [`execute`](Self::execute), after [`lock_for_action`](Self::lock_for_action).
+    pub async fn execute_locked(
+        &mut self,
+        _lock: File,
+        action: &Action,
+    ) -> Result<(), LocalnetError> {
         let time_unix_ms = now_unix_ms();
+        self.apply_everywhere(action).await?;
+        self.note(time_unix_ms, action)
+    }
+
+    /// Executes an action on all machines. The caller holds [`Self::lock_faults`].
+    pub(crate) async fn apply_everywhere(&mut self, action: &Action) -> Result<(), LocalnetError> {
         if self.spans_machines() {
             let named = indices_in(action);
             if self.within_reach(&named).is_empty() {
                 named.first().map_or(Ok(()), |index| self.check_machine(*index))?;
             }
             let request = |_| Request::Execute(action.clone());
-            self.ask_each::<()>(&self.within_reach(&self.indices()), request)?;
+            self.ask_each::<()>(&self.within_reach(&self.indices()), request).map(drop)
         } else {
-            self.apply(action).await?;
+            self.apply(action).await
         }
-        self.note(time_unix_ms, action)
     }
 
     /// Checks that the links of these nodes can be delayed or limited now.
     pub fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         // A node cannot delay or limit QUIC connections, so it closes them. In a network that uses
         // only QUIC, this would cut all links.
-        if self.manifest().settings.transport == Transport::Quic {
+        if self.description().deployment.transport == Transport::Quic {
             return Err(LocalnetError::FaultsNeedTcp);
         }
         for &index in indices {
             self.check_machine(index)?;
-            let peer = || self.peers()[index].name.clone();
+            let peer = || self.nodes()[index].name.clone();
             match self.state(index) {
                 PeerState::Ready(_) => {}
                 PeerState::Paused { .. } => return Err(LocalnetError::Paused { peer: peer() }),
@@ -122,7 +164,7 @@ impl Network {
     /// The faults of all running nodes.
     pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
         let requests = self.ready(&self.indices()).into_iter().map(async |index| {
-            let peer = self.peers()[index].name.clone();
+            let peer = self.nodes()[index].name.clone();
             let client = self.client(index);
             match futures::try_join!(client.faults(), client.status()) {
                 Ok((faults, status)) => {
@@ -143,7 +185,7 @@ impl Network {
     /// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
     /// have cut their links themselves, and should be connected by now.
     pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let has_snapshots = self.manifest().settings.play.is_some();
+        let has_snapshots = self.description().is_play();
         self.send_faults(if has_snapshots { indices } else { &[] }).await
     }
 
@@ -159,6 +201,29 @@ impl Network {
             // Most nodes have no such file, and a damaged folder is reported when the node starts.
             let _ = fs::remove_file(self.data_path(index).join(FAULTS_FILE));
         }
+    }
+
+    /// Ends the faults that the nodes at `indices` have on their links to those in `gone`. Errors
+    /// are ignored, because such a fault has no effect.
+    pub(crate) async fn forget_links(&self, indices: &[usize], gone: &[usize]) {
+        let stays = |id: &String| gone.iter().all(|index| self.nodes()[*index].peer_id != *id);
+        let changed = |before: Faults| {
+            let mut after = before.clone();
+            for list in [&mut after.cut, &mut after.lost_to, &mut after.lost_from] {
+                list.retain(stays);
+            }
+            after.links.retain(|id, _| stays(id));
+            (after != before).then_some(after)
+        };
+        let changes = indices.iter().map(async |&index| {
+            let client = self.client(index);
+            if matches!(self.state(index), PeerState::Ready(_)) {
+                client.set_faults(&changed(client.faults().await.ok()?)?).await.ok().map(drop)
+            } else {
+                self.write_faults(index, &changed(read(&self.faults_path(index)).ok()?)?).ok()
+            }
+        });
+        join_all(changes).await;
     }
 
     /// Suspends the processes of those of these nodes that run.
@@ -182,7 +247,7 @@ impl Network {
     }
 
     /// Lets paused nodes go on, with the faults that they have got meanwhile.
-    async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+    pub(crate) async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut paused = indices.to_vec();
         paused.retain(|index| matches!(self.state(*index), PeerState::Paused { .. }));
         self.signal(&paused, Signal::SIGCONT)?;
@@ -211,7 +276,7 @@ impl Network {
 
     /// Changes the faults of all nodes as an action says, even if one of them fails.
     async fn change_faults(&self, action: &Action) -> Result<(), LocalnetError> {
-        let effect = effects::Effect::new(action, self.manifest());
+        let effect = effects::Effect::new(action, self.description());
         let changes = self.own(&self.indices()).into_iter().map(async |index| {
             if !effect.concerns(index) {
                 return Ok(());
@@ -244,7 +309,7 @@ impl Network {
                 return Ok(());
             }
             let sent = self.client(index).set_faults(&read(&path)?).await;
-            sent.map(drop).map_err(|error| LocalnetError::api(&self.peers()[index].name, error))
+            sent.map(drop).map_err(|error| LocalnetError::api(&self.nodes()[index].name, error))
         });
         join_all(sends).await.into_iter().collect()
     }
@@ -258,7 +323,7 @@ impl Network {
     }
 
     /// Keeps other commands from executing actions until the returned file is closed.
-    async fn lock_faults(&self) -> Result<File, LocalnetError> {
+    pub(crate) async fn lock_faults(&self) -> Result<File, LocalnetError> {
         let path = self.dir().join(".faults.lock");
         let failed = |error| LocalnetError::io(&path, error);
         let file = File::create(&path).map_err(failed)?;
@@ -285,7 +350,7 @@ pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
 /// Those nodes in `faults` whose link to the node at `index` neither end has cut. `faults` has
 /// nodes by their indices in `peers`.
 pub(crate) fn linked<'a>(
-    peers: &'a [PeerEntry],
+    peers: &'a Nodes,
     faults: &'a BTreeMap<usize, Faults>,
     index: usize,
 ) -> impl Iterator<Item = usize> + 'a {
@@ -296,7 +361,7 @@ pub(crate) fn linked<'a>(
 
 /// Groups the nodes in `faults` by who can reach whom, directly or over others of them. The sides
 /// and their nodes are in the order of `peers`.
-pub(crate) fn sides(peers: &[PeerEntry], faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
+pub(crate) fn sides(peers: &Nodes, faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
     let cuts = |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
     groups(faults.keys().copied(), |one, other| !cuts(one, other) && !cuts(other, one))
 }
@@ -335,7 +400,7 @@ mod tests {
         let settings = Settings { nodes: 3, ..Settings::default() };
         let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
             .expect("the directory is new");
-        let peers = network.peers();
+        let peers = network.nodes();
         let sides_with = |cuts: &[(usize, &[usize])]| {
             let faults = cuts.iter().map(|(index, cut)| {
                 let cut = cut.iter().map(|other| peers[*other].peer_id.clone()).collect();

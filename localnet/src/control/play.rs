@@ -13,7 +13,6 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     ChainTime, MineRequest, MinedBlock, TransactionInfo, TransactionStatus,
 };
-use synod_node::config::MineWhen;
 
 pub use self::reorg::{Reorganised, reorganise};
 pub use self::side::Side;
@@ -22,6 +21,7 @@ use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{PaymentOrder, PaymentReceipt, pay};
 use crate::pay::reservations::Reservations;
+use crate::pay::sweep::Quantity;
 use crate::pay::wallets::Wallets;
 
 /// Makes blocks with the transactions that wait at any node of the side. Its other nodes get them
@@ -33,7 +33,7 @@ pub async fn mine(
 ) -> Result<Vec<MinedBlock>, LocalnetError> {
     side.check_quorum(network)?;
     // Without validators one node makes the blocks. With them, each lets its own transactions go.
-    let has_validators = network.manifest().settings.validator_count() > 0;
+    let has_validators = !network.validators().is_empty();
     let mut blocks = Vec::new();
     let mut refusal = None;
     for peer in side.peers() {
@@ -46,6 +46,11 @@ pub async fn mine(
                 if error.is(ErrorCode::AlreadySigned) || error.is(ErrorCode::NoPayments) =>
             {
                 refusal = Some(peer.error(error.into()));
+                continue;
+            }
+            // The reason of a node with a stake says more.
+            Err(ClientError::Api(error)) if error.is(ErrorCode::NoStake) => {
+                refusal.get_or_insert_with(|| peer.error(error.into()));
                 continue;
             }
             Err(error) => return Err(peer.error(error)),
@@ -106,7 +111,12 @@ pub async fn fund(
     amount: Amount,
 ) -> Result<PaymentReceipt, LocalnetError> {
     side.check_quorum(network)?;
-    let receipt = pay_from_any(network, side, PaymentOrder { to, amount, fee: None }).await?;
+    let receipt = pay_from_any(
+        network,
+        side,
+        PaymentOrder { to, amount: Quantity::Exactly(amount), fee: None },
+    )
+    .await?;
     let id = receipt.id;
     let TransactionInfo { confirmations, block, height, .. } =
         confirm(network, side, id).await.map_err(|error| match error {
@@ -124,11 +134,11 @@ async fn pay_from_any(
     let wallets = Wallets::of(network.dir());
     let reservations = Reservations::of(network.dir());
     let peer = side.first();
-    if network.manifest().settings.validator_count() == 0 {
+    if network.validators().is_empty() {
         side.gather(peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
     }
     let mut refusal = None;
-    for payer in &network.manifest().settings.wallets {
+    for payer in &network.description().chain.wallets {
         let Some(wallet) =
             wallets.unlock_test(&payer.name)?.filter(|wallet| wallet.secret.address() != order.to)
         else {
@@ -167,8 +177,7 @@ async fn confirm(
         Err(error) => Err(peer.error(error)),
     };
     let first = side.first();
-    if network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
-    {
+    if network.description().mines_on_demand() {
         // Many other transactions may come first.
         for _ in 0..BLOCKS_MAX {
             if is_confirmed(first).await? {

@@ -24,6 +24,12 @@ pub struct Balance {
     /// The part of `balance` that cannot be spent yet, such as recent mining rewards and locked
     /// stake.
     pub immature: Amount,
+    /// The part of `immature` that is locked as stake. `None` on a chain without stakes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub staked: Option<Amount>,
+    /// The part of `immature` that is stake which is being unlocked. `None` as for `staked`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unlocking: Option<Amount>,
     /// The sum that unconfirmed transactions pay to the address, including change.
     pub pending_in: Amount,
     /// The part of `balance` that unconfirmed transactions spend.
@@ -42,6 +48,14 @@ pub enum BalanceAnswer {
     Missing(UnreachablePeer),
 }
 
+impl Balance {
+    /// The part of `immature` that is no stake.
+    pub fn immature_rewards(&self) -> Amount {
+        let stake: u64 = self.staked.iter().chain(&self.unlocking).map(|amount| amount.0).sum();
+        Amount(self.immature.0.saturating_sub(stake))
+    }
+}
+
 impl ReachablePeer {
     /// An address's balance at this node.
     pub async fn balance(&self, address: Address) -> Result<Balance, LocalnetError> {
@@ -54,6 +68,8 @@ impl ReachablePeer {
             balance: info.balance,
             spendable: info.spendable,
             immature: info.immature,
+            staked: info.stake.map(|stake| stake.locked),
+            unlocking: info.stake.map(|stake| stake.unlocking),
             pending_in: info.pending_in,
             pending_out: info.pending_out,
             coins_total: info.coins_total,
@@ -92,6 +108,8 @@ mod tests {
             balance: Amount(7),
             spendable: Amount(6),
             immature: Amount(1),
+            staked: None,
+            unlocking: None,
             pending_in: Amount(0),
             pending_out: Amount(2),
             coins_total: 4,

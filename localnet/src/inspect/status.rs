@@ -106,13 +106,15 @@ impl Network {
         let machines = self.machine_statuses();
         let peers = self.indices().into_iter().map(|index| self.peer_status(index, &machines));
         let peers = join_all(peers).await;
-        let answering = Vec::from_iter((0..peers.len()).filter(|it| peers[*it].status.is_some()));
+        let answering =
+            self.indices().into_iter().zip(&peers).filter(|(_, it)| it.status.is_some());
+        let answering = Vec::from_iter(answering.map(|(index, _)| index));
         let (cut, joined) = join(self.is_cut(&answering), self.joined(&answering)).await;
         let tip = common_tip(&peers);
         let conflict = conflicts::find(reported(&peers));
         NetworkStatus {
-            chain_id: self.manifest().chain_id.clone(),
-            consensus: self.manifest().settings.consensus,
+            chain_id: self.description().chain.id.clone(),
+            consensus: self.description().chain.consensus,
             agree: tip.is_some() && conflict.is_none(),
             conflict,
             tip,
@@ -138,7 +140,7 @@ impl Network {
         let lists =
             asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).peers().await);
         let own: BTreeSet<&str> =
-            self.peers().iter().map(|peer| peer.peer_id.as_str()).collect_set();
+            self.nodes().ever().map(|(_, peer)| peer.peer_id.as_str()).collect_set();
         let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
         for other in join_all(lists).await.into_iter().flatten().flatten() {
             let ConnectedPeer { peer_id, address, agent, height, .. } = other;
@@ -153,7 +155,7 @@ impl Network {
     }
 
     async fn peer_status(&self, index: usize, machines: &[MachineStatus]) -> PeerStatus {
-        let entry = &self.peers()[index];
+        let entry = &self.nodes()[index];
         let state = self.state(index);
         let (status, error) = match &state {
             PeerState::Ready(_) => match self.client(index).status().await {
@@ -215,7 +217,7 @@ impl SafetyViolation {
         LocalnetError::Check {
             what: format!(
                 "{peers} stopped: two blocks of height {height} were decided, so too many \
-                 validators are faulty"
+                 validators are faulty; `synod reset` begins a new chain"
             ),
         }
     }

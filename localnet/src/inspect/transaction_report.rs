@@ -99,9 +99,9 @@ impl<'a> Inquiry<'a> {
     pub fn new(peer: &'a ReachablePeer, network: Option<&Network>) -> Self {
         let mut others = Vec::new();
         if let Some(network) = network {
-            let full: Vec<usize> = (0..network.manifest().settings.full_count()).collect();
+            let full = network.nodes().full();
             for index in network.ready(&full) {
-                others.push((network.peers()[index].name.clone(), network.client(index)));
+                others.push((network.nodes()[index].name.clone(), network.client(index)));
             }
         }
         others.retain(|(name, _)| *name != peer.name);

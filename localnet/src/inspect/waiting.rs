@@ -36,6 +36,10 @@ pub fn reasons(network: &NetworkStatus) -> Vec<String> {
         .filter_map(|status| Some((status.name.as_str(), status.waiting.as_ref()?)))
         .collect();
     let mut reasons = by_group(&waiting, WaitingFor::Disk);
+    // A node does not know whether it belongs to a devnet, so its own advice names no command.
+    if let Some(last) = reasons.last_mut() {
+        last.push_str(" (`synod reset` keeps the settings and wallets)");
+    }
     reasons.extend(by_group(&waiting, WaitingFor::Quorum));
     let silent_leader =
         waiting.iter().map(|(_, info)| *info).filter(|info| info.reason == WaitingFor::Leader);
@@ -87,7 +91,7 @@ fn common_reason(
     }
     if all(WaitingFor::Others) {
         let reason = if makers == Makers::Miners {
-            "no node mines; try `synod fault heal`, or `synod up --hash-rate 2k`"
+            "no node mines; try `synod fault heal`, or `synod node set all --hash-rate 2k`"
         } else {
             "no node makes blocks: either none of them has a stake, or they are suspended; try \
              `synod fault heal`"

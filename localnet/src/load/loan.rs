@@ -10,13 +10,13 @@ use synod_load::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin};
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
+use super::Targets;
 use super::prepare::{COINS_PER_CLIENT, await_block, stopped};
-use super::{Target, witness_of};
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::pay::reservations::Reservations;
-use crate::pay::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::pay::spending::{COINS_MAX, Need, Spender, is_spendable, outpoint, take_until, to_coin};
 use crate::pay::wallets::{UnlockedWallet, new_key};
 
 /// The temporary keys of a load. In [`OwnCoin::wallet`], they are numbered after the wallets.
@@ -25,7 +25,7 @@ pub(super) struct Loan<'a> {
     keys: Vec<SecretKey>,
     wallets: &'a [UnlockedWallet],
     peer: &'a ReachablePeer,
-    targets: &'a [Target],
+    targets: &'a Targets,
     stop: watch::Receiver<bool>,
 }
 
@@ -36,7 +36,7 @@ impl<'a> Loan<'a> {
         payers: usize,
         wallets: &'a [UnlockedWallet],
         peer: &'a ReachablePeer,
-        targets: &'a [Target],
+        targets: &'a Targets,
         stop: watch::Receiver<bool>,
     ) -> Result<Self, LocalnetError> {
         let keys = (0..payers).map(|_| new_key()).collect::<Result<_, _>>()?;
@@ -69,7 +69,9 @@ impl<'a> Loan<'a> {
         // Each has a transaction of its own: an unconfirmed one may be known to one node only.
         let mut owed: Vec<Tx> = coins.iter().filter_map(|coin| self.repayment(coin)).collect();
         let mut last = None;
-        for target in self.targets {
+        // After a reset, the wallets have their money again.
+        let Ok(targets) = self.targets.now() else { return Amount::ZERO };
+        for target in &targets.present {
             let mut is_answering = true;
             for batch in std::mem::take(&mut owed).chunks(BATCH_MAX) {
                 let mut results = Vec::new();
@@ -99,7 +101,7 @@ impl<'a> Loan<'a> {
     /// Like [`pay_back`](Self::pay_back), for a load that has lost track of its UTXOs. It asks a
     /// node about each key, which is slow. `None` if no node answers.
     pub(super) async fn recover(&self) -> Option<Amount> {
-        let witness = witness_of(self.targets).await.ok()?;
+        let witness = self.targets.witness().await.ok()?;
         let mut coins = Vec::new();
         for (wallet, key) in (self.wallets.len()..).zip(&self.keys) {
             let query = AddressQuery { coins: Some(COINS_MAX) };
@@ -124,7 +126,8 @@ impl<'a> Loan<'a> {
             let spender = Spender { peer: self.peer, wallet, reservations, fee: self.plan.fee };
             for chunk in numbers.chunks(OUTPUTS_PER_TX) {
                 let build = |coins: &[CoinInfo]| self.lending(wallet, coins, chunk, numbers.len());
-                let tx = spender.spend(build, pin!(stopped(self.stop.clone()))).await?;
+                let tx =
+                    spender.spend(Need::Enough, build, pin!(stopped(self.stop.clone()))).await?.tx;
                 for (index, &number) in chunk.iter().enumerate() {
                     let coin = OwnCoin {
                         point: OutPoint { tx: tx.id(), index: index as u32 },

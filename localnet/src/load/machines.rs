@@ -15,7 +15,8 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::report::MachineLoad;
-use super::{Target, endpoints, out_error, sign, witness_of};
+use super::targets::{Target, Targets};
+use super::{out_error, send_from_here, sign};
 use crate::error::LocalnetError;
 use crate::machines::{Channel, Machines, Request, Session, in_parallel};
 use crate::nodes::network::Network;
@@ -38,6 +39,8 @@ pub(crate) struct LoadPart {
     peers: Vec<usize>,
     /// The targets that get its transactions while none of those answers.
     others: Vec<usize>,
+    /// See [`Targets::added_from`].
+    added_from: Option<usize>,
     lists_acknowledged: bool,
 }
 
@@ -90,6 +93,7 @@ pub(super) fn hand_out(
     workers: &mut Vec<Worker>,
     plan: &LoadPlan,
     all: &ClientCoins,
+    added_from: Option<usize>,
     lists_acknowledged: bool,
 ) -> Result<(), LocalnetError> {
     let peers: Vec<usize> = workers.iter().flat_map(|worker| worker.peers.clone()).collect();
@@ -106,6 +110,7 @@ pub(super) fn hand_out(
             clients: all.part(worker.clients.clone()),
             peers: worker.peers.clone(),
             others: peers.iter().copied().filter(|it| !worker.peers.contains(it)).collect(),
+            added_from,
             lists_acknowledged,
         };
         worker.session.ask::<()>(&Request::Load(Box::new(part)))
@@ -179,21 +184,21 @@ pub(crate) fn serve(
     runtime: &Handle,
     channel: &mut Channel,
 ) -> io::Result<()> {
-    let LoadPart { plan, clients, peers, others, lists_acknowledged } = part;
-    let targets: Vec<_> = peers.iter().chain(&others).map(|it| Target::of(network, *it)).collect();
+    let LoadPart { plan, clients, peers, others, added_from, lists_acknowledged } = part;
+    let targets = Targets::of(network, &[peers, others].concat(), added_from);
     let (stopping, stop) = watch::channel(false);
     let (starting, mut start) = watch::channel(false);
     let (telling, progress) = watch::channel(None);
     let (lines, acknowledged) = mpsc::channel();
     let mut task = runtime.spawn(async move {
-        let witness = witness_of(&targets).await?;
+        let witness = targets.witness().await?;
         let ready = sign(plan, clients, witness, stop.clone()).await;
         telling.send_replace(Some(LoadProgress::default()));
         start.wait_for(|start| *start).await.map_err(|_| LocalnetError::Interrupted)?;
         let mut lines = Lines(lines);
         let out = lists_acknowledged.then_some(&mut lines as &mut (dyn Write + Send));
         let mut tell = |now| _ = telling.send_replace(Some(now));
-        ready.run(endpoints(targets), peers.len(), out, stop, &mut tell).await.map_err(out_error)
+        send_from_here(ready, targets, out, stop, &mut tell).await
     });
     let mut answer_orders = || {
         channel.answer(io::Result::Ok(()))?;

@@ -13,12 +13,12 @@ use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressInfo, AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
-use super::{Target, is_usable};
+use super::{Targets, is_usable};
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::pay::reservations::{LoadClaim, Reservations, Reserved};
-use crate::pay::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::pay::spending::{COINS_MAX, Need, Spender, is_spendable, outpoint, take_until, to_coin};
 use crate::pay::wallets::UnlockedWallet;
 
 /// Reserves the payers' UTXOs, in groups that each suffice for a transaction. If they are fewer
@@ -27,18 +27,19 @@ use crate::pay::wallets::UnlockedWallet;
 pub(super) async fn reserve_coins(
     plan: &LoadPlan,
     peer: &ReachablePeer,
-    targets: &[Target],
+    targets: &Targets,
     payers: &[UnlockedWallet],
     reservations: &Reservations,
     stop: watch::Receiver<bool>,
 ) -> Result<(LoadClaim, Vec<Vec<OwnCoin>>), LocalnetError> {
     let needed = plan.cost_max();
-    let reserve = async |groups_min| {
+    let reserve = async |peer: &ReachablePeer, groups_min| {
         let mut lists = coins_of(&peer.client, payers).await.map_err(|error| peer.error(error))?;
         for list in &mut lists {
             list.coins.retain(|coin| !plan.is_dust(coin.amount));
         }
-        let others = targets.iter().filter(|target| target.name != peer.name).take(OTHERS_MAX);
+        let others =
+            targets.present.iter().filter(|target| target.name != peer.name).take(OTHERS_MAX);
         let others = others.map(|target| coins_of(&target.client, payers));
         let others = join_all(others).await.into_iter().flatten();
         let unspent = unspent_everywhere(&lists, others);
@@ -60,7 +61,7 @@ pub(super) async fn reserve_coins(
         reservations.reserve_for_load(choose).await
     };
     let wanted = plan.coins.max(plan.clients);
-    let richest = match reserve(wanted).await {
+    let richest = match reserve(peer, wanted).await {
         Err(LocalnetError::Funds { wallet, .. }) => wallet,
         reserved => return reserved,
     };
@@ -81,13 +82,18 @@ pub(super) async fn reserve_coins(
         match result {
             // The wallet cannot pay for this, but perhaps for some transactions of the load.
             Ok(()) | Err(LocalnetError::Funds { .. }) => {}
-            Err(error @ LocalnetError::Interrupted) => return Err(error),
+            Err(error @ (LocalnetError::Interrupted | LocalnetError::WasReset)) => {
+                return Err(error);
+            }
             // The load can run with fewer UTXOs, and reports if it lacked them.
             Err(_) if is_for_rate && !*stop.borrow() => {}
             Err(error) => return Err(error),
         }
     }
-    reserve(1).await
+    if peer.was_removed() {
+        return reserve(&targets.witness().await?, 1).await;
+    }
+    reserve(peer, 1).await
 }
 
 /// Groups the UTXOs that nobody has reserved, taken from the wallets in turn. Also returns these
@@ -169,7 +175,7 @@ async fn divide(
         }
         Ok(builder.build(owner)?)
     };
-    let id = spender.spend(build, pin!(stopped(stop.clone()))).await?.id();
+    let id = spender.spend(Need::Enough, build, pin!(stopped(stop.clone()))).await?.tx.id();
     await_block(peer, id, stop).await
 }
 

@@ -18,16 +18,16 @@ use std::io::{self, Read, Seek as _, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use synod_collections::Collect;
+use synod_collections::{Collect, SharedSort};
 use synod_files::{remove_all, sync};
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
 use super::Keep;
+use crate::description::is_peer_name;
 use crate::error::LocalnetError;
 use crate::setup::create::{DATA, IDENTITY_FILE, LOG, STORE};
 use crate::setup::files;
-use crate::setup::settings::{NODES_MAX, peer_name};
 
 /// Hands the files in a node's folder to a machine. They are on its disk when `upload` returns.
 pub(super) fn send(
@@ -100,7 +100,7 @@ pub(super) fn has_data(folder: &Path) -> bool {
 /// settled. It needs no manifest.
 pub(super) fn away(dir: &Path) -> Result<BTreeMap<String, Vec<String>>, LocalnetError> {
     let mut peers: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for peer in (0..NODES_MAX).map(peer_name) {
+    for peer in peers_in(dir)? {
         let failed = |error| LocalnetError::io(&dir.join(&peer), error);
         let entries = match fs::read_dir(dir.join(&peer)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -116,9 +116,21 @@ pub(super) fn away(dir: &Path) -> Result<BTreeMap<String, Vec<String>>, Localnet
     Ok(peers)
 }
 
+/// The names of the nodes that have a folder in `dir`, in the order of their numbers.
+pub(super) fn peers_in(dir: &Path) -> Result<Vec<String>, LocalnetError> {
+    let failed = |error| LocalnetError::io(dir, error);
+    let mut names = Vec::new();
+    for entry in fs::read_dir(dir).map_err(failed)? {
+        names.extend(entry.map_err(failed)?.file_name().into_string().ok());
+    }
+    names.retain(|name| is_peer_name(name));
+    names.shared_sort_by_key(|name| (name.len(), name.clone()));
+    Ok(names)
+}
+
 /// The older data that was set aside when the nodes of the network in `dir` came home.
 pub fn set_aside(dir: &Path) -> Vec<PathBuf> {
-    let folders = (0..NODES_MAX).flat_map(|index| fs::read_dir(dir.join(peer_name(index))));
+    let folders = peers_in(dir).into_iter().flatten().flat_map(|it| fs::read_dir(dir.join(it)));
     let is_replaced = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(REPLACED);
     folders.flatten().flatten().filter(is_replaced).map(|entry| entry.path()).collect()
 }

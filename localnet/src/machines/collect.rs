@@ -154,13 +154,13 @@ pub(super) fn abandon(dir: &Path, machines: &[String]) -> Result<(), LocalnetErr
 impl Network {
     /// The machine that has a node's files now, unless they are in the network's directory.
     pub(crate) fn holder_of(&self, index: usize) -> Option<&str> {
-        let folder = self.dir().join(&self.peers()[index].name);
+        let folder = self.dir().join(&self.nodes()[index].name);
         self.machine_of(index).filter(|_| !folder.join(crate::setup::create::DATA).exists())
     }
 
     /// Unpacks a node's files, if its supervisor has returned them at the end of its job.
     pub(crate) fn unpack_returned(&self, index: usize) -> Result<(), LocalnetError> {
-        let folder = self.dir().join(&self.peers()[index].name);
+        let folder = self.dir().join(&self.nodes()[index].name);
         let has_returned = |machine: &&str| archive::has_returned(&folder, machine);
         let Some(machine) = self.holder_of(index).filter(has_returned) else { return Ok(()) };
         let _lock = Roster::lock(self.dir())?;
@@ -172,7 +172,7 @@ impl Network {
         let results = in_parallel(self.by_machine(&self.indices()), |(machine, indices)| {
             let mut session = self.machines.session(machine)?;
             let path = dir.join(format!("{machine}.tar"));
-            indices.into_iter().map(|index| &self.peers()[index].name).try_for_each(|peer| {
+            indices.into_iter().map(|index| &self.nodes()[index].name).try_for_each(|peer| {
                 archive::create(&path, |file| session.download(peer, Keep::All, file))?;
                 archive::unpack(&path, &dir.join(peer), dir)
             })

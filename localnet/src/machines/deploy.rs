@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -18,12 +18,13 @@ use super::{
     Deadline, Host, Keep, Placement, Request, Session, Uncollected, archive, in_parallel, lock,
     own_address_towards, placement, slurm,
 };
+use crate::description::Place;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::scenario::{INPUTS, SCENARIO};
 use crate::setup::create::{CONFIG, DATA, GENESIS};
 use crate::setup::files;
-use crate::setup::manifest::{MANIFEST, Place};
+use crate::setup::manifest::MANIFEST;
 
 /// A machine whose supervisor this process holds.
 struct Started {
@@ -54,7 +55,9 @@ impl Network {
         if placement.is_here() {
             return self.place_here(abandoned).map(|()| Vec::new());
         }
+        self.check_keys_may_travel()?;
         let dir = self.dir().to_owned();
+        let is_as_before = Placement::last(&dir).is_ok_and(|last| last == *placement);
         let _lock = Roster::lock(&dir)?;
         let mut roster = match Roster::load(&dir)? {
             Some(roster) if !archive::away(&dir)?.is_empty() => roster,
@@ -67,7 +70,9 @@ impl Network {
         let placed = enter(&dir, &mut roster, &mut machines).and_then(|()| {
             on_progress(format!("copying the nodes to {} machines", machines.len()));
             let sockets = machines.iter().flat_map(|it| it.session.channel.socket()).collect();
-            deadline.cutting_short(sockets, || self.distribute(&mut machines, abandoned, deadline))
+            deadline.cutting_short(sockets, || {
+                self.distribute(&mut machines, is_as_before, abandoned, deadline)
+            })
         });
         self.machines.holds = machines.into_iter().map(|machine| machine.session).collect();
         lock(&self.machines.survey).expire();
@@ -108,9 +113,9 @@ impl Network {
     fn renew(&self, indices: &[usize], limit: Duration) -> Result<(), LocalnetError> {
         for (name, peers) in self.by_machine(indices) {
             // After an interrupted `down`, a machine has copies that nobody would collect.
-            let mut names = peers.iter().map(|index| &self.peers()[*index].name);
+            let mut names = peers.iter().map(|index| &self.nodes()[*index].name);
             if let Some(peer) = names.find(|it| !archive::is_held_by(&self.dir().join(it), name)) {
-                let reason = format!("it has returned {peer}; run `synod down` and `synod up`");
+                let reason = format!("it does not hold {peer}; run `synod down` and `synod up`");
                 return Err(LocalnetError::machine(name, reason));
             }
             if let Err(failure) = self.check_machine(peers[0]) {
@@ -144,9 +149,10 @@ impl Network {
         if let Some(held) = collect::settle(self.dir(), &BTreeMap::new())?.first() {
             return Err(cannot_start_without(held));
         }
-        let mut manifest = self.manifest().clone();
-        manifest.peers.iter_mut().for_each(|entry| entry.place = None);
-        self.change(manifest)?;
+        self.restore_stake_keys(&self.indices())?;
+        let mut description = self.description().clone();
+        description.nodes.values_mut().for_each(|entry| entry.place = None);
+        self.change(description)?;
         self.replace_used_ports()?;
         Roster::new(self.dir())?.save(self.dir())
     }
@@ -177,10 +183,12 @@ impl Network {
         }
     }
 
-    /// Divides the nodes among the machines, and sends them there.
+    /// Divides the nodes among the machines, and sends them there. A division that has come
+    /// about by adding and removing nodes stays if the placement `is_as_before`.
     fn distribute(
         &mut self,
         machines: &mut [Started],
+        is_as_before: bool,
         abandoned: &[String],
         deadline: &Deadline<'_>,
     ) -> Result<Vec<Uncollected>, LocalnetError> {
@@ -196,19 +204,25 @@ impl Network {
         if present.is_empty() {
             return Err(cannot_start_without(&uncollected[0]));
         }
+        self.restore_stake_keys(&present)?;
         self.forget_faults();
         self.begin_episode()?;
         if !dir.join(TOKEN_FILE).exists() {
             let token = format!("{}\n", roster::random::<32>()?);
             files::write_secret(&dir.join(TOKEN_FILE), token.as_bytes())?;
         }
-        self.assign(&present, machines)?;
+        let names = Vec::from_iter(machines.iter().map(|it| it.session.machine.as_str()));
+        let wanted = Vec::from_iter(machines.iter().map(|it| it.host.as_ref()?.nodes));
+        let kept = placement::present_division(self.nodes(), &present, &names)
+            .filter(|_| is_as_before && placement::has_changed(self.nodes()));
+        let division = kept.unwrap_or_else(|| placement::divide(present.len(), &wanted));
+        self.assign(&present, &division, machines)?;
         let shares = self.by_machine(&present);
         let sent = in_parallel(machines, |Started { session, .. }| {
             let machine = session.machine.clone();
             for index in shares.get(machine.as_str()).into_iter().flatten() {
                 deadline.check_stop()?;
-                let peer = &self.peers()[*index].name;
+                let peer = &self.nodes()[*index].name;
                 archive::send(&dir.join(peer), &machine, |file| session.upload(peer, file))?;
             }
             session.ask::<()>(&self.configuration_of(&machine)?)
@@ -220,48 +234,53 @@ impl Network {
     /// These nodes without those that failed machines hold.
     pub fn without(&self, indices: &[usize], uncollected: &[Uncollected]) -> Vec<usize> {
         let is_held = |name| uncollected.iter().any(|machine| machine.peers.contains(name));
-        indices.iter().copied().filter(|index| !is_held(&self.peers()[*index].name)).collect()
+        indices.iter().copied().filter(|index| !is_held(&self.nodes()[*index].name)).collect()
     }
 
     /// Writes the machine, address and ports of these nodes into the network's files.
-    fn assign(&mut self, indices: &[usize], machines: &mut [Started]) -> Result<(), LocalnetError> {
-        let mut manifest = self.manifest().clone();
-        let wanted: Vec<_> = machines.iter().map(|it| it.host.as_ref()?.nodes).collect();
-        let division = placement::divide(indices.len(), &wanted);
+    fn assign(
+        &mut self,
+        indices: &[usize],
+        division: &[usize],
+        machines: &mut [Started],
+    ) -> Result<(), LocalnetError> {
+        let mut description = self.description().clone();
         for (number, Started { session, host }) in machines.iter_mut().enumerate() {
-            let own = indices.iter().zip(&division).filter(|(_, machine)| **machine == number);
+            let own = indices.iter().zip(division).filter(|(_, machine)| **machine == number);
             let own: Vec<usize> = own.map(|(index, _)| *index).collect();
-            let entries = own.iter().map(|index| &manifest.peers[*index]);
+            let entries = own.iter().map(|index| &description.nodes[*index]);
             let wanted = entries.flat_map(|entry| [entry.port, entry.api_port]).collect();
-            let reserved = manifest.ports().collect();
+            let reserved = description.nodes.ports().collect();
             let ports: Vec<u16> = session.ask(&Request::Ports { wanted, reserved })?;
-            // A scenario has links of its own.
-            let host = host.as_ref().filter(|_| manifest.layout.is_none());
+            let place = self.place_on(&session.machine, session.address.ip(), host.as_ref());
             for (index, pair) in own.into_iter().zip(ports.chunks_exact(2)) {
-                let entry = &mut manifest.peers[index];
+                let entry = &mut description.nodes[index];
                 entry.port = pair[0];
                 entry.api_port = pair[1];
-                entry.place = Some(Place {
-                    machine: session.machine.clone(),
-                    ip: session.address.ip(),
-                    region: host.and_then(|host| host.region.clone()),
-                });
+                entry.place = Some(place.clone());
             }
         }
-        self.change(manifest)?;
+        self.change(description)?;
         self.reload()
     }
 
+    /// The place of the nodes on a machine.
+    pub(super) fn place_on(&self, machine: &str, ip: IpAddr, host: Option<&Host>) -> Place {
+        // A scenario has links of its own.
+        let host = host.filter(|_| !self.description().has_scenario);
+        Place { machine: machine.to_owned(), ip, region: host.and_then(|it| it.region.clone()) }
+    }
+
     /// The files that a machine needs beside its peers' archives. No wallet is among them.
-    fn configuration_of(&self, machine: &str) -> Result<Request, LocalnetError> {
+    pub(super) fn configuration_of(&self, machine: &str) -> Result<Request, LocalnetError> {
         let mut names = [MANIFEST, GENESIS, TOKEN_FILE].map(PathBuf::from).to_vec();
-        names.extend(self.manifest().layout.as_ref().map(|_| SCENARIO.into()));
+        names.extend(self.description().has_scenario.then(|| SCENARIO.into()));
         let inputs = fs::read_dir(self.dir().join(INPUTS)).into_iter().flatten().flatten();
         names.extend(inputs.map(|input| Path::new(INPUTS).join(input.file_name())));
         let token = files::read(&self.dir().join(TOKEN_FILE))?;
         let mut texts = BTreeMap::new();
         for index in self.by_machine(&self.indices()).remove(machine).unwrap_or_default() {
-            let folder = Path::new(&self.peers()[index].name);
+            let folder = Path::new(&self.nodes()[index].name);
             names.push(folder.join(CONFIG));
             texts.insert(folder.join(DATA).join(TOKEN_FILE), token.clone());
         }

@@ -8,10 +8,11 @@ use synod_experiment::protocols::Fingerprint;
 
 use super::approval::{Approval, is_harmless};
 use super::{Host, Roster, roster};
+use crate::description::{Description, Nodes};
 use crate::error::LocalnetError;
+use crate::nodes::network::PENDING;
 use crate::setup::files;
-use crate::setup::manifest::Manifest;
-use crate::setup::settings::{Settings, Transport};
+use crate::setup::settings::Transport;
 
 /// Where the nodes of a network run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +34,7 @@ impl Placement {
     pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
         let Some(roster) = Roster::load(dir)? else { return Ok(Self::Here) };
         if roster.is_placement_approved() {
-            return Ok(roster.placement);
+            return Ok(roster.placement.fitted_to(dir));
         }
         let message = format!(
             "{} names machines that you have not given yourself, and they could start any \
@@ -92,9 +93,9 @@ impl Placement {
     }
 
     /// Says what the hosts ask for, but a network does not give them.
-    pub fn warnings(&self, manifest: &Manifest) -> Vec<String> {
-        let mut warnings = Vec::from_iter(self.shortfall(manifest.peers.len()));
-        if self.has_regions() && manifest.layout.is_some() {
+    pub fn warnings(&self, description: &Description) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.shortfall(description.nodes.count()));
+        if self.has_regions() && description.has_scenario {
             let text = "the regions of the hosts are not used; a scenario has links of its own";
             warnings.push(text.to_owned());
         }
@@ -110,36 +111,36 @@ impl Placement {
         }
     }
 
-    /// Checks that a network with these settings can run there.
-    pub(crate) fn check(&self, settings: &Settings) -> Result<(), LocalnetError> {
+    /// Checks that a network can run there.
+    pub(crate) fn check(&self, description: &Description) -> Result<(), LocalnetError> {
         let refuse = |message: &str| Err(LocalnetError::InvalidRequest { message: message.into() });
-        if let Some(room) = self.room().filter(|room| *room < settings.nodes) {
+        if let Some(room) = self.room().filter(|room| *room < description.nodes.count()) {
             return refuse(&format!(
                 "the hosts take {room} nodes, but the network has {}; raise their numbers, or \
                  leave one out",
-                settings.nodes
+                description.nodes.count()
             ));
         }
         if self.is_here() {
-            return check_memory(settings.nodes);
+            return check_memory(description.nodes.count());
         }
-        if Fingerprint::of(settings.consensus.about().name).is_some() {
+        if Fingerprint::of(description.chain.consensus.about().name).is_some() {
             return refuse(
                 "a protocol of `--protocol` is not copied to other machines; run the network on \
                  this one",
             );
         }
-        if settings.play.is_some() {
+        if description.is_play() {
             return refuse(
                 "a devnet with blocks on demand stays on loopback, because anybody may know its \
                  keys; leave out `--seed` and `--mine`, or run it on this machine",
             );
         }
         let has_regions = self.has_regions();
-        if has_regions && !settings.regions.is_empty() {
+        if has_regions && !description.deployment.regions.is_empty() {
             return refuse("the hosts have regions, and so has the network; use `--regions none`");
         }
-        if has_regions && settings.transport != Transport::Tcp {
+        if has_regions && description.deployment.transport != Transport::Tcp {
             return refuse("the regions of the hosts need `--transport tcp`");
         }
         Ok(())
@@ -147,6 +148,22 @@ impl Placement {
 
     pub(super) fn hosts(&self) -> &[Host] {
         if let Self::Hosts(hosts) = self { hosts } else { &[] }
+    }
+
+    /// The same with the numbers of nodes that the hosts have after some were added or removed.
+    fn fitted_to(mut self, dir: &Path) -> Self {
+        let Self::Hosts(hosts) = &mut self else { return self };
+        // Whoever starts the network completes a pending change, and reports a damaged file.
+        let pending = Description::load_file(&dir.join(PENDING)).ok().flatten();
+        let description = pending.or_else(|| Description::load(dir).ok()?);
+        let Some(nodes) = description.map(|it| it.nodes).filter(has_changed) else { return self };
+        let names = Vec::from_iter(hosts.iter().map(|host| host.name.as_str()));
+        let division = present_division(&nodes, &nodes.indices(), &names);
+        for (machine, host) in hosts.iter_mut().enumerate() {
+            let count = |all: &Vec<usize>| all.iter().filter(|it| **it == machine).count();
+            host.nodes = host.nodes.and(division.as_ref().map(count));
+        }
+        self
     }
 
     fn has_regions(&self) -> bool {
@@ -201,6 +218,24 @@ pub(super) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
     }
     machines.truncate(peers);
     machines
+}
+
+/// The index of each of these nodes' machines in `machines`, if all are among them.
+pub(super) fn present_division(
+    nodes: &Nodes,
+    indices: &[usize],
+    machines: &[&str],
+) -> Option<Vec<usize>> {
+    let machine_of = |index: &usize| {
+        let place = nodes[*index].place.as_ref()?;
+        machines.iter().position(|name| *name == place.machine)
+    };
+    indices.iter().map(machine_of).collect()
+}
+
+/// Whether a node was ever added or removed.
+pub(super) fn has_changed(nodes: &Nodes) -> bool {
+    nodes.ever().any(|(index, node)| node.is_added || !nodes.contains(index))
 }
 
 /// In a folder of results, the copy of the file that `--hosts` has named.

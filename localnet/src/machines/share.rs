@@ -17,12 +17,14 @@ use tokio::runtime::Handle;
 use super::roster::Roster;
 use super::supervisor::Assignment;
 use super::{Channel, Keep, Request, archive, clock, hosts, lock, placement};
+use crate::description::{is_peer_name, peer_name};
 use crate::error::LocalnetError;
 use crate::load;
-use crate::nodes::lifecycle::StoppedPeers;
+use crate::nodes::lifecycle::{StoppedPeers, stop_processes};
 use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::nodes::process::find_peers;
 use crate::setup::lock::NetworkLock;
-use crate::setup::settings::{NODES_MAX, Transport, peer_name};
+use crate::setup::settings::Transport;
 use crate::setup::{files, ports};
 
 pub(super) struct Share {
@@ -96,7 +98,7 @@ impl Share {
                     Err(error) => channel.answer(Err::<(), _>(error)),
                 }
             }
-            Request::Held => channel.answer(io::Result::Ok(self.held())),
+            Request::Held => channel.answer(self.held()),
             Request::Hold | Request::Release => channel.answer(io::Result::Ok(())),
             Request::Load(part) => match self.with(&[]) {
                 Ok(network) => load::serve(*part, &network, &self.runtime, channel),
@@ -156,7 +158,7 @@ impl Share {
         let home = assignment.home.as_deref().filter(is_ours);
         // A command that comes now waits, and finds the files in the network's directory.
         std::mem::forget(self.running.lock().await);
-        let returned = Vec::from_iter(self.held().iter().map(|peer| self.give_back(peer, home)));
+        let returned = Vec::from_iter(self.held()?.iter().map(|peer| self.give_back(peer, home)));
         if returned.into_iter().collect::<Result<Vec<bool>, _>>()?.contains(&false) {
             return Ok(());
         }
@@ -187,18 +189,17 @@ impl Share {
             Some(mut network) => network.stop_all().await?,
             None => StoppedPeers::default(),
         };
-        crate::nodes::lifecycle::stop_processes(crate::nodes::process::find_peers(&self.dir))
-            .await?;
+        stop_processes(find_peers(&self.dir)).await?;
         Ok(stopped)
     }
 
     /// The names of the nodes that have data here.
-    fn held(&self) -> Vec<String> {
-        (0..NODES_MAX).map(peer_name).filter(|peer| self.holds(peer)).collect()
+    fn held(&self) -> Result<Vec<String>, LocalnetError> {
+        Ok(archive::peers_in(&self.dir)?.into_iter().filter(|peer| self.holds(peer)).collect())
     }
 
     fn holds(&self, peer: &str) -> bool {
-        is_peer(peer) && archive::has_data(&self.dir.join(peer))
+        is_peer_name(peer) && archive::has_data(&self.dir.join(peer))
     }
 
     fn states(&self) -> BTreeMap<usize, PeerState> {
@@ -238,11 +239,27 @@ impl Share {
             }
         }
         let open = || Network::open_share(&self.dir, &self.program, &self.machine);
-        *lock(&self.observed) = Some(Arc::new(open()?));
+        let observed = Arc::new(open()?);
+        self.delete_removed(&observed)?;
+        *lock(&self.observed) = Some(observed);
         match &mut *running {
             Some(network) => network.reload(),
             None => open().map(|network| *running = Some(network)),
         }
+    }
+
+    /// A removed node still runs if this machine was cut off at the time.
+    fn delete_removed(&self, network: &Network) -> Result<(), LocalnetError> {
+        for (_, node) in network.nodes().removed() {
+            let folder = self.dir.join(&node.name);
+            if is_peer_name(&node.name) && folder.exists() {
+                let mut processes = find_peers(&self.dir);
+                processes.retain(|process| process.name() == node.name);
+                self.runtime.block_on(stop_processes(processes))?;
+                synod_files::remove_all(&folder).map_err(|it| LocalnetError::io(&folder, it))?;
+            }
+        }
+        Ok(())
     }
 
     fn ports(&self, mut wanted: Vec<u16>, reserved: Vec<u16>) -> Result<Vec<u16>, LocalnetError> {
@@ -261,7 +278,7 @@ impl Share {
     }
 
     fn receive(&self, peer: &str, channel: &mut Channel) -> Result<(), LocalnetError> {
-        if !is_peer(peer) {
+        if !is_peer_name(peer) {
             return Err(lost(peer));
         }
         let path = self.dir.join(format!("{peer}.tar"));
@@ -308,10 +325,6 @@ pub(crate) fn local_folder() -> Result<PathBuf, LocalnetError> {
         base.canonicalize()
     };
     create().map_err(|error| LocalnetError::io(&base, error))
-}
-
-fn is_peer(name: &str) -> bool {
-    name.strip_prefix("peer").is_some_and(|number| number.parse::<u16>().is_ok())
 }
 
 fn lost(peer: &str) -> LocalnetError {

@@ -92,7 +92,7 @@ impl Network {
     /// The states of all machines. There are none unless the network spans machines.
     pub fn machine_statuses(&self) -> Vec<MachineStatus> {
         in_parallel(self.by_machine(&self.indices()), |(name, indices)| {
-            let peers: Vec<_> = indices.iter().map(|it| self.peers()[*it].name.clone()).collect();
+            let peers: Vec<_> = indices.iter().map(|it| self.nodes()[*it].name.clone()).collect();
             let is_held = |peer: &String| archive::is_held_by(&self.dir().join(peer), name);
             let session = self.check_machine(indices[0]).and_then(|()| self.machines.session(name));
             let (state, clock, error) = match session.and_then(|mut session| session.clock()) {
@@ -100,7 +100,7 @@ impl Network {
                 Err(error) if peers.iter().any(is_held) => ("failed", None, Some(error.reason())),
                 Err(_) => ("stopped", None, None),
             };
-            let address = self.peers()[indices[0]].ip();
+            let address = self.nodes()[indices[0]].ip();
             MachineStatus { name: name.to_owned(), state, address, peers, clock, error }
         })
     }

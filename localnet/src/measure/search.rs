@@ -24,11 +24,11 @@ use synod_scenario::overlay::compare::{
 use super::costs::Counters;
 use super::figures::{self, Measured};
 use super::{Meter, Options, START_LIMIT, metrics};
+use crate::description::Overlays;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::scenario::{Schedule, ScheduleRunner};
 use crate::search::overlays::{search_message_kinds, wait_published};
-use crate::setup::create::overlays_config;
 use crate::setup::settings::{NODES_MAX, Settings};
 
 /// Runs the queries of a cell. Its processes end when this function returns or the calling thread
@@ -54,9 +54,15 @@ pub(super) async fn measure(
     if !fields.is_empty() {
         return Err(LocalnetError::Unreal { fields });
     }
-    let mut settings =
-        Settings { nodes: search.peers as usize, hash_rate: 0, ..Settings::default() };
-    settings.join(comparison.mode);
+    let mut overlays = Overlays::default();
+    overlays.join(comparison.mode);
+    let settings = Settings {
+        nodes: search.peers as usize,
+        hash_rate: 0,
+        dht: overlays.dht,
+        search: overlays.search,
+        ..Settings::default()
+    };
     let Options { dir, program, placement, .. } = options;
     let network = Network::prepare(dir, program, placement, |_| settings.clone()).await?.network;
     options.run(network, async |network| run_queries(network, &comparison).await).await
@@ -91,7 +97,7 @@ async fn prepare(
         }
     }
     wait_published(&clients).await?;
-    wait_superpeers(&clients, overlays_config(network.manifest()).round()).await;
+    wait_superpeers(&clients, network.description().overlays_config().round()).await;
     wait_found(mode, &clients, workload).await;
     Ok(clients)
 }
@@ -126,7 +132,8 @@ async fn run_queries(
     advanced?;
     let counters = total_when_idle(mode, &mut runner.meter, network).await.since(&before);
     let seconds = clock.now().since(started_at).as_secs_f64();
-    let ids: Vec<String> = network.peers().iter().map(|entry| entry.peer_id.to_string()).collect();
+    let ids: Vec<String> =
+        network.nodes().values().map(|entry| entry.peer_id.to_string()).collect();
     let successful: Vec<SuccessfulQuery> = workload
         .asks
         .iter()

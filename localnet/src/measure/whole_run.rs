@@ -68,7 +68,7 @@ pub async fn run(
         };
         let checks = &real_scenario.scenario().checks;
         let has_height = checks.contains(&Check::Agreement) && plan.stop.blocks != u64::MAX;
-        let gossip = run.network.manifest().settings.gossip.name();
+        let gossip = run.network.description().deployment.gossip.name();
         let sent = counters.sent.iter().map(|(kind, count)| (kind.as_str(), count));
         let measured =
             figures::of_chain(plan, &seen, window, scope, &counters, &EnergyModel::default());

@@ -36,14 +36,17 @@ impl Network {
     ) -> Result<(), LocalnetError> {
         let deadline = Instant::now() + limit;
         let cuts = self.cuts(indices).await;
-        let sides = faults::sides(self.peers(), &cuts);
-        let needed = self.manifest().layout.as_ref().map_or(CONNECTIONS_MIN, |_| usize::MAX);
+        let sides = faults::sides(self.nodes(), &cuts);
+        let needed = |index: usize| match self.nodes()[index].neighbours {
+            Some(_) => usize::MAX,
+            None => CONNECTIONS_MIN,
+        };
         let connections_min =
-            |index| faults::linked(self.peers(), &cuts, index).take(needed).count();
+            |index| faults::linked(self.nodes(), &cuts, index).take(needed(index)).count();
         // Only the next block breaks a tie, and in a devnet nobody makes one unasked.
-        let settings = &self.manifest().settings;
-        let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
-        let is_final = settings.consensus.about().is_final();
+        let description = self.description();
+        let allows_ties = description.is_play() && description.validators.is_empty();
+        let is_final = description.chain.consensus.about().is_final();
         let mut first_height = None;
         loop {
             let peers = join_all(indices.iter().map(|&index| self.connections(index))).await;
@@ -83,7 +86,7 @@ impl Network {
                 let isolated = peers.iter().position(|peer| !is_connected(&peer));
                 let index = indices[isolated.unwrap_or(0)];
                 let connections_min = connections_min(index);
-                let name = &self.peers()[index].name;
+                let name = &self.nodes()[index].name;
                 let what = match isolated {
                     Some(found) => {
                         let count = peers[found].others.len();
@@ -112,7 +115,7 @@ impl Network {
         let client = self.client(index);
         while client.status().await.map_or(true, |status| status.peers < expected as u64) {
             if Instant::now() >= deadline {
-                let what = format!("connecting {}", self.peers()[index].name);
+                let what = format!("connecting {}", self.nodes()[index].name);
                 return Err(LocalnetError::TimedOut { what, limit, log: self.log_tail(index) });
             }
             tokio::time::sleep(crate::nodes::network::POLL).await;
@@ -122,18 +125,18 @@ impl Network {
 
     /// Whether two nodes may have a link. Only a scenario says otherwise.
     fn are_neighbours(&self, one: usize, other: usize) -> bool {
-        self.manifest().layout.as_ref().is_none_or(|it| it.neighbours[one].contains(&other))
+        self.nodes()[one].neighbours.as_ref().is_none_or(|fixed| fixed.contains(&other))
     }
 
     /// The faults of the nodes at `indices`, if they can have started with cut links. Links that a
     /// scenario lacks count as cut.
     async fn cuts(&self, indices: &[usize]) -> BTreeMap<usize, Faults> {
-        let is_play = self.manifest().settings.play.is_some();
+        let is_play = self.description().is_play();
         let cuts = indices.iter().map(async |&index| {
             let faults = if is_play { self.client(index).faults().await.ok() } else { None };
             let mut faults = faults.unwrap_or_default();
             let strangers = indices.iter().filter(|other| !self.are_neighbours(index, **other));
-            faults.cut.extend(strangers.map(|other| self.peers()[*other].peer_id.clone()));
+            faults.cut.extend(strangers.map(|other| self.nodes()[*other].peer_id.clone()));
             (index, faults)
         });
         join_all(cuts).await.collect_map()
@@ -151,7 +154,7 @@ impl Network {
         });
         Connections {
             index,
-            peer_id: self.peers()[index].peer_id.clone(),
+            peer_id: self.nodes()[index].peer_id.clone(),
             others: others.unwrap_or_default(),
             tip,
             status,

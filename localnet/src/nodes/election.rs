@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_consensus::Chain;
-use synod_consensus::engine::{Role, ValidatorId};
+use synod_consensus::engine::Role;
 use synod_node::api::types::{EngineInfo, Faults};
 
 use crate::control::faults;
@@ -20,8 +20,7 @@ impl Network {
     /// Waits until a quorum of validators knows its leader. Returns at once if no election is under
     /// way, or if too few honest validators without faults reach each other to be sure of one.
     pub async fn wait_for_leader(&self, limit: Duration) -> Result<(), LocalnetError> {
-        let validators =
-            Vec::from_iter(0..self.manifest().settings.validator_count().min(self.peers().len()));
+        let validators = self.validators().nodes();
         if validators.is_empty() {
             return Ok(());
         }
@@ -46,7 +45,7 @@ impl Network {
             engines.insert(index, engine);
         }
         let is_quorum = |indices: &[usize]| {
-            let ids = indices.iter().map(|index| ValidatorId(*index as u8));
+            let ids = indices.iter().filter_map(|index| self.validators().id_of(*index));
             chain.stakes().sum(ids) >= chain.quorum_stake()
         };
         let lacks_leader = |engine: &EngineInfo| {
@@ -61,7 +60,7 @@ impl Network {
                 engine.leader.as_ref().and_then(|name| engines.get(&self.find(name).ok()?));
             !lacks_leader(engine) && !leader.is_some_and(lacks_leader)
         };
-        faults::sides(self.peers(), &cuts).iter().any(|side| {
+        faults::sides(self.nodes(), &cuts).iter().any(|side| {
             is_quorum(side) && !is_quorum(&Vec::from_iter(side.iter().copied().filter(has_leader)))
         })
     }

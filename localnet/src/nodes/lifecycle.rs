@@ -8,16 +8,17 @@ use serde::{Deserialize, Serialize};
 use synod_collections::SharedSort;
 use synod_node::config::RunFile;
 
+use crate::description::{Description, is_peer_name};
 use crate::error::LocalnetError;
 use crate::machines::{self, Keep, Placement, Uncollected};
 use crate::nodes::connectivity::Connectivity;
-use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::nodes::network::{ChangeLock, Network, POLL, PeerState, STOP_GRACE};
 use crate::nodes::process::{self, PeerProcess};
 use crate::scenario::RealScenario;
 use crate::setup::create;
 use crate::setup::files;
 use crate::setup::lock::NetworkLock;
-use crate::setup::settings::{NODES_MAX, Settings, peer_name};
+use crate::setup::settings::Settings;
 
 /// The progress of starting a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +39,8 @@ pub struct PreparedNetwork {
     pub network: Network,
     /// Its lock.
     pub lock: NetworkLock,
+    /// Keeps changes out. It is to be dropped when the nodes have started.
+    pub changes: ChangeLock,
     /// Whether it was created.
     pub created: bool,
     /// The names of the nodes that have new ports, because other programs use their old ones.
@@ -84,50 +87,44 @@ impl Network {
         choose: impl Fn(Option<&Settings>) -> Settings,
     ) -> Result<PreparedNetwork, LocalnetError> {
         let choose_checked = |network: &Self| {
-            let current = network.settings_with_params()?;
-            let settings = choose(Some(&current));
-            current.check_change(&settings)?;
-            placement.check(&settings).map(|()| settings)
+            let current = network.description_with_params()?;
+            let new = current.with_chosen(choose(Some(&current.settings())))?;
+            placement.check(&new).map(|()| new)
         };
         let existing = match Self::open(dir, program) {
             Err(LocalnetError::NoNetwork { .. }) => {
-                let settings = choose(None);
-                settings.check()?;
-                placement.check(&settings)?;
-                check_open_files(settings.nodes, process::raise_open_files())?;
-                match Self::create_locked(dir, &settings) {
+                let description = choose(None).describe()?;
+                placement.check(&description)?;
+                check_open_files(description.nodes.count(), process::raise_open_files())?;
+                match Self::create_locked(dir, &description) {
                     // Another command has just created it.
                     Err(LocalnetError::NetworkExists { .. }) => Self::open(dir, program)?,
-                    created => {
-                        let lock = created?;
-                        let network = Self::open(dir, program)?;
-                        return Ok(PreparedNetwork {
-                            network,
-                            lock,
-                            created: true,
-                            new_ports: Vec::new(),
-                        });
-                    }
+                    created => return Self::open_created(dir, program, created?),
                 }
             }
             opened => opened?,
         };
         choose_checked(&existing)?; // A wrong setting is reported even if the network is running.
-        check_open_files(existing.peers().len(), process::raise_open_files())?;
+        check_open_files(existing.nodes().count(), process::raise_open_files())?;
         let mut lock = existing.lock_soon().await?;
+        let changes = ChangeLock::for_start(existing.dir())?;
         // Another command may have changed it before it was locked.
         let mut network = Self::open(dir, program)?;
         if lock.is_abandoned() {
             network.stop_all().await?;
+            network.stop_unrecorded().await?;
             lock.set_stopped();
         }
         let running = network.running_count();
         if running > 0 {
-            return Err(LocalnetError::AlreadyRunning { running, total: network.peers().len() });
+            return Err(LocalnetError::AlreadyRunning { running, total: network.nodes().count() });
         }
         // No node runs, but a scenario may still be played, and faults may be left.
         network.stop_all().await?;
+        network.stop_unrecorded().await?;
         network.complete_change()?;
+        // That change may have added a node with faults.
+        network.forget_faults();
         network.complete_return()?;
         network.check_files(&network.indices())?;
         network.correct_settings()?;
@@ -135,7 +132,7 @@ impl Network {
         network.reconfigure(choose_checked(&network)?)?;
         network.wait_for_ports(&network.indices()).await;
         let new_ports = network.replace_used_ports()?;
-        Ok(PreparedNetwork { network, lock, created: false, new_ports })
+        Ok(PreparedNetwork { network, lock, changes, created: false, new_ports })
     }
 
     /// Creates and locks the network of a scenario in `dir`, which must be new or empty.
@@ -145,13 +142,22 @@ impl Network {
         placement: &Placement,
         real_scenario: &RealScenario,
     ) -> Result<PreparedNetwork, LocalnetError> {
-        let settings = Settings::recording(real_scenario);
-        settings.check()?;
-        placement.check(&settings)?;
-        check_open_files(settings.nodes, process::raise_open_files())?;
-        let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario, &settings)?;
+        let description = real_scenario.description();
+        description.check()?;
+        placement.check(&description)?;
+        check_open_files(description.nodes.count(), process::raise_open_files())?;
+        let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario)?;
+        Self::open_created(dir, program, lock)
+    }
+
+    fn open_created(
+        dir: &Path,
+        program: &Path,
+        lock: NetworkLock,
+    ) -> Result<PreparedNetwork, LocalnetError> {
+        let changes = ChangeLock::for_start(dir)?;
         let network = Self::open(dir, program)?;
-        Ok(PreparedNetwork { network, lock, created: true, new_ports: Vec::new() })
+        Ok(PreparedNetwork { network, lock, changes, created: true, new_ports: Vec::new() })
     }
 
     /// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
@@ -171,9 +177,9 @@ impl Network {
     /// Creates the files of a network in `dir`, and the parents of `dir`.
     pub(crate) fn create_locked(
         dir: &Path,
-        settings: &Settings,
+        description: &Description,
     ) -> Result<NetworkLock, LocalnetError> {
-        create::create(&with_parents(dir)?, settings)
+        create::create(&with_parents(dir)?, description)
     }
 
     /// Starts all nodes and waits until they are connected, agree on a tip and have elected a
@@ -200,7 +206,7 @@ impl Network {
         mut on_progress: impl FnMut(StartProgress),
     ) -> Result<(), LocalnetError> {
         self.begin_episode()?;
-        if self.manifest().layout.is_none() {
+        if !self.description().has_scenario {
             self.start_each(indices, attached).await?;
         } else {
             self.start_in_turn(indices, attached, limit, &mut on_progress).await?;
@@ -218,7 +224,7 @@ impl Network {
                 }
                 Err(error) => return Err(error),
             }
-            others.retain(|index| damaged.iter().all(|it| it.name != self.peers()[*index].name));
+            others.retain(|index| damaged.iter().all(|it| it.name != self.nodes()[*index].name));
         }
         if damaged.is_empty() {
             return Ok(());
@@ -297,7 +303,7 @@ impl Network {
         }
         self.forget_faults();
         let names = |indices: &[usize]| {
-            indices.iter().map(|index| self.peers()[*index].name.clone()).collect()
+            indices.iter().map(|index| self.nodes()[*index].name.clone()).collect()
         };
         stopped.add(StoppedPeers {
             stopped: names(&running),
@@ -307,9 +313,18 @@ impl Network {
         Ok(stopped)
     }
 
+    /// Stops the nodes that are found only by their command lines. A command may have been killed
+    /// before it noted a process id, or the node's folder is damaged.
+    pub(crate) async fn stop_unrecorded(&self) -> Result<(), LocalnetError> {
+        let mut remaining = process::find_peers(self.dir());
+        remaining.retain(|process| self.nodes().find(&process.name()).is_some());
+        stop_processes(remaining).await.map(drop)
+    }
+
     /// Stops all nodes of the network in `dir`, even if its files are damaged or gone: then their
     /// processes are found by their command lines.
     pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, LocalnetError> {
+        let _changes = Self::hold_off_changes(dir).await;
         let mut opened = Self::open(dir, program);
         let mut stopped = match &mut opened {
             Ok(network) => network.stop_all().await?,
@@ -319,7 +334,7 @@ impl Network {
         // Nodes with other names joined the network on their own.
         remaining.retain(|process| match &opened {
             Ok(network) => network.find(&process.name()).is_ok(),
-            Err(_) => (0..NODES_MAX).any(|index| peer_name(index) == process.name()),
+            Err(_) => is_peer_name(&process.name()),
         });
         let killed = stop_processes(remaining.clone()).await?;
         stopped.stopped.extend(remaining.iter().map(PeerProcess::name));
@@ -385,7 +400,7 @@ async fn collect(dir: &Path, program: &Path, keep: Keep) -> Result<StoppedPeers,
 
 /// Checks that a command may open enough files: two connections to each of `nodes` nodes, and a few
 /// others.
-fn check_open_files(nodes: usize, allowed: u64) -> Result<(), LocalnetError> {
+pub(crate) fn check_open_files(nodes: usize, allowed: u64) -> Result<(), LocalnetError> {
     let expected = 2 * nodes + 64;
     if allowed < expected as u64 {
         Err(LocalnetError::OpenFiles { expected, got: allowed })
@@ -493,8 +508,8 @@ mod tests {
         };
         let again = prepare(&dir, faster).await;
         assert!(!again.created);
-        assert_eq!(again.network.manifest().chain_id, network.manifest().chain_id);
-        assert_eq!(again.network.manifest().settings.hash_rate, 7);
+        assert_eq!(again.network.description().chain.id, network.description().chain.id);
+        assert_eq!(again.network.description().deployment.hash_rate, 7);
         // Another command is refused before it changes anything, and a wrong setting is named
         // first.
         let error = Network::prepare(&dir, program, &Placement::Here, faster)

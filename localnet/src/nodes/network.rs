@@ -5,8 +5,11 @@
 //! [`Network::start`] writes. For a node on [another machine](crate::machines), its supervisor does
 //! the same there.
 
+mod change;
 mod inspect;
 mod reconfigure;
+mod reload;
+mod watch;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -27,15 +30,20 @@ use synod_sim::model::Span;
 
 use crate::control::episode::now_unix_ms;
 use crate::control::faults::selection;
+use crate::description::{Description, Nodes, Validators};
 use crate::error::LocalnetError;
 use crate::machines::{Machines, Placement, Request};
 use crate::nodes::process::{self, Activity};
 use crate::setup::create::{self, CONFIG, DATA, GENESIS, IDENTITY_FILE, LOG};
 use crate::setup::lock::{self, NetworkLock};
-use crate::setup::manifest::{Manifest, PeerEntry};
+use crate::setup::manifest::MANIFEST;
 use crate::setup::settings::Settings;
 
+pub use self::change::ChangeLock;
+pub(crate) use self::change::{ATTACK_LOCK, PENDING};
 pub use self::inspect::FollowedLog;
+pub use self::reload::StaleNode;
+pub use self::watch::ChangeWatch;
 
 /// The state of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,7 +94,9 @@ impl PeerState {
 #[derive(Debug)]
 pub struct Network {
     dir: PathBuf,
-    manifest: Manifest,
+    description: Description,
+    /// That of the file from which the description was last read.
+    version: Option<watch::Version>,
     /// A warning for each setting in `net.toml` that the network does not have.
     ignored_settings: Vec<String>,
     program: PathBuf,
@@ -97,6 +107,8 @@ pub struct Network {
     /// Whether this process has started nodes that end with it. Those that actions start do so,
     /// too.
     pub(crate) is_attached: bool,
+    /// Whether the pending manifest undoes a change of this process, and is for after its end.
+    is_changed_for_now: bool,
     /// The supervisors of its peers, if it spans machines.
     pub(crate) machines: Machines,
     /// In a supervisor: the machine whose nodes it runs.
@@ -108,8 +120,9 @@ pub struct Network {
 impl Network {
     /// Creates a network in `dir`. `program` is the `synod` program that runs its peers.
     pub fn create(dir: &Path, settings: &Settings, program: &Path) -> Result<Self, LocalnetError> {
-        Placement::Here.check(settings)?;
-        Self::create_locked(dir, settings)?;
+        let description = settings.describe()?;
+        Placement::Here.check(&description)?;
+        Self::create_locked(dir, &description)?;
         Self::open(dir, program)
     }
 
@@ -122,14 +135,9 @@ impl Network {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing()),
             Err(error) => return Err(LocalnetError::io(dir, error)),
         };
-        let mut manifest = Manifest::load(&canonical)?.ok_or_else(missing)?;
-        let ignored_settings = match load_genesis(&canonical.join(GENESIS)) {
-            Ok(genesis) if genesis.chain_id().to_string() == manifest.chain_id => {
-                manifest.follow_genesis(&genesis)
-            }
-            // `check_files` reports that before a node starts.
-            Ok(_) | Err(_) => Vec::new(),
-        };
+        let version = watch::Version::of(&canonical);
+        let (description, ignored_settings) =
+            Description::load_with_warnings(&canonical.join(MANIFEST))?.ok_or_else(missing)?;
         Ok(Self {
             ignored_settings,
             machines: Machines::of(&canonical),
@@ -137,11 +145,13 @@ impl Network {
             // Without it, the nodes say that it is missing.
             token: crate::setup::files::read(&canonical.join(TOKEN_FILE)).ok(),
             dir: canonical,
-            manifest,
+            description,
+            version,
             program: program.to_owned(),
             children: BTreeMap::new(),
             log_starts: BTreeMap::new(),
             is_attached: false,
+            is_changed_for_now: false,
         })
     }
 
@@ -157,8 +167,9 @@ impl Network {
 
     /// Reads the manifest and the token again.
     pub(crate) fn reload(&mut self) -> Result<(), LocalnetError> {
-        let Self { manifest, token, .. } = Self::open(&self.dir, &self.program)?;
-        self.manifest = manifest;
+        let Self { description, version, token, .. } = Self::open(&self.dir, &self.program)?;
+        self.description = description;
+        self.version = version;
         self.token = token;
         Ok(())
     }
@@ -173,30 +184,35 @@ impl Network {
         &self.program
     }
 
-    /// Its manifest.
-    pub const fn manifest(&self) -> &Manifest {
-        &self.manifest
+    /// Its description.
+    pub const fn description(&self) -> &Description {
+        &self.description
     }
 
     /// A warning for each setting in `net.toml` that the network does not have. The
-    /// [manifest](Self::manifest) has the true values.
+    /// [description](Self::description) has the true values.
     pub fn ignored_settings(&self) -> &[String] {
         &self.ignored_settings
     }
 
-    /// Its peers.
-    pub fn peers(&self) -> &[PeerEntry] {
-        &self.manifest.peers
+    /// Its nodes.
+    pub const fn nodes(&self) -> &Nodes {
+        &self.description.nodes
     }
 
-    /// The indices of all nodes in [`Network::peers`].
+    /// Which of its nodes are validators.
+    pub const fn validators(&self) -> &Validators {
+        &self.description.validators
+    }
+
+    /// The indices of its nodes. Those of removed nodes are missing.
     pub fn indices(&self) -> Vec<usize> {
-        (0..self.peers().len()).collect()
+        self.nodes().indices()
     }
 
     /// Those of these nodes whose processes and files this process manages itself.
     pub(crate) fn own(&self, indices: &[usize]) -> Vec<usize> {
-        let is_own = |&index: &usize| match self.peers().get(index).map(|entry| &entry.place) {
+        let is_own = |&index: &usize| match self.nodes().get(index).map(|entry| &entry.place) {
             // A node whose key the machine has lost would make a new one.
             Some(Some(place)) => {
                 Some(&place.machine) == self.share_of.as_ref()
@@ -208,28 +224,32 @@ impl Network {
         indices.iter().copied().filter(is_own).collect()
     }
 
-    /// Its peers' names.
+    /// Its nodes' names, in the order of [`indices`](Self::indices).
     pub fn names(&self) -> Vec<&str> {
-        self.peers().iter().map(|entry| entry.name.as_str()).collect()
+        self.nodes().values().map(|entry| entry.name.as_str()).collect()
     }
 
     /// The index of the node called `name`.
     pub fn find(&self, name: &str) -> Result<usize, LocalnetError> {
-        let index = self.peers().iter().position(|entry| entry.name == name);
-        index.ok_or_else(|| LocalnetError::UnknownPeer {
-            peer: name.to_owned(),
-            known: self.names().join(", "),
+        self.nodes().find(name).ok_or_else(|| {
+            let peer = name.to_owned();
+            let known = self.names().join(", ");
+            if self.nodes().removed().any(|(_, node)| node.name == name) {
+                LocalnetError::RemovedPeer { peer, known }
+            } else {
+                LocalnetError::UnknownPeer { peer, known }
+            }
         })
     }
 
     /// A client of a node's API, whether the node runs or not.
     pub fn client(&self, index: usize) -> Client {
-        self.authorize(Client::new(&self.peers()[index].api_address()))
+        self.authorize(Client::new(&self.nodes()[index].api_address()))
     }
 
     /// Like [`client`](Self::client), with another time limit for its requests.
     pub(crate) fn client_with_timeout(&self, index: usize, timeout: Duration) -> Client {
-        self.authorize(Client::with_timeout(&self.peers()[index].api_address(), timeout))
+        self.authorize(Client::with_timeout(&self.nodes()[index].api_address(), timeout))
     }
 
     /// A node's configuration file.
@@ -287,7 +307,7 @@ impl Network {
 
     /// The number of nodes with a process.
     pub fn running_count(&self) -> usize {
-        (0..self.peers().len()).filter(|index| self.state(*index) != PeerState::Stopped).count()
+        self.nodes().iter().filter(|(index, _)| self.state(*index) != PeerState::Stopped).count()
     }
 
     /// Whether the network is not over, even if no node runs. A scenario's actions may start nodes
@@ -299,7 +319,7 @@ impl Network {
                 && create::run_file(&self.data_path(index)).is_some()
         };
         self.scenario_player().is_some()
-            || self.manifest.settings.play.is_some() && self.indices().into_iter().any(was_killed)
+            || self.description.is_play() && self.indices().into_iter().any(was_killed)
     }
 
     /// Locks the directory against other commands that start or change the network, until the lock
@@ -309,19 +329,19 @@ impl Network {
             NetworkLock::acquire(&self.dir).map_err(|error| LocalnetError::io(&self.dir, error))?;
         lock.ok_or_else(|| match self.running_count() {
             0 => LocalnetError::Busy { dir: self.dir.clone() },
-            running => LocalnetError::AlreadyRunning { running, total: self.peers().len() },
+            running => LocalnetError::AlreadyRunning { running, total: self.nodes().count() },
         })
     }
 
     /// Checks the genesis and the nodes' configurations, so that errors are reported before any
     /// process starts.
     pub fn check_files(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        self.manifest.check_protocol()?;
+        self.description.check_protocol()?;
         let chain_id = load_genesis(&self.genesis_path())?.chain_id().to_string();
-        if chain_id != self.manifest.chain_id {
-            let expected = self.manifest.chain_id.clone();
+        if chain_id != self.description.chain.id {
+            let expected = self.description.chain.id.clone();
             return Err(LocalnetError::Contradiction {
-                option: "genesis.toml of chain".to_owned(),
+                option: FOREIGN_GENESIS.to_owned(),
                 expected,
                 got: chain_id,
             });
@@ -350,15 +370,14 @@ impl Network {
         if let Some(machine) = self.machine_of(index) {
             return self.machines.ask(machine, &Request::Start(vec![index]));
         }
-        self.manifest.check_protocol()?;
-        let folder = self.peer_dir(index);
+        self.description.check_protocol()?;
         // Two commands that start the same node at once would not see each other's process.
-        let locked_folder = File::open(&folder).and_then(|file| file.lock().map(|()| file));
-        let _locked_folder = locked_folder.map_err(|error| LocalnetError::io(&folder, error))?;
+        let _lock = self.lock_node(index)?;
         self.complete_return()?;
         if self.state(index) != PeerState::Stopped {
-            return Err(LocalnetError::Running { peer: self.peers()[index].name.clone() });
+            return Err(LocalnetError::Running { peer: self.nodes()[index].name.clone() });
         }
+        self.discard_old_store(index)?;
         let data = self.data_path(index);
         // Remove the run file of a killed process, because a run file means that the node is ready.
         RunFile::remove(&data).map_err(|error| LocalnetError::io(&data, error))?;
@@ -373,6 +392,13 @@ impl Network {
         let pid = child.id();
         self.children.insert(index, child);
         crate::setup::files::write(&self.pid_path(index), format!("{pid}\n").as_bytes())
+    }
+
+    /// Keeps other commands from starting a node, until the returned folder is closed.
+    pub(crate) fn lock_node(&self, index: usize) -> Result<File, LocalnetError> {
+        let folder = self.peer_dir(index);
+        let locked = File::open(&folder).and_then(|file| file.lock().map(|()| file));
+        locked.map_err(|error| LocalnetError::io(&folder, error))
     }
 
     /// Like [`start`](Self::start) for several nodes. Machines start theirs at the same time.
@@ -421,7 +447,7 @@ impl Network {
                 }
             }
             if Instant::now() >= deadline {
-                let what = format!("starting {}", self.peers()[first].name);
+                let what = format!("starting {}", self.nodes()[first].name);
                 return Err(LocalnetError::TimedOut { what, limit, log: self.log_tail(first) });
             }
             tokio::time::sleep(POLL).await;
@@ -458,7 +484,7 @@ impl Network {
     /// Kills a node with SIGKILL and waits until it is gone.
     pub async fn kill(&mut self, index: usize) -> Result<(), LocalnetError> {
         if self.state(index) == PeerState::Stopped {
-            return Err(LocalnetError::NotRunning { peer: self.peers()[index].name.clone() });
+            return Err(LocalnetError::NotRunning { peer: self.nodes()[index].name.clone() });
         }
         self.kill_all(&[index]).await
     }
@@ -469,7 +495,7 @@ impl Network {
         match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
             None => Ok(()),
             Some(&index) => {
-                let what = format!("killing {}", self.peers()[index].name);
+                let what = format!("killing {}", self.nodes()[index].name);
                 Err(LocalnetError::TimedOut { what, limit: KILL_TIMEOUT, log: Vec::new() })
             }
         }
@@ -481,9 +507,10 @@ impl Network {
         indices: &[usize],
         limit: Duration,
     ) -> Result<(), LocalnetError> {
-        if let Ok(_lock) = self.lock() {
-            self.complete_change()?;
-        }
+        self.complete_abandoned_change().await?;
+        // That change may have removed some of them.
+        let indices =
+            &Vec::from_iter(indices.iter().copied().filter(|it| self.nodes().contains(*it)));
         self.check_files(indices)?;
         self.renew_machines(indices, limit).await?;
         self.note_restart_begun(indices)?;
@@ -495,7 +522,8 @@ impl Network {
         self.restore_faults(indices).await
     }
 
-    fn note_restart_begun(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+    /// Notes in the episode that those of these nodes that run are about to be stopped.
+    pub(crate) fn note_restart_begun(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let mut running = indices.to_vec();
         running.retain(|index| self.state(*index) != PeerState::Stopped);
         let crash = Action::Crash { at: Span::ZERO, peers: selection(&running), tail: Tail::Kept };
@@ -524,13 +552,16 @@ impl Network {
     }
 
     fn peer_dir(&self, index: usize) -> PathBuf {
-        self.dir.join(&self.peers()[index].name)
+        self.dir.join(&self.nodes()[index].name)
     }
 
     fn pid_path(&self, index: usize) -> PathBuf {
         self.peer_dir(index).join("node.pid")
     }
 }
+
+/// What a [`LocalnetError::Contradiction`] names if the genesis file is another chain's.
+pub const FOREIGN_GENESIS: &str = "genesis.toml of chain";
 
 /// The time that nodes get to close their stores and exit. On an idle machine they need
 /// milliseconds.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use futures::future::join_all;
 use serde::Serialize;
 use synod_ledger::BlockId;
-use synod_node::api::client::{Client, ClientError};
+use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, Status};
 
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, PeerState};
+use crate::nodes::network::{ChangeWatch, Network, PeerState};
 use crate::nodes::witness::Choice;
 
 /// A node whose API answered.
@@ -23,6 +23,8 @@ pub struct ReachablePeer {
     pub status: Status,
     /// Present if it is a [witness](crate::nodes::witness).
     pub(crate) choice: Option<Arc<Choice>>,
+    /// Present unless it was reached by its address.
+    pub(crate) changes: Option<ChangeWatch>,
 }
 
 /// A node whose API did not answer.
@@ -55,13 +57,15 @@ impl ReachablePeer {
         match self.client.block(BlockRef::Id(id)).await {
             Ok(block) => Ok(block.active),
             Err(ClientError::Api(error)) if error.status == 404 => Ok(false),
+            // A node says that only of blocks on its main chain.
+            Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned) => Ok(true),
             Err(error) => Err(self.error(error)),
         }
     }
 
     pub(crate) async fn reach(name: String, client: Client) -> Result<Self, LocalnetError> {
         match client.status().await {
-            Ok(status) => Ok(Self { name, client, status, choice: None }),
+            Ok(status) => Ok(Self { name, client, status, choice: None, changes: None }),
             Err(error) => Err(LocalnetError::api(&name, error)),
         }
     }
@@ -72,14 +76,16 @@ impl Network {
     pub async fn reach(&self, index: usize) -> Result<ReachablePeer, LocalnetError> {
         self.check_machine(index)?;
         self.check_not_paused(index)?;
-        ReachablePeer::reach(self.peers()[index].name.clone(), self.client(index)).await
+        let name = self.nodes()[index].name.clone();
+        let peer = ReachablePeer::reach(name, self.client(index)).await?;
+        Ok(ReachablePeer { changes: Some(self.watch()), ..peer })
     }
 
     /// Reaches all nodes concurrently. It is an error if none of them answers.
     pub async fn reach_all(
         &self,
     ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
-        let answers = self.peers().iter().enumerate().map(async |(index, entry)| {
+        let answers = self.nodes().iter().map(async |(index, entry)| {
             let answer = self.reach(index).await;
             answer.map_err(|error| UnreachablePeer {
                 peer: entry.name.clone(),
@@ -101,7 +107,7 @@ impl Network {
     pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
         match self.state(index) {
             PeerState::Paused { .. } => {
-                Err(LocalnetError::Paused { peer: self.peers()[index].name.clone() })
+                Err(LocalnetError::Paused { peer: self.nodes()[index].name.clone() })
             }
             PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => Ok(()),
         }

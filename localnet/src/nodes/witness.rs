@@ -4,6 +4,8 @@
 //! nodes, it is on the side of a partition with the most block producers. The order of the nodes
 //! only breaks ties, so that consecutive commands on a healthy network ask the same node.
 
+mod successor;
+
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,13 +16,11 @@ use futures::stream::FuturesUnordered;
 use synod_collections::{Collect, SharedSort};
 use synod_load::ChainRank;
 use synod_node::api::client::Client;
-use synod_node::api::types::Status;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::control::faults;
 use crate::error::LocalnetError;
 use crate::inspect::status::SafetyViolation;
-use crate::nodes::connectivity::POLL_PER_PEER;
 use crate::nodes::network::Network;
 use crate::nodes::reach::{NO_PEERS, ReachablePeer};
 
@@ -34,7 +34,7 @@ pub(crate) struct Candidate {
 }
 
 /// What a witness knows of the nodes among which it was chosen.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Choice {
     candidates: Vec<Candidate>,
     /// The names of those that no partition separated from the witness.
@@ -45,12 +45,18 @@ pub(crate) struct Choice {
 impl Network {
     /// Reaches the witness. It is an error if no node answers.
     pub async fn witness(&self) -> Result<ReachablePeer, LocalnetError> {
+        let peer = choose(self.candidates().await?).await?;
+        Ok(ReachablePeer { changes: Some(self.watch()), ..peer })
+    }
+
+    /// The nodes that can be the witness now, at least one.
+    async fn candidates(&self) -> Result<Vec<Candidate>, LocalnetError> {
         let mut indices = self.indices();
-        let settings = &self.manifest().settings;
-        if settings.play.is_some() && settings.validator_count() == 0 {
+        let description = self.description();
+        if description.is_play() && description.validators.is_empty() {
             // Here the user decides which side goes on, and `synod mine` extends this one.
             let side = self.sides().await?.swap_remove(0);
-            indices.retain(|index| side.has(&self.peers()[*index].name));
+            indices.retain(|index| side.has(&self.nodes()[*index].name));
         }
         let mut candidates = Vec::new();
         let mut last = NO_PEERS.to_owned();
@@ -63,25 +69,29 @@ impl Network {
         if candidates.is_empty() {
             return Err(LocalnetError::NoPeerAnswers { last });
         }
-        choose(candidates).await
+        Ok(candidates)
     }
 
     pub(crate) fn candidate(&self, index: usize) -> Candidate {
-        let settings = &self.manifest().settings;
-        let producers = match settings.validator_count() {
-            0 => settings.full_count(),
-            validators => validators,
+        let description = self.description();
+        let node = &self.nodes()[index];
+        let stake = |id: usize| description.chain.params.get("stakes")?.get(id)?.as_u64();
+        let weight = match self.validators().id_of(index) {
+            Some(id) => stake(id.0.into()).unwrap_or(1),
+            None => u64::from(self.validators().is_empty() && !node.light),
         };
-        let name = self.peers()[index].name.clone();
-        let stake = settings.params.get("stakes").and_then(|all| all.get(index)?.as_u64());
-        let weight = if index < producers { stake.unwrap_or(1) } else { 0 };
+        let name = node.name.clone();
         Candidate { name, client: self.client(index), weight }
     }
 }
 
 /// Reaches the witness among these nodes. It is an error if none answers.
 pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, LocalnetError> {
-    let answers = ask_all(&candidates).await?;
+    let mut answers = ask_all(&candidates).await?;
+    // A drained node is about to leave, and takes no transactions.
+    if answers.iter().any(|answer| !answer.peer.status.drained && !answer.peer.status.light) {
+        answers.retain(|answer| !answer.peer.status.drained);
+    }
     let sides = sides(&answers);
     let mut standings = Vec::new();
     for side in &sides {
@@ -108,28 +118,6 @@ pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, 
 }
 
 impl ReachablePeer {
-    /// Waits until another node has a better chain, which this one does not get within `grace`, and
-    /// returns that node. Waits for ever if this node is no witness, because the user has named it.
-    pub async fn successor(&self, grace: Duration) -> Self {
-        let others = self.choice.iter().flat_map(|choice| &choice.candidates);
-        let others: Vec<&Candidate> = others.filter(|other| other.name != self.name).collect();
-        let interval = REVIEW_INTERVAL.max(POLL_PER_PEER * others.len() as u32);
-        let mut asked = FuturesUnordered::new();
-        for other in others {
-            asked.push(status_after(interval, other));
-        }
-        let mut own = self.clone();
-        while let Some((other, status)) = asked.next().await {
-            asked.push(status_after(interval, other));
-            let Some(status) = status else { continue };
-            if !catches_up(&mut own, &ChainRank::of(&status), grace).await {
-                let Candidate { name, client, .. } = other.clone();
-                return Self { name, client, status, choice: own.choice };
-            }
-        }
-        std::future::pending().await
-    }
-
     /// Whether the node called `name` was out of this witness's reach when it was chosen.
     pub fn is_apart_from(&self, name: &str) -> bool {
         self.choice.as_ref().is_some_and(|choice| !choice.side.contains(name))
@@ -249,13 +237,6 @@ async fn catches_up(peer: &mut ReachablePeer, bar: &ChainRank, grace: Duration) 
 
 /// The interval between requests to a node that is behind.
 const CATCH_UP_POLL: Duration = Duration::from_millis(20);
-/// The interval at which a witness is compared with each other node.
-const REVIEW_INTERVAL: Duration = Duration::from_millis(250);
-
-async fn status_after(wait: Duration, candidate: &Candidate) -> (&Candidate, Option<Status>) {
-    sleep(wait).await;
-    (candidate, candidate.client.status().await.ok())
-}
 
 #[cfg(test)]
 mod tests {

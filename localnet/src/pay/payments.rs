@@ -6,9 +6,7 @@ use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_ledger::{
-    Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, Output, PaymentBuilder, Tx, TxId,
-};
+use synod_ledger::{Address, Amount, BlockId, ChainId, Height, Output, PaymentBuilder, Tx, TxId};
 use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
@@ -21,7 +19,10 @@ use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
 use crate::nodes::witness::CATCH_UP_TIME;
 use crate::pay::reservations::Reservations;
-use crate::pay::spending::{self, Spender, is_spendable, outpoint, take_until, to_coin};
+use crate::pay::spending::{
+    self, Spender, Spending, inputs_max, is_spendable, outpoint, take_until, to_coin,
+};
+use crate::pay::sweep::{Quantity, Remainder};
 use crate::pay::wallets::UnlockedWallet;
 
 /// A requested transaction.
@@ -29,8 +30,8 @@ use crate::pay::wallets::UnlockedWallet;
 pub struct PaymentOrder {
     /// The recipient's address.
     pub to: Address,
-    /// The amount.
-    pub amount: Amount,
+    /// The amount, or all that the wallet can spend less the fee.
+    pub amount: Quantity,
     /// The fee; `None` for the network's lowest.
     pub fee: Option<Amount>,
 }
@@ -80,6 +81,12 @@ pub struct PaymentReceipt {
     /// The validators that replied.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub validators: Vec<String>,
+    /// The fees of the transactions that have combined small UTXOs first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub combining_fees: Option<Amount>,
+    /// What stays in the wallet after [`Quantity::All`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remainder: Option<Remainder>,
 }
 
 /// A transaction that is signed but not submitted.
@@ -90,6 +97,8 @@ pub struct SignedPayment {
     pub tx: Tx,
     /// The fee.
     pub fee: Amount,
+    /// What would stay in the wallet after [`Quantity::All`], unless the UTXOs were named.
+    pub remainder: Option<Remainder>,
 }
 
 /// Signs a transaction that spends all the UTXOs in `spend`. If there are none, it chooses UTXOs as
@@ -101,22 +110,24 @@ pub async fn sign(
     order: PaymentOrder,
     spend: &[UtxoName],
 ) -> Result<SignedPayment, LocalnetError> {
-    let chain = peer.status.chain.id;
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
-    let tx = if spend.is_empty() {
+    if spend.is_empty() {
         let spender = Spender { peer, wallet, reservations, fee };
-        spender.sign(|coins| build(chain, wallet, order, fee, coins)).await?
-    } else {
-        let list = peer.utxos(wallet.secret.address(), usize::MAX).await?;
-        let named = find_named(&wallet.name, &list.utxos, spend)?;
-        let needed = order.amount.checked_add(fee).unwrap_or(Amount::MAX);
-        take_until(named.iter().copied(), needed).map_err(|got| LocalnetError::Utxo {
-            wallet: wallet.name.clone(),
-            reason: format!("needs {needed} coins with the fee, but these UTXOs are worth {got}"),
-        })?;
-        build_from(chain, wallet, order, fee, &named)?
-    };
-    Ok(SignedPayment { tx, fee })
+        let build = |coins: &[CoinInfo]| build(peer, wallet, order, fee, coins);
+        let Spending { tx, remainder, .. } = spender.sign(order.amount.into(), build).await?;
+        return Ok(SignedPayment { tx, fee, remainder });
+    }
+    let list = peer.utxos(wallet.secret.address(), usize::MAX).await?;
+    let named = find_named(&wallet.name, &list.utxos, spend)?;
+    let amount = order.amount.of(worth(named.iter().copied()), fee);
+    let needed = amount.checked_add(fee).unwrap_or(Amount::MAX);
+    take_until(named.iter().copied(), needed).map_err(|got| LocalnetError::Utxo {
+        wallet: wallet.name.clone(),
+        reason: format!("needs {needed} coins with the fee, but these UTXOs are worth {got}"),
+    })?;
+    let tx =
+        build_from(peer.status.chain.id, wallet, Output::plain(amount, order.to), fee, &named)?;
+    Ok(SignedPayment { tx, fee, remainder: None })
 }
 
 /// Submits a signed transaction to `peer`, whatever else spends its UTXOs. `wait`, `interrupt` and
@@ -173,11 +184,18 @@ pub async fn pay(
     let mut interrupt = pin!(interrupt);
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
     let spender = Spender { peer, wallet, reservations, fee };
-    let build = |coins: &[CoinInfo]| build(peer.status.chain.id, wallet, order, fee, coins);
-    let tx = spender.spend(build, interrupt.as_mut()).await?;
+    let build = |coins: &[CoinInfo]| build(peer, wallet, order, fee, coins);
+    let Spending { tx, combining_fees, remainder } =
+        spender.spend(order.amount.into(), build, interrupt.as_mut()).await?;
     let info = wait_unless_interrupted(peer, tx.id(), wait, interrupt, on_confirmations).await?;
     let receipt = PaymentReceipt::new(peer, &tx, info);
-    Ok(PaymentReceipt { from: wallet.name.clone(), fee: Some(fee), ..receipt })
+    Ok(PaymentReceipt {
+        from: wallet.name.clone(),
+        fee: Some(fee),
+        combining_fees,
+        remainder,
+        ..receipt
+    })
 }
 
 impl PaymentReceipt {
@@ -198,6 +216,8 @@ impl PaymentReceipt {
             block: None,
             height: None,
             validators: Vec::new(),
+            combining_fees: None,
+            remainder: None,
         };
         let Some(info) = info else { return receipt };
         receipt.confirmations = info.confirmations;
@@ -219,7 +239,7 @@ impl Network {
     /// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
     /// validators beyond a partition are merely silent.
     pub async fn lack_of_quorum(&self, name: &str) -> Option<String> {
-        if !self.manifest().settings.consensus.about().is_final() {
+        if !self.description().chain.consensus.about().is_final() {
             return None;
         }
         let side = self.sides().await.ok()?.into_iter().find(|side| side.has(name))?;
@@ -229,31 +249,36 @@ impl Network {
 
 /// Builds the transaction from some of the wallet's UTXOs, which are sorted, largest first.
 fn build(
-    chain: ChainId,
+    peer: &ReachablePeer,
     wallet: &UnlockedWallet,
     order: PaymentOrder,
     fee: Amount,
     coins: &[CoinInfo],
 ) -> Result<Tx, LocalnetError> {
-    let needed = order.amount.checked_add(fee).unwrap_or(Amount::MAX);
-    let chosen = choose(coins, needed).map_err(|got| LocalnetError::Funds {
+    let amount = order.amount.of(worth(coins.iter().filter(|coin| is_spendable(coin))), fee);
+    let needed = amount.checked_add(fee).unwrap_or(Amount::MAX);
+    let chosen = choose(coins, needed, inputs_max(peer)).map_err(|got| LocalnetError::Funds {
         wallet: wallet.name.clone(),
         expected: needed,
         got,
     })?;
-    build_from(chain, wallet, order, fee, &chosen)
+    build_from(peer.status.chain.id, wallet, Output::plain(amount, order.to), fee, &chosen)
+}
+
+fn worth<'a>(coins: impl Iterator<Item = &'a CoinInfo>) -> Amount {
+    Amount::checked_sum(coins.map(|coin| coin.amount)).unwrap_or(Amount::MAX)
 }
 
 /// Builds and signs the transaction that spends exactly these UTXOs.
 fn build_from(
     chain: ChainId,
     wallet: &UnlockedWallet,
-    order: PaymentOrder,
+    paid: Output,
     fee: Amount,
     chosen: &[&CoinInfo],
 ) -> Result<Tx, LocalnetError> {
     let from = wallet.secret.address();
-    let mut builder = PaymentBuilder::new(chain).pay(order.to, order.amount).fee(fee);
+    let mut builder = PaymentBuilder::new(chain).pay(paid.to, paid.amount).fee(fee);
     for coin in chosen {
         builder = builder.spend(outpoint(coin), to_coin(coin, from), &wallet.secret);
     }
@@ -261,13 +286,13 @@ fn build_from(
 }
 
 /// Chooses UTXOs for a transaction. Returns their sum if it is less than `needed`.
-fn choose(coins: &[CoinInfo], needed: Amount) -> Result<Vec<&CoinInfo>, Amount> {
+fn choose(coins: &[CoinInfo], needed: Amount, inputs_max: usize) -> Result<Vec<&CoinInfo>, Amount> {
     let spendable = || coins.iter().filter(|coin| is_spendable(coin));
     // Every node knows confirmed UTXOs, so they come first.
     let confirmed = spendable().filter(|coin| !coin.pending);
     let chosen = take_until(confirmed.chain(spendable().filter(|coin| coin.pending)), needed)?;
     // If these are too many, small UTXOs may have been combined: the result is large, and pending.
-    if chosen.len() > INPUTS_MAX { take_until(spendable(), needed) } else { Ok(chosen) }
+    if chosen.len() > inputs_max { take_until(spendable(), needed) } else { Ok(chosen) }
 }
 
 /// With `wait`, waits for the confirmations of an accepted transaction. `interrupt` works as for
@@ -286,7 +311,7 @@ pub(crate) async fn wait_unless_interrupted(
     }
 }
 
-/// Waits at `peer`, and at its successors if it is a witness that falls behind.
+/// Waits at `peer`, and at its successors if it is removed, or is a witness that falls behind.
 async fn wait_confirmed(
     peer: &ReachablePeer,
     id: TxId,
@@ -298,7 +323,7 @@ async fn wait_confirmed(
     loop {
         peer = tokio::select! {
             result = wait_at(&peer, id, wait, deadline, &mut on_confirmations) => return result,
-            successor = peer.successor(CATCH_UP_TIME) => successor,
+            successor = peer.successor(CATCH_UP_TIME) => successor?,
         };
     }
 }
@@ -355,7 +380,7 @@ const POLL: Duration = Duration::from_millis(200);
 
 #[cfg(test)]
 mod tests {
-    use synod_ledger::OutputKind;
+    use synod_ledger::{INPUTS_MAX, OutputKind};
     use synod_machine::Bytes;
 
     use super::*;
@@ -376,7 +401,7 @@ mod tests {
         let mut coins = vec![coin(500, true)];
         coins.extend([coin(1, false); 700]);
         let amounts = |needed| {
-            let chosen = choose(&coins, Amount(needed))?;
+            let chosen = choose(&coins, Amount(needed), INPUTS_MAX)?;
             Ok((chosen.len(), chosen.iter().filter(|coin| coin.pending).count()))
         };
         assert_eq!(amounts(512), Ok((512, 0)));
@@ -400,6 +425,8 @@ mod tests {
             block: Some(BlockId::default()),
             height: Some(Height(7)),
             validators: Vec::new(),
+            combining_fees: None,
+            remainder: None,
         };
         let value = serde_json::to_value(&receipt).expect("a receipt can be serialised");
         assert_eq!(value["amount"], 1_250_000_000_u64);

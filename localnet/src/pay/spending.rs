@@ -7,17 +7,19 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::pin::Pin;
 
+use synod_collections::Collect;
 use synod_ledger::{
-    Amount, Coin, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
+    Amount, Coin, INPUTS_MAX, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
 };
 use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{AddressQuery, CoinInfo, Submitted};
+use synod_node::api::types::{CoinInfo, Submitted};
 use tokio::time::Instant;
 
 use self::backoff::Backoff;
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::reservations::{Reservations, Reserved};
+use crate::pay::sweep::{Quantity, Remainder};
 use crate::pay::wallets::UnlockedWallet;
 
 /// A wallet that pays through a node.
@@ -28,6 +30,33 @@ pub(crate) struct Spender<'a> {
     pub(crate) reservations: &'a Reservations,
     /// The fee of a transaction that combines UTXOs.
     pub(crate) fee: Amount,
+}
+
+/// A transaction that a [`Spender`] has made.
+pub(crate) struct Spending {
+    pub(crate) tx: Tx,
+    /// The fees of the transactions that have combined UTXOs for it, if there were any.
+    pub(crate) combining_fees: Option<Amount>,
+    /// What stays in the wallet, if the transaction is a sweep.
+    pub(crate) remainder: Option<Remainder>,
+}
+
+/// Which UTXOs a transaction needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// All that are not reserved.
+    All,
+    /// Any that are worth enough.
+    Enough,
+}
+
+impl From<Quantity> for Need {
+    fn from(quantity: Quantity) -> Self {
+        match quantity {
+            Quantity::All => Self::All,
+            Quantity::Exactly(_) => Self::Enough,
+        }
+    }
 }
 
 /// What follows from a node's refusal.
@@ -50,12 +79,13 @@ impl Spender<'_> {
     /// and [`LocalnetError::UnknownResult`] before the node answered.
     pub(crate) async fn spend(
         self,
+        need: Need,
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         interrupt: Pin<&mut impl Future<Output = ()>>,
-    ) -> Result<Tx, LocalnetError> {
+    ) -> Result<Spending, LocalnetError> {
         let sent = Cell::new(None);
         tokio::select! {
-            result = self.try_until_accepted(build, &sent) => result,
+            result = self.try_until_accepted(need, build, &sent) => result,
             () = interrupt => Err(sent.get().map_or(LocalnetError::Interrupted, unanswered)),
         }
     }
@@ -64,37 +94,45 @@ impl Spender<'_> {
     /// submits nothing.
     pub(crate) async fn sign(
         self,
+        need: Need,
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
-    ) -> Result<Tx, LocalnetError> {
-        let unspent = self.unspent_coins().await?;
-        let free = self.free_coins(&unspent, &self.reservations.current().await?);
-        build(&free).map_err(|error| self.explain_shortage(error, || build(&unspent)))
+    ) -> Result<Spending, LocalnetError> {
+        let unspent = self.unspent_coins(need).await?;
+        let reserved = self.reservations.current().await?;
+        let built = build(&self.free_coins(&unspent, &reserved)).and_then(|tx| self.fitting(tx));
+        let tx = built.map_err(|error| self.explain_shortage(error, || build(&unspent)))?;
+        let remainder = (need == Need::All).then(|| self.remainder(&tx, &unspent, &reserved));
+        Ok(Spending { tx, combining_fees: None, remainder })
     }
 
     /// `sent` is the transaction that the node has not answered yet.
     async fn try_until_accepted(
         self,
+        need: Need,
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         sent: &Cell<Option<TxId>>,
-    ) -> Result<Tx, LocalnetError> {
+    ) -> Result<Spending, LocalnetError> {
         let mut backoff = Backoff::new(Instant::now());
         // Unconfirmed UTXOs at the end of a chain that must not grow.
         let mut chain_ends = BTreeSet::new();
+        let mut combining_fees: Option<Amount> = None;
         loop {
-            let unspent = self.unspent_coins().await?;
+            let unspent = self.unspent_coins(need).await?;
             let choose = |reserved: &Reserved| {
                 let mut free = self.free_coins(&unspent, reserved);
-                free.retain(|coin| !(coin.pending && chain_ends.contains(&outpoint(coin))));
-                let (tx, is_last) = match build(&free) {
-                    Err(LocalnetError::Payment(PaymentError::TooManyInputs {
-                        expected, ..
-                    })) => (self.combine(&free, expected)?, false),
-                    result => (result?, true),
-                };
-                Ok((spent_coins(&tx), (tx, is_last)))
+                let must_wait =
+                    |coin: &CoinInfo| coin.pending && chain_ends.contains(&outpoint(coin));
+                if need == Need::All && free.iter().any(must_wait) {
+                    return Err(self.coins_in_use());
+                }
+                free.retain(|coin| !must_wait(coin));
+                let (tx, is_last) = self.build_or_combine(&build, &free)?;
+                let remainder =
+                    (need == Need::All).then(|| self.remainder(&tx, &unspent, reserved));
+                Ok((spent_coins(&tx), (tx, is_last, remainder)))
             };
             let error = match self.reservations.reserve(choose).await {
-                Ok((tx, is_last)) => {
+                Ok((tx, is_last, remainder)) => {
                     // A transaction that only combines UTXOs pays nobody, so its result does not
                     // matter.
                     sent.set(Some(tx.id()).filter(|_| is_last));
@@ -108,7 +146,11 @@ impl Spender<'_> {
                         Ok(is_new) => {
                             sent.set(None);
                             if is_new && is_last {
-                                return Ok(tx);
+                                return Ok(Spending { tx, combining_fees, remainder });
+                            }
+                            if is_new {
+                                combining_fees =
+                                    combining_fees.unwrap_or_default().checked_add(self.fee);
                             }
                             // The UTXOs were combined. Or another program has made the same
                             // transaction with this key, so this one needs UTXOs of its own.
@@ -137,12 +179,51 @@ impl Spender<'_> {
         }
     }
 
+    /// The transaction that `build` makes and `true`, or one that first combines UTXOs and `false`.
+    fn build_or_combine(
+        &self,
+        build: &dyn Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
+        free: &[CoinInfo],
+    ) -> Result<(Tx, bool), LocalnetError> {
+        // Stake cannot be combined, so there may be too many inputs and nothing to do about it.
+        let can_combine = || free.iter().filter(|coin| is_spendable(coin)).count() > 1;
+        match build(free).and_then(|tx| self.fitting(tx)) {
+            Err(LocalnetError::Payment(PaymentError::TooManyInputs { .. })) if can_combine() => {
+                Ok((self.combine(free, inputs_max(self.peer))?, false))
+            }
+            result => Ok((result?, true)),
+        }
+    }
+
+    /// Refuses a transaction whose inputs make it too long for the chain's blocks.
+    fn fitting(&self, tx: Tx) -> Result<Tx, LocalnetError> {
+        let bytes_max = self.peer.status.chain.transaction_bytes_max.unwrap_or(u64::MAX);
+        let expected = inputs_max(self.peer);
+        if tx.len() as u64 > bytes_max && tx.inputs.len() > expected {
+            return Err(PaymentError::TooManyInputs { expected, got: tx.inputs.len() }.into());
+        }
+        Ok(tx)
+    }
+
     /// The wallet's UTXOs that no transaction known to the node spends.
-    async fn unspent_coins(&self) -> Result<Vec<CoinInfo>, LocalnetError> {
-        let query = AddressQuery { coins: Some(COINS_MAX) };
-        let info = self.peer.client.address(self.wallet.secret.address(), query).await;
-        let coins = info.map_err(|error| self.peer.error(error))?.coins;
-        Ok(coins.into_iter().filter(|coin| !coin.spent_by_pending).collect())
+    async fn unspent_coins(&self, need: Need) -> Result<Vec<CoinInfo>, LocalnetError> {
+        let limit = if need == Need::All { usize::MAX } else { COINS_MAX as usize };
+        let mut coins = self.peer.utxos(self.wallet.secret.address(), limit).await?.utxos;
+        // A UTXO that arrives between two pages moves another to the second, too.
+        let mut seen = BTreeSet::new();
+        coins.retain(|coin| !coin.spent_by_pending && seen.insert(outpoint(coin)));
+        Ok(coins)
+    }
+
+    /// What `tx` leaves of the wallet's UTXOs.
+    fn remainder(&self, tx: &Tx, unspent: &[CoinInfo], reserved: &Reserved) -> Remainder {
+        let owner = self.wallet.secret.address();
+        let spent = spent_coins(tx).collect_set();
+        let mut remainder = Remainder::default();
+        for coin in unspent.iter().filter(|coin| !spent.contains(&outpoint(coin))) {
+            remainder.count(coin, !reserved.is_free(&owner, coin));
+        }
+        remainder
     }
 
     /// Those of the wallet's UTXOs that no other command has reserved.
@@ -215,6 +296,19 @@ pub(crate) async fn submit(
         Err(error) => Err(peer.error(error)),
     }
 }
+
+/// The number of inputs with which a wallet's transaction surely fits into a block of the node's
+/// chain.
+pub(crate) fn inputs_max(peer: &ReachablePeer) -> usize {
+    let Some(bytes_max) = peer.status.chain.transaction_bytes_max else { return INPUTS_MAX };
+    let fitting = bytes_max.saturating_sub(OTHER_BYTES_MAX) / INPUT_BYTES_MAX;
+    (fitting as usize).clamp(2, INPUTS_MAX)
+}
+
+/// The encoded size of an input: a transaction's id, an index, a key and a signature.
+const INPUT_BYTES_MAX: u64 = 32 + 5 + 32 + 64;
+/// A bound on the rest of a transaction with three outputs.
+const OTHER_BYTES_MAX: u64 = 128;
 
 /// The error of a command that is interrupted after it has sent transaction `id`.
 pub(crate) fn unanswered(id: TxId) -> LocalnetError {

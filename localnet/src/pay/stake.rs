@@ -14,7 +14,8 @@ use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::pay::reservations::Reservations;
-use crate::pay::spending::{Spender, outpoint, to_coin};
+use crate::pay::spending::{Spender, Spending, outpoint, to_coin};
+use crate::pay::sweep::{Quantity, Remainder};
 use crate::pay::wallets::{Named, UnlockedWallet};
 use crate::setup::settings::Consensus;
 
@@ -32,8 +33,9 @@ pub enum StakeAction {
 pub struct StakeOrder {
     /// Whether to lock or unlock.
     pub action: StakeAction,
-    /// The amount.
-    pub amount: Amount,
+    /// The amount. To lock all leaves one more fee in the wallet, without which it could not
+    /// unlock.
+    pub amount: Quantity,
     /// The fee, which is paid with UTXOs that are not locked; `None` for the network's lowest.
     pub fee: Option<Amount>,
 }
@@ -65,6 +67,12 @@ pub struct StakeReceipt {
     /// The height of that block.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height: Option<Height>,
+    /// The fees of the transactions that have combined small UTXOs first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub combining_fees: Option<Amount>,
+    /// What stays in the wallet after [`Quantity::All`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remainder: Option<Remainder>,
 }
 
 /// An address's stake as a node sees it.
@@ -102,7 +110,9 @@ pub async fn change_stake(
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
     let spender = Spender { peer, wallet, reservations, fee };
     let build = |coins: &[CoinInfo]| build(peer.status.chain.id, wallet, order, fee, coins);
-    let id = spender.spend(build, interrupt.as_mut()).await?.id();
+    let Spending { tx, combining_fees, remainder } =
+        spender.spend(order.amount.into(), build, interrupt.as_mut()).await?;
+    let id = tx.id();
     let info = wait_unless_interrupted(peer, id, wait, interrupt, on_confirmations).await?;
     Ok(StakeReceipt {
         id,
@@ -112,13 +122,15 @@ pub async fn change_stake(
             StakeAction::Lock => "lock",
             StakeAction::Unlock => "unlock",
         },
-        amount: order.amount,
+        amount: tx.outputs[0].amount,
         fee,
         peer: peer.name.clone(),
         status: if info.is_some() { "confirmed" } else { "accepted" },
         confirmations: info.as_ref().map_or(0, |info| info.confirmations),
         block: info.as_ref().and_then(|info| info.block),
         height: info.as_ref().and_then(|info| info.height),
+        combining_fees,
+        remainder,
     })
 }
 
@@ -147,9 +159,22 @@ fn build(
     let coins: Vec<(OutPoint, Coin)> =
         coins.iter().filter_map(|coin| usable(coin, address)).collect();
     let built = match action {
-        StakeAction::Lock => lock_stake(chain, &coins, secret, amount, fee),
+        StakeAction::Lock => {
+            let available = sum(&coins, false);
+            let kept = Amount(fee.0.saturating_mul(2));
+            if amount == Quantity::All && available <= kept {
+                let expected = Amount(kept.0.saturating_add(1));
+                return Err(LocalnetError::Funds {
+                    wallet: name.clone(),
+                    expected,
+                    got: available,
+                });
+            }
+            lock_stake(chain, &coins, secret, amount.of(available, kept), fee)
+        }
         StakeAction::Unlock => {
             let got = sum(&coins, true);
+            let amount = amount.of(got, Amount::ZERO);
             if got < amount {
                 return Err(LocalnetError::Stake { wallet: name.clone(), expected: amount, got });
             }
@@ -250,6 +275,8 @@ mod tests {
             confirmations: 3,
             block: Some(BlockId::default()),
             height: Some(Height(7)),
+            combining_fees: None,
+            remainder: None,
         };
         let value = serde_json::to_value(receipt).expect("a receipt can be serialised");
         assert_eq!(

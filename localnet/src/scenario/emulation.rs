@@ -1,17 +1,19 @@
-//! What a node takes from its network's scenario or regions when it starts.
+//! What a node takes from its network when it starts or reloads: the other nodes, and the links of
+//! the scenario or the regions.
 
 use std::path::Path;
 use std::time::Duration;
 
+use synod_collections::Collect;
 use synod_machine::{PeerId, Rng};
 use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
 use super::real_scenario::gossip_of;
+use crate::description::{Description, Nodes};
 use crate::error::LocalnetError;
 use crate::setup::create::CONFIG;
-use crate::setup::manifest::Manifest;
 
 /// The number of draws that stand for the distribution of the jitter.
 const JITTER_DRAWS: usize = 4_096;
@@ -22,40 +24,49 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
     let config = config.canonicalize().map_err(|error| LocalnetError::io(config, error))?;
     let dir = config.ancestors().nth(2).unwrap_or(&config);
     // The commands that need a damaged manifest report it.
-    let Ok(Some(manifest)) = Manifest::load(dir) else { return Ok(Emulation::default()) };
-    let found = manifest.peers.iter().position(|it| dir.join(&it.name).join(CONFIG) == config);
+    let Ok(Some(description)) = Description::load(dir) else { return Ok(Emulation::default()) };
+    let found = description.nodes.iter().find(|(_, it)| dir.join(&it.name).join(CONFIG) == config);
     let mut emulation = Emulation::default();
-    let Some(index) = found else { return Ok(emulation) };
-    if manifest.layout.is_some() {
+    let Some((index, _)) = found else { return Ok(emulation) };
+    let nodes = &description.nodes;
+    emulation.names =
+        nodes.ever().map(|(_, it)| (it.peer_id.clone(), it.name.clone())).collect_map();
+    emulation.removed = nodes.removed().filter_map(|(_, it)| it.peer_id.parse().ok()).collect_set();
+    if description.has_scenario {
         let (scenario, plan) = super::stored_plan(dir)?;
-        let has_own_gossip = manifest.settings.gossip == gossip_of(&scenario);
+        let has_own_gossip = description.deployment.gossip == gossip_of(&scenario);
         emulation.gossip = has_own_gossip.then(|| plan.gossip_of(PeerId(index as u32)));
         emulation.limits = Some(plan.limits.clone());
-        emulation.routes = routes(&manifest, index, (&scenario.links, &plan.links), plan.seed);
+        // A draw for more nodes would move the scenario's own, so added ones join those in turn.
+        let drawn = plan.links.regions_of(scenario.peers, plan.seed);
+        let regions: Vec<u8> = drawn.into_iter().cycle().take(nodes.index_end()).collect();
+        emulation.routes =
+            routes(nodes, index, &regions, (&scenario.links, &plan.links), plan.seed);
     }
-    if let Some(links) = manifest.links() {
+    if let Some(links) = description.links() {
         let model = links.compile(0, |_| unreachable!("the regions are built in"));
         let model =
             model.map_err(|it| LocalnetError::InvalidRequest { message: it.to_string() })?;
-        emulation.routes = routes(&manifest, index, (&links, &model), 0);
+        let regions = model.regions_of(nodes.index_end() as u32, 0);
+        emulation.routes = routes(nodes, index, &regions, (&links, &model), 0);
     }
     Ok(emulation)
 }
 
 /// The routes from one node to all others, as the simulator has them for this seed.
 fn routes(
-    manifest: &Manifest,
+    nodes: &Nodes,
     own: usize,
+    regions: &[u8],
     (links, model): (&Links, &LinkModel),
     seed: u64,
 ) -> Routes {
-    let regions = model.regions_of(manifest.peers.len() as u32, seed);
-    let bandwidths = model.bandwidths(&regions);
+    let bandwidths = model.bandwidths(regions);
     let end = |index: usize| LinkEnd { peer: index as u32, region: regions[index] };
     let route = |other: usize| {
         let delay = Duration::from_nanos(model.base_latency(end(own), end(other)));
         let (_, download) = bandwidths[other];
-        Some((manifest.peers[other].peer_id.parse().ok()?, Route { delay, bandwidth: download }))
+        Some((nodes[other].peer_id.parse().ok()?, Route { delay, bandwidth: download }))
     };
     let mut rng = Rng::new(seed, own as u64, "jitter");
     let draws = (0..JITTER_DRAWS).map(|_| Duration::from_nanos(model.jitter(rng.next_u64())));
@@ -64,7 +75,7 @@ fn routes(
         jitter.clear();
     }
     Routes {
-        to: (0..regions.len()).filter(|other| *other != own).filter_map(route).collect(),
+        to: nodes.indices().into_iter().filter(|other| *other != own).filter_map(route).collect(),
         jitter,
         upload: bandwidths[own].0,
         loss: links.loss,

@@ -5,17 +5,13 @@ use std::path::Path;
 
 use synod_scenario::config::GossipConfig;
 use synod_scenario::input::Choices;
-use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan, real};
 
-use super::{INPUTS, Layout, SCENARIO};
+use super::{INPUTS, SCENARIO};
+use crate::description::Description;
 use crate::error::LocalnetError;
-use crate::setup::deployment::Deployment;
 use crate::setup::files;
-use crate::setup::settings::{Gossip, Transport, WalletSettings};
-
-/// The mean hashes per second of a node. A hundred such nodes use a sixth of a core.
-const HASH_RATE: u64 = 20_000;
+use crate::setup::settings::Gossip;
 
 /// A scenario that real nodes can run, for one seed.
 #[derive(Clone, Debug)]
@@ -25,7 +21,7 @@ pub struct RealScenario {
     /// The path and text of each file that it names.
     inputs: Vec<(String, String)>,
     plan: ScenarioPlan,
-    deployment: Deployment,
+    gossip: Gossip,
 }
 
 impl RealScenario {
@@ -58,17 +54,17 @@ impl RealScenario {
             *name = format!("{copy}{}", &name[file.len()..]);
             inputs.push((copy, text));
         }
-        Ok(Self { deployment: deployment_of(&scenario), scenario, inputs, plan })
+        Ok(Self { gossip: gossip_of(&scenario), scenario, inputs, plan })
     }
 
     /// Lets the nodes use libp2p's gossipsub, which the simulator lacks, if `gossip` names it. Any
     /// other protocol must be the scenario's.
     pub fn with_gossip(mut self, gossip: Gossip) -> Result<Self, LocalnetError> {
-        if gossip != self.deployment.gossip && gossip != Gossip::Gossipsub {
+        if gossip != self.gossip && gossip != Gossip::Gossipsub {
             let reason = "`--gossip` names another; `--set gossip.kind=…` changes both backends";
             return Err(LocalnetError::unreal("gossip", reason));
         }
-        self.deployment.gossip = gossip;
+        self.gossip = gossip;
         Ok(self)
     }
 
@@ -81,7 +77,7 @@ impl RealScenario {
     pub fn approximations(&self) -> Vec<&'static str> {
         let gossipsub = "gossipsub: none of its messages is lost, and cuts stall its connections";
         let mut approximations = real::approximations(&self.scenario);
-        approximations.extend((self.deployment.gossip == Gossip::Gossipsub).then_some(gossipsub));
+        approximations.extend((self.gossip == Gossip::Gossipsub).then_some(gossipsub));
         approximations
     }
 
@@ -97,26 +93,9 @@ impl RealScenario {
         &self.scenario
     }
 
-    pub(crate) const fn deployment(&self) -> &Deployment {
-        &self.deployment
-    }
-
-    pub(crate) fn layout(&self) -> Layout {
-        let plan = &self.plan;
-        let peers = plan.graph.peer_count();
-        let neighbours = |peer| plan.graph.neighbours(peer).iter().map(|it| *it as usize).collect();
-        let hash_rate = self.deployment.hash_rate as f64 * plan.hash_rate;
-        let per_power = hash_rate / plan.power.iter().sum::<u64>().max(1) as f64;
-        let round_ms = |round: synod_sim::model::Span| round.duration().as_millis() as u64;
-        Layout {
-            neighbours: (0..peers).map(neighbours).collect(),
-            hash_rates: plan
-                .power
-                .iter()
-                .map(|it| (per_power * *it as f64).ceil() as u64)
-                .collect(),
-            round_ms: self.scenario.overlays.as_ref().map(|overlays| round_ms(overlays.round)),
-        }
+    /// The network that runs it.
+    pub fn description(&self) -> Description {
+        Description::from_scenario(&self.scenario, &self.plan, self.gossip)
     }
 
     /// Writes the scenario and its files to a network's directory.
@@ -129,26 +108,8 @@ impl RealScenario {
     }
 }
 
-/// What real nodes add to a scenario file: a wallet for each of its users, and real hashing.
-fn deployment_of(scenario: &Scenario) -> Deployment {
-    let wallet = |user| WalletSettings {
-        name: wallet_name(user),
-        amount: scenario.chain.balance.0,
-        coins: scenario.chain.coins,
-        key: None,
-    };
-    Deployment {
-        transport: Transport::Tcp,
-        gossip: gossip_of(scenario),
-        // The miners divide it among themselves, so light clients count too.
-        hash_rate: HASH_RATE * u64::from(scenario.peers),
-        wallets: (0..PEOPLE).map(wallet).collect(),
-        devnet: None,
-    }
-}
-
 /// The name of a user's wallet.
-pub(super) fn wallet_name(user: u8) -> String {
+pub(crate) fn wallet_name(user: u8) -> String {
     format!("person{user}")
 }
 
@@ -200,12 +161,12 @@ mod tests {
         let Engine::Pbft(params) = &genesis.engine else { panic!("{genesis:?}") };
         assert_eq!((params.view_timeout_ms, &*params.validators[3].name), (700, "peer4"));
         let config = Config::load(&network.config_path(0)).expect("a configuration");
-        let neighbours = [1, 4].map(|index| network.peers()[index].addresses(Default::default()));
+        let neighbours = [1, 4].map(|index| network.nodes()[index].addresses(Default::default()));
         assert_eq!(config.bootstrap, neighbours.concat());
         assert_eq!(config.mining.map(|mining| mining.hash_rate), Some(60_000));
         let routes = emulation(&network.config_path(0)).expect("the files are whole").routes;
         let delay =
-            |index: usize| routes.to[&network.peers()[index].peer_id.parse().expect("an id")].delay;
+            |index: usize| routes.to[&network.nodes()[index].peer_id.parse().expect("an id")].delay;
         assert_eq!([delay(1), delay(2)], [40_500, 500].map(Duration::from_micros));
         assert_eq!(routes.upload, Some(1_000_000));
     }

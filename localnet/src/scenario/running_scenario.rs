@@ -73,10 +73,11 @@ impl<'a> RunningScenario<'a> {
     ) -> Result<Self, LocalnetError> {
         let late_ms = network.connected_unix_ms()?.map_or(0, |it| now_unix_ms().saturating_sub(it));
         let clock = Clock::new(Time::ZERO + START_SPREAD + Duration::from_millis(late_ms));
-        let full_peers = network.manifest().settings.full_count();
-        let seen = Arc::new(Mutex::new(Sightings::new(full_peers, plan.blocks_above())));
+        let peers = 0..plan.graph.peer_count() as usize;
+        let full_peers = Vec::from_iter(peers.filter(|peer| plan.is_full(PeerId(*peer as u32))));
+        let seen = Arc::new(Mutex::new(Sightings::new(&full_peers, plan.blocks_above())));
         let mut tasks = JoinSet::new();
-        for peer in 0..full_peers {
+        for peer in full_peers {
             tasks.spawn(follow(Arc::clone(&seen), peer, network.client(peer), clock));
         }
         let users = users(network, plan, Arc::clone(&seen), clock)?;
@@ -131,28 +132,36 @@ fn users(
     }
     let keys = keys.try_into().unwrap_or_else(|_| unreachable!("each user has a key"));
     let api = |index| network.client_with_timeout(index, ANSWER_TIME_MAX);
-    let apis = network.indices().into_iter().map(api).collect();
+    let apis = (0..plan.graph.peer_count() as usize).map(api).collect();
     Ok(Users::new(plan, chain, keys, apis, seen, clock))
 }
 
 /// A paused node answers when it goes on.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Plays the scenario of a network that was just started, for as long as the network runs. An
-/// action that fails, such as for a node that was removed by hand, goes to `on_error`.
+/// Plays the scenario of a network that was just started, for as long as the network runs and is
+/// not reset. An action that fails, such as for a node whose files are gone, goes to `on_error`.
 pub async fn play(
     network: &mut Network,
     mut on_error: impl FnMut(LocalnetError),
 ) -> Result<(), LocalnetError> {
     let (_, plan) = super::stored_plan(network.dir())?;
+    let mut reset = std::pin::pin!(network.watch().until_reset());
     let mut running = RunningScenario::begin(network, &plan)?;
     loop {
-        running.advance(running.now() + LOOK_INTERVAL).await.unwrap_or_else(&mut on_error);
+        tokio::select! {
+            biased;
+            () = &mut reset => return Ok(()),
+            done = running.advance(running.now() + LOOK_INTERVAL) => {
+                done.unwrap_or_else(&mut on_error);
+            }
+        }
         if running.load.is_finished() {
             running.tasks.abort_all();
         }
         // A paused child would be hung up if this process ended before it.
         let network = &mut *running.network;
+        network.refresh();
         let has_ended = network.indices().into_iter().all(|index| network.has_ended(index));
         let is_gone = network.scenario_player().is_none_or(|it| it.pid != std::process::id());
         if is_gone || has_ended && running.runner.is_finished() {

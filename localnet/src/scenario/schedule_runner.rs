@@ -7,12 +7,13 @@ use synod_collections::Collect;
 use synod_load::scenario::Clock;
 use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
-use synod_scenario::config::Action;
+use synod_scenario::config::{Action, PeerSelection};
 use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
 
 use super::schedule::{Due, Schedule};
 use crate::control::faults::indices_in;
+use crate::description::Nodes;
 use crate::error::LocalnetError;
 use crate::measure::Meter;
 use crate::nodes::network::Network;
@@ -53,11 +54,17 @@ impl ScheduleRunner {
             let plan = plan.filter(|_| matches!(due, Due::Action(_)));
             let (Due::Action(mut action) | Due::Churn(mut action)) = due;
             self.clock.sleep_until(Time(action.at().nanos())).await;
+            // An action must not start or stop a node that is being added or removed.
+            let _changes = Network::hold_off_changes(network.dir()).await;
+            network.refresh();
             if let Some(plan) = plan {
                 let has_roles = Roles::are_in(&action);
                 let online = if has_roles { standings(network, plan).await } else { Vec::new() };
                 self.roles.assign(&mut action, plan, &online);
                 self.schedule.on_action(&action);
+            }
+            if !leave_out_removed(&mut action, network.nodes()) {
+                continue;
             }
             let indices = indices_in(&action);
             match action {
@@ -78,9 +85,35 @@ impl ScheduleRunner {
     }
 }
 
-/// The full nodes that answer, with their stakes in the genesis and the leaders that they name.
+/// Takes removed nodes out of an action. Returns whether it still has something to do.
+fn leave_out_removed(action: &mut Action, nodes: &Nodes) -> bool {
+    let is_present = |peer: &PeerId| nodes.contains(peer.0 as usize);
+    if action.peers().iter().all(is_present) {
+        return true;
+    }
+    for selection in action.selections_mut() {
+        *selection = PeerSelection::of(selection.listed().filter(is_present));
+    }
+    match action {
+        Action::Link { .. } => action.peers().len() > 1,
+        Action::Partition { at, sides } => {
+            sides.retain(|side| side.listed().next().is_some());
+            // It still replaces the last partition.
+            if sides.is_empty() {
+                *action = Action::Reconnect { at: *at };
+            }
+            true
+        }
+        _ => !action.peers().is_empty(),
+    }
+}
+
+/// The plan's full nodes that answer, with their stakes in the genesis and the leaders that they
+/// name.
 async fn standings(network: &Network, plan: &ScenarioPlan) -> Vec<(PeerId, Standing)> {
-    let standings = network.ready(&network.indices()).into_iter().map(async |index| {
+    let mut planned = network.indices();
+    planned.retain(|index| !network.nodes()[*index].is_added);
+    let standings = network.ready(&planned).into_iter().map(async |index| {
         let status = network.client(index).status().await.ok().filter(|status| !status.light)?;
         let leader = status.engine.and_then(|engine| network.find(&engine.leader?).ok());
         let peer = PeerId(index as u32);

@@ -47,6 +47,29 @@ pub struct SearchResult {
     pub hits: Vec<HitInfo>,
 }
 
+/// A node and what it shares, sorted by hash.
+pub(super) struct Holdings {
+    pub(super) peer: ReachablePeer,
+    pub(super) files: Vec<ItemInfo>,
+    /// Blocks and transactions.
+    pub(super) ledger: Vec<ItemInfo>,
+}
+
+impl Holdings {
+    pub(super) async fn of(peer: &ReachablePeer) -> Result<Self, LocalnetError> {
+        let mut ledger = peer.client.items().await.map_err(|error| peer.error(error))?;
+        let files = peer.client.files().await.map_err(|error| peer.error(error))?;
+        ledger.retain(|item| files.binary_search(item).is_err());
+        Ok(Self { peer: peer.clone(), files, ledger })
+    }
+
+    /// The file with this content. A node shares each content under one name.
+    pub(super) fn file(&self, hash: &Bytes<32>) -> Option<&ItemInfo> {
+        let position = self.files.binary_search_by_key(hash, |file| file.hash).ok()?;
+        Some(&self.files[position])
+    }
+}
+
 /// Shares a file at each of `peers`. It is an error if there are none.
 pub async fn share(
     peers: &[ReachablePeer],

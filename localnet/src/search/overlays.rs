@@ -2,6 +2,8 @@
 //! searches, and their graph.
 
 mod forming;
+mod records;
+mod settling;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,9 +13,52 @@ use serde::Serialize;
 use synod_collections::SharedSort;
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
+use synod_node::config::SABOTEUR;
 
 use crate::error::LocalnetError;
 use crate::nodes::connectivity::POLL_PER_PEER;
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::nodes::witness::connected_groups;
+
+impl Network {
+    /// Whether the nodes take part in any overlay, if only for their gossip.
+    pub fn has_overlays(&self) -> bool {
+        let description = self.description();
+        description.overlays_config().with_table_of(description.deployment.gossip).is_on()
+    }
+
+    /// Those of these nodes that answer, grouped by who can reach whom.
+    pub(super) async fn overlay_sides(&self, indices: &[usize]) -> Vec<Vec<ReachablePeer>> {
+        let ready = self.ready(&self.within_reach(indices));
+        let candidates = Vec::from_iter(ready.into_iter().map(|index| self.candidate(index)));
+        connected_groups(&candidates).await
+    }
+}
+
+/// Whether a node gives false answers in the overlays, from its start or by a fault.
+pub(super) async fn is_saboteur(peer: &ReachablePeer) -> bool {
+    let faults = peer.client.faults().await.unwrap_or_default();
+    match faults.behaviour {
+        Some(behaviour) => behaviour == "sabotage",
+        None => peer.status.adversary.as_deref() == Some(SABOTEUR),
+    }
+}
+
+/// The overlays of those nodes that answer.
+async fn members(peers: &[ReachablePeer]) -> Vec<OverlaysInfo> {
+    join_all(peers.iter().map(|peer| peer.client.overlays())).await.into_iter().flatten().collect()
+}
+
+/// Waits before `count` nodes are asked for their tables again. Nodes that answer slowly are busy,
+/// and need the processor to form the overlays.
+async fn pause(count: usize, asked_at: Instant) {
+    let for_busy_nodes = POLL_MAX.min(4 * asked_at.elapsed());
+    tokio::time::sleep(POLL.max(POLL_PER_PEER * count as u32).max(for_busy_nodes)).await;
+}
+
+/// The longest interval between requests that slow answers cause.
+const POLL_MAX: Duration = Duration::from_secs(2);
 
 /// The kinds of the messages that only searches send. Those of Chord also take steps, which their
 /// peers count as [`OverlaysInfo::chord_search_steps`].

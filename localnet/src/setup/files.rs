@@ -36,6 +36,16 @@ pub fn create_dir(path: &Path) -> Result<(), LocalnetError> {
     fs::create_dir_all(path).map_err(|error| LocalnetError::io(path, error))
 }
 
+/// Removes a file, or a folder with its content, if it exists.
+pub(crate) fn remove(path: &Path) -> Result<(), LocalnetError> {
+    synod_files::remove_all(path).map_err(|error| LocalnetError::io(path, error))
+}
+
+/// Makes the content of a file durable, or the names in a folder.
+pub(crate) fn sync(path: &Path) -> Result<(), LocalnetError> {
+    synod_files::sync(path).map_err(|error| LocalnetError::io(path, error))
+}
+
 /// A temporary directory, which is removed when this value is dropped.
 #[derive(Debug)]
 pub struct ScratchDir(PathBuf);

@@ -12,11 +12,11 @@ use synod_node::config::{ConfigError, OverlaysConfig, parse_genesis};
 use synod_node::net::Multiaddr;
 use synod_scenario::input;
 
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::setup::create::ip_of;
 use crate::setup::files;
 use crate::setup::join::{JoinTarget, endpoint, mistake_in};
-use crate::setup::manifest::Manifest;
 use crate::setup::settings::Gossip;
 
 /// The content of the file.
@@ -57,7 +57,7 @@ impl Invitation {
         let JoinTarget { genesis, bootstrap, gossip, payments, overlays, .. } = target;
         let chain_id = genesis.chain_id().to_string();
         let genesis = synod_formats::to_toml(&genesis).expect("a genesis can be written as TOML");
-        let protocol = Manifest::load(dir)?.and_then(|manifest| manifest.protocol);
+        let protocol = Description::load(dir)?.and_then(|description| description.chain.protocol);
         Ok(Self { chain_id, bootstrap, gossip, payments, protocol, genesis, overlays })
     }
 

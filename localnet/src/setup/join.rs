@@ -18,9 +18,10 @@ use crate::error::LocalnetError;
 use crate::machines::own_address_towards;
 use crate::nodes::network::Network;
 use crate::setup::create::{
-    CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, overlays_config,
-    read_config, save_config,
+    CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, read_config,
+    save_config,
 };
+use crate::setup::miner::{Miner, remove_other_keys};
 use crate::setup::settings::{Gossip, Transport};
 use crate::setup::{files, ports};
 
@@ -52,12 +53,27 @@ pub struct NewPeer {
     pub name: Option<String>,
     /// Whether it is a light client, which stores only headers.
     pub light: bool,
-    /// Its mining parameters; `None` if it does not mine.
-    pub mining: Option<MiningConfig>,
+    /// For whom it makes blocks; `None` if it makes none.
+    pub mining: Option<NewMining>,
     /// The transport of its connections.
     pub transport: Transport,
     /// The address at which it listens for peers.
     pub ip: IpAddr,
+}
+
+/// How a new node makes blocks.
+#[derive(Clone, Debug)]
+pub struct NewMining {
+    /// For whom.
+    pub miner: Miner,
+    /// Its hashes per second, under proof of work.
+    pub hash_rate: u64,
+}
+
+impl NewMining {
+    const fn config(&self) -> MiningConfig {
+        MiningConfig { address: self.miner.address(), hash_rate: self.hash_rate, threads: 1 }
+    }
 }
 
 /// The result of [`create_peer`]. The node is not running yet.
@@ -77,18 +93,20 @@ impl JoinTarget {
     /// The network in `dir`.
     pub fn open(dir: &Path) -> Result<Self, LocalnetError> {
         let network = Network::open(dir, Path::new("synod"))?;
-        let settings = &network.manifest().settings;
+        let description = network.description();
         let mut indices = network.indices();
-        indices.sort_by_cached_key(|index| !network.state(*index).is_active());
+        indices.sort_by_cached_key(|index| {
+            (!network.state(*index).is_active(), network.nodes()[*index].light)
+        });
         let bootstrap = (indices.iter().take(BOOTSTRAP_PEERS))
-            .flat_map(|index| network.peers()[*index].addresses(settings.transport));
+            .flat_map(|index| network.nodes()[*index].addresses(description.deployment.transport));
         Ok(Self {
             genesis: load_genesis(&network.genesis_path())?,
             bootstrap: bootstrap.collect(),
-            gossip: settings.gossip,
-            payments: settings.payments,
-            overlays: overlays_config(network.manifest()),
-            reserved_ports: network.manifest().ports().collect_set(),
+            gossip: description.deployment.gossip,
+            payments: description.chain.payments,
+            overlays: network.description().overlays_config(),
+            reserved_ports: network.nodes().ports().collect_set(),
         })
     }
 
@@ -133,7 +151,11 @@ pub fn create_or_update_peer(
         return Ok(create_peer(dir, target, peer)?.path);
     }
     if load_genesis(&Config::load(&path)?.genesis)?.chain_id() != target.genesis.chain_id() {
-        let message = format!("{} has a node of another chain; use another `--out`", dir.display());
+        let message = format!(
+            "{} has a node of another chain; use another `--out`, or remove that folder if the \
+             network was reset",
+            dir.display()
+        );
         return Err(LocalnetError::InvalidRequest { message });
     }
     target.check()?;
@@ -143,13 +165,22 @@ pub fn create_or_update_peer(
     }
     config.name = peer.name.unwrap_or(config.name);
     config.light = peer.light || config.light && peer.mining.is_none();
-    config.mining = peer.mining.or(config.mining).filter(|_| !config.light);
+    let mining = peer.mining.as_ref().map(NewMining::config);
+    config.mining = mining.or(config.mining).filter(|_| !config.light);
     config.bootstrap = target.bootstrap;
     config.network.gossip = target.gossip;
     config.network.payments = target.payments;
     config.overlays = target.overlays;
     check_config(&config, &target.genesis)?;
-    save_config(&path, &config).map(|()| path)
+    let data = dir.join(&config.data);
+    if let Some(mining) = &peer.mining {
+        mining.miner.give_to_guest(&data, &target.genesis.chain_id().to_string())?;
+    }
+    save_config(&path, &config)?;
+    if let Some(mining) = &peer.mining {
+        remove_other_keys(&data, &mining.miner.address());
+    }
+    Ok(path)
 }
 
 /// Writes the configuration, the key and the genesis of a new node to `dir`, which must not contain
@@ -183,7 +214,7 @@ pub fn create_peer(
         bootstrap: target.bootstrap,
         api: SocketAddr::from((LOOPBACK, ports[1])),
         faults: false,
-        mining: peer.mining,
+        mining: peer.mining.as_ref().map(NewMining::config),
         adversary: None,
         mine: MineWhen::default(),
         mine_after: Vec::new(),
@@ -198,6 +229,9 @@ pub fn create_peer(
     };
     check_config(&config, &target.genesis)?;
     let data = dir.join(DATA);
+    if let Some(mining) = &peer.mining {
+        mining.miner.give_to_guest(&data, &chain_id.to_string())?;
+    }
     files::create_dir(&data)?;
     if !genesis_path.exists() {
         files::write(&genesis_path, genesis.as_bytes())?;

@@ -1,19 +1,22 @@
-//! The manifest of a network, `net.toml` in its directory: its settings and its peers.
+//! The manifest of a network, `net.toml` in its directory: the stored form of its description.
+//!
+//! What only a network that has grown or shrunk needs is left out of all others, so that earlier
+//! releases still read those.
+
+mod convert;
 
 use std::fs;
-use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use synod_experiment::protocols::Fingerprint;
-use synod_ledger::Address;
-use synod_node::net::Multiaddr;
-use synod_sim::model::Links;
+use synod_ledger::{Address, VersionedGenesis};
+use synod_node::config::load_genesis;
 
+use crate::description::{Description, Place};
 use crate::error::LocalnetError;
-use crate::scenario::Layout;
-use crate::setup::create::{LOOPBACK, listen_addresses};
-use crate::setup::settings::{Settings, Transport, links_between};
+use crate::setup::create::GENESIS;
+use crate::setup::settings::Settings;
 
 /// The version of the manifest's layout that this crate writes and reads.
 pub const SCHEMA: u32 = 1;
@@ -21,87 +24,125 @@ pub const SCHEMA: u32 = 1;
 /// The manifest's name in a network's directory.
 pub const MANIFEST: &str = "net.toml";
 
-/// The manifest of a network: `net.toml`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Manifest {
-    /// The layout's version, [`SCHEMA`].
-    pub schema: u32,
-    /// The chain's id, which follows from the genesis.
-    pub chain_id: String,
-    /// The engine's code, if `--protocol` has loaded it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub protocol: Option<Fingerprint>,
-    /// The current settings, some of which may have changed since the network was created.
-    pub settings: Settings,
-    /// What a scenario says about the nodes, if the network was made from one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub layout: Option<Layout>,
-    /// Its peers.
-    pub peers: Vec<PeerEntry>,
-}
-
-/// A node of a network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct PeerEntry {
-    /// Its name, which is also the name of its directory.
-    pub name: String,
-    /// Its libp2p peer id.
-    pub peer_id: String,
-    /// The address that receives its block rewards.
-    pub miner: Address,
-    /// The port that it listens on for its peers: TCP, UDP for QUIC, or both.
-    pub port: u16,
-    /// The port of its HTTP API.
-    pub api_port: u16,
-    /// Where it runs, if the network spans machines.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
-}
-
-/// The machine of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Place {
-    /// The machine's name.
-    pub machine: String,
-    /// The address at which the node listens.
-    pub ip: IpAddr,
-    /// The region whose latencies the machine's links get.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub region: Option<String>,
-}
-
-impl PeerEntry {
-    /// The address at which it listens.
-    pub fn ip(&self) -> IpAddr {
-        self.place.as_ref().map_or(LOOPBACK, |place| place.ip)
-    }
-
-    /// The addresses that other nodes connect to, with the peer id.
-    pub fn addresses(&self, transport: Transport) -> Vec<Multiaddr> {
-        let with_id = |address| {
-            format!("{address}/p2p/{}", self.peer_id).parse().expect("the manifest has valid ids")
-        };
-        listen_addresses(transport, self.ip(), self.port).into_iter().map(with_id).collect()
-    }
-
-    /// The address of the node's HTTP API.
-    pub fn api_address(&self) -> String {
-        SocketAddr::new(self.ip(), self.api_port).to_string()
-    }
-}
-
-impl Manifest {
-    /// Reads the manifest of the network in `dir`; `None` if there is no network.
+impl Description {
+    /// Reads the description of the network in `dir`; `None` if there is no network.
     pub fn load(dir: &Path) -> Result<Option<Self>, LocalnetError> {
         Self::load_file(&dir.join(MANIFEST))
     }
 
     /// Reads the manifest in the file `path`; `None` if there is no such file.
     pub(crate) fn load_file(path: &Path) -> Result<Option<Self>, LocalnetError> {
+        Ok(Self::load_with_warnings(path)?.map(|(description, _)| description))
+    }
+
+    /// Like [`load_file`](Self::load_file), with a warning for each setting that the genesis beside
+    /// the file overrules.
+    pub(crate) fn load_with_warnings(
+        path: &Path,
+    ) -> Result<Option<(Self, Vec<String>)>, LocalnetError> {
+        let Some(mut manifest) = Manifest::read(path)? else { return Ok(None) };
+        // `check_files` reports a damaged or foreign genesis before a node starts.
+        let is_own = |it: &VersionedGenesis| it.chain_id().to_string() == manifest.chain_id;
+        let genesis = load_genesis(&path.with_file_name(GENESIS)).ok().filter(is_own);
+        let warnings = genesis.as_ref().map(|it| manifest.follow_genesis(it)).unwrap_or_default();
+        match manifest.describe(genesis.as_ref()) {
+            Ok(description) => Ok(Some((description, warnings))),
+            Err(reason) => {
+                Err(LocalnetError::Toml { path: path.to_owned(), reason: reason.to_owned() })
+            }
+        }
+    }
+
+    /// Writes the manifest to the file `path` atomically.
+    pub(crate) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
+        Manifest::from(self).save(path)
+    }
+
+    /// Checks that a node that starts now has the code with which the network was made.
+    pub(crate) fn check_protocol(&self) -> Result<(), LocalnetError> {
+        Ok(self.chain.protocol.iter().try_for_each(|protocol| protocol.check_unchanged(SUBJECT))?)
+    }
+}
+
+/// The manifest of a network: `net.toml`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Manifest {
+    /// The layout's version, [`SCHEMA`].
+    schema: u32,
+    /// The chain's id, which follows from the genesis.
+    chain_id: String,
+    /// How often the network was reset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    resets: Option<u32>,
+    /// The engine's code, if `--protocol` has loaded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    protocol: Option<Fingerprint>,
+    /// The server of the central index, if the first node has handed that on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    index_server: Option<String>,
+    /// The current settings, some of which may have changed since the network was created.
+    pub(super) settings: Settings,
+    /// What a scenario says about the nodes, if the network was made from one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) layout: Option<Layout>,
+    /// The nodes. In this order, they have the indices that no removed node has.
+    peers: Vec<PeerEntry>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    removed: Vec<RemovedEntry>,
+}
+
+/// A [node](crate::description::Node), without what the settings and the layout say about it.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PeerEntry {
+    name: String,
+    peer_id: String,
+    miner: Address,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    miner_wallet: Option<String>,
+    port: u16,
+    api_port: u16,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    added: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    light: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hash_rate: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    neighbours: Option<Vec<usize>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    place: Option<Place>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RemovedEntry {
+    index: usize,
+    peer: PeerEntry,
+}
+
+/// What a scenario says about the nodes that its network was created with.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Layout {
+    /// The indices of each node's neighbours.
+    neighbours: Vec<Vec<usize>>,
+    /// The hashes per second of each node.
+    hash_rates: Vec<u64>,
+    /// The interval of the overlays' maintenance, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    round_ms: Option<u64>,
+}
+
+impl Manifest {
+    /// The names of the nodes that the network was created with.
+    pub(super) fn founders(&self) -> impl Iterator<Item = &str> {
+        let all = self.peers.iter().chain(self.removed.iter().map(|removed| &removed.peer));
+        all.filter(|entry| !entry.added).map(|entry| entry.name.as_str())
+    }
+
+    fn read(path: &Path) -> Result<Option<Self>, LocalnetError> {
         let text = match fs::read(path) {
             Ok(bytes) => crate::setup::files::decode(path, &bytes)?,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
@@ -126,33 +167,10 @@ impl Manifest {
         if let Some(protocol) = &version.protocol {
             protocol.check_loaded(SUBJECT)?;
         }
-        let manifest: Self =
-            synod_formats::from_toml(&text).map_err(|error| LocalnetError::toml(path, &error))?;
-        if manifest.layout.as_ref().is_some_and(|layout| !layout.fits(manifest.peers.len())) {
-            let reason = "`layout` does not fit the nodes".to_owned();
-            return Err(LocalnetError::Toml { path: path.to_owned(), reason });
-        }
-        Ok(Some(manifest))
+        synod_formats::from_toml(&text).map(Some).map_err(|error| LocalnetError::toml(path, &error))
     }
 
-    /// Checks that a node that starts now has the code with which the network was made.
-    pub(crate) fn check_protocol(&self) -> Result<(), LocalnetError> {
-        Ok(self.protocol.iter().try_for_each(|protocol| protocol.check_unchanged(SUBJECT))?)
-    }
-
-    /// The links between the regions of the nodes' machines, or between those of the settings.
-    pub(crate) fn links(&self) -> Option<Links> {
-        let of_machines = self.peers.iter().map(|entry| entry.place.as_ref()?.region.clone());
-        links_between(of_machines.collect::<Option<_>>().unwrap_or(self.settings.regions.clone()))
-    }
-
-    /// All ports of the nodes, whether they run or not.
-    pub(crate) fn ports(&self) -> impl Iterator<Item = u16> {
-        self.peers.iter().flat_map(|entry| [entry.port, entry.api_port])
-    }
-
-    /// Writes the manifest to the file `path` atomically.
-    pub(crate) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
+    pub(super) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
         let text = synod_formats::to_toml(self).expect("a manifest can be written as TOML");
         let header =
             "# Written by `synod up`, which takes the ports from here when it starts the nodes.\n";
@@ -170,10 +188,10 @@ mod tests {
     #[test]
     fn a_manifest_with_another_schema_is_refused_and_a_missing_one_is_no_error() {
         let dir = tempfile::tempdir().expect("a directory");
-        assert!(matches!(Manifest::load(dir.path()), Ok(None)));
+        assert!(matches!(Description::load(dir.path()), Ok(None)));
         fs::write(dir.path().join(MANIFEST), "schema = 9\nnew = true\n").expect("written");
         assert!(matches!(
-            Manifest::load(dir.path()),
+            Description::load(dir.path()),
             Err(LocalnetError::Schema { expected: 1, got: 9, .. })
         ));
     }

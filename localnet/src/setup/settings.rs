@@ -1,35 +1,28 @@
 //! The settings of a local network: the format of `--config`, and of the section `settings` in
-//! `net.toml`. Every setting has a default. To create a network, they are converted to a scenario
-//! and a deployment.
+//! `net.toml`. Every setting has a default. Commands do not read them, but the
+//! [`Description`](crate::description::Description) that they are converted to.
 
 mod actual;
+mod change;
 mod consensus;
-mod recording;
-mod scenario;
+mod convert;
+mod file;
+mod units;
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::SharedSort;
 use synod_consensus::PaymentRoute;
-use synod_consensus::engine::Makers;
-use synod_dht::overlay::Quorum;
-use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion, VALIDATORS_MAX};
+use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion};
 use synod_machine::Bytes;
 pub use synod_node::config::GossipKind as Gossip;
-use synod_node::config::{
-    ConfigError, Defence, DhtKind, GRINDER, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER,
-    SearchKind,
-};
-use synod_scenario::{input, real};
-use synod_sim::model::Links;
-use synod_text::duration::DurationForm;
+use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
+use synod_scenario::real;
 
 pub use self::consensus::Consensus;
-use crate::error::LocalnetError;
-use crate::setup::files;
+pub use self::file::SettingsFile;
+use self::units::{coins, duration, hash_rate};
 
 /// The maximum number of nodes of a network. Each needs about 40 MB of memory.
 pub const NODES_MAX: usize = real::PEERS_MAX;
@@ -53,9 +46,9 @@ pub enum Transport {
 pub struct Settings {
     /// The network's name, which is part of the genesis.
     pub name: String,
-    /// The number of nodes.
+    /// The number of nodes that the network is created with.
     pub nodes: usize,
-    /// The number of light clients, which store only headers. They are the last nodes.
+    /// The number of light clients, which store only headers. They are the last of those nodes.
     pub light: usize,
     /// Whether the full nodes delete old blocks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -65,7 +58,7 @@ pub struct Settings {
     pub validators: usize,
     /// The consensus protocol.
     pub consensus: Consensus,
-    /// The hashes per second of each node, such as `50k`; 0 disables mining.
+    /// The hashes per second of each node without its own rate, such as `50k`; 0 disables mining.
     #[serde(with = "hash_rate")]
     pub hash_rate: u64,
     /// The target time between blocks, such as `2s`.
@@ -100,7 +93,7 @@ pub struct Settings {
     /// The defences of `kademlia-lab` against Sybils.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub defences: Vec<Defence>,
-    /// The search protocols that all nodes join. The first node is the server of the central index.
+    /// The search protocols that all nodes join.
     pub search: Vec<SearchKind>,
     /// The Byzantine validators, stakers or miners by node name, with their behaviour.
     pub adversaries: BTreeMap<String, String>,
@@ -114,14 +107,6 @@ pub struct Settings {
     pub ledger: LedgerSettings,
     /// The wallets with UTXOs in the genesis.
     pub wallets: Vec<WalletSettings>,
-}
-
-/// The file of `--config`.
-#[derive(Clone, Debug)]
-pub struct SettingsFile {
-    /// Its settings, with defaults for those that it leaves out.
-    pub settings: Settings,
-    has_hash_rate: bool,
 }
 
 /// The settings of a devnet whose blocks are made on demand. Everybody may know
@@ -256,389 +241,8 @@ impl LedgerSettings {
     }
 }
 
-impl SettingsFile {
-    /// Reads a settings file. Options may override it, so it is checked only when a network gets
-    /// the settings.
-    pub fn load(path: &Path) -> Result<Self, LocalnetError> {
-        let bytes = input::read(path, input::SETTINGS_BYTES_MAX)
-            .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-        let text = files::decode(path, &bytes)?;
-        input::check_nesting(&text).map_err(|error| LocalnetError::Toml {
-            path: path.to_owned(),
-            reason: error.to_string(),
-        })?;
-        let settings =
-            synod_formats::from_toml(&text).map_err(|error| LocalnetError::toml(path, &error))?;
-        let has_hash_rate =
-            text.parse::<toml::Table>().is_ok_and(|table| table.contains_key("hash_rate"));
-        Ok(Self { settings, has_hash_rate })
-    }
-
-    /// The settings for a new network, or for a `stored` one. That keeps its hash rate unless the
-    /// file has one, because the target of its blocks was made for that rate.
-    pub fn settings_for(&self, stored: Option<&Settings>) -> Settings {
-        match stored {
-            Some(stored) if !self.has_hash_rate => {
-                Settings { hash_rate: stored.hash_rate, ..self.settings.clone() }
-            }
-            Some(_) | None => self.settings.clone(),
-        }
-    }
-}
-
-impl Settings {
-    /// The number of full nodes, which are the first ones.
-    pub const fn full_count(&self) -> usize {
-        self.nodes.saturating_sub(self.light)
-    }
-
-    /// The number of validators; 0 if the engine has none.
-    pub fn validator_count(&self) -> usize {
-        match (self.consensus.has_validators(), self.validators) {
-            (false, _) => 0,
-            (true, 0) => self.full_count().min(VALIDATORS_MAX),
-            (true, count) => count,
-        }
-    }
-
-    /// Says so if all full nodes would be validators by default, but there are too many.
-    pub fn validators_warning(&self) -> Option<String> {
-        let is_default = self.consensus.has_validators() && self.validators == 0;
-        synod_scenario::config::validator_limit_warning(self.full_count(), "--validators")
-            .filter(|_| is_default)
-    }
-
-    /// Checks the settings of a new network.
-    pub fn check(&self) -> Result<(), LocalnetError> {
-        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
-        if self.nodes == 0 || self.nodes > NODES_MAX {
-            return setting("nodes", "a network must have from 1 to 500 nodes");
-        }
-        if self.light >= self.nodes {
-            return setting(
-                "light",
-                "at least one node must store the blocks; use fewer light clients than `nodes`",
-            );
-        }
-        if self.block_time < Duration::from_millis(100)
-            || self.block_time > Duration::from_secs(86_400)
-        {
-            return setting("block_time", "it must be from 100ms to 24h");
-        }
-        self.check_engine()?;
-        self.check_adversaries()?;
-        self.check_play()?;
-        self.check_regions()?;
-        self.check_dht()?;
-        let mut names: Vec<&str> = self.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
-        names.shared_sort();
-        if names.windows(2).any(|pair| pair[0] == pair[1]) {
-            return setting("wallets", "two wallets have the same name; rename one");
-        }
-        names.into_iter().try_for_each(crate::pay::wallets::check_name)
-    }
-
-    fn check_dht(&self) -> Result<(), LocalnetError> {
-        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
-        if self.replicas.is_some_and(|count| !(1..=Quorum::REPLICAS_MAX).contains(&count)) {
-            return setting("replicas", "it must be from 1 to 20");
-        }
-        if self.replicas.is_some() && !self.has_own_dht() {
-            return setting(
-                "replicas",
-                "it applies to chord and kademlia-lab; add one of them with `--dht`",
-            );
-        }
-        if !self.defences.is_empty() && !self.dht.contains(&DhtKind::KademliaLab) {
-            return setting(
-                "defences",
-                "only kademlia-lab has them; add it with `--dht`, or use `--defences none`",
-            );
-        }
-        Ok(())
-    }
-
-    /// Whether the nodes join one of synod's own DHTs.
-    pub fn has_own_dht(&self) -> bool {
-        self.dht.iter().any(|kind| *kind != DhtKind::Kademlia)
-    }
-
-    fn check_regions(&self) -> Result<(), LocalnetError> {
-        let Some(links) = links_between(self.regions.clone()) else { return Ok(()) };
-        if self.transport != Transport::Tcp {
-            return Err(LocalnetError::Setting {
-                name: "regions",
-                expected: "only links over TCP have latencies; use `--transport tcp`",
-            });
-        }
-        match links.compile(0, |_| unreachable!("the regions are built in")) {
-            Ok(_) => Ok(()),
-            Err(error) => Err(LocalnetError::InvalidRequest {
-                message: format!(
-                    "`regions`: {error}; for a file with latencies, use `--scenario` with \
-                     `links.regions`"
-                ),
-            }),
-        }
-    }
-
-    fn check_play(&self) -> Result<(), LocalnetError> {
-        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
-        let Some(play) = &self.play else {
-            return match self.wallets.iter().any(|wallet| wallet.key.is_some()) {
-                true => setting(
-                    "wallets.key",
-                    "only a devnet with blocks on demand accepts a given key; remove the key, or \
-                     add a section [play]",
-                ),
-                false => Ok(()),
-            };
-        };
-        if self.light > 0 {
-            return setting(
-                "light",
-                "a devnet with blocks on demand cannot have light clients; set it to 0",
-            );
-        }
-        if self.prune {
-            return setting(
-                "prune",
-                "a devnet with blocks on demand keeps all blocks, so that it can return to any of \
-                 them; turn pruning off",
-            );
-        }
-        if !self.adversaries.is_empty() {
-            return setting(
-                "adversaries",
-                "a devnet with blocks on demand cannot have adversaries; remove them",
-            );
-        }
-        if play.seed.is_some_and(|seed| i64::try_from(seed).is_err()) {
-            return setting("play.seed", "it must be from 0 to 9223372036854775807");
-        }
-        match play.api_port {
-            Some(port)
-                if usize::from(port) + self.nodes > usize::from(u16::MAX) + 1 || port == 0 =>
-            {
-                setting(
-                    "play.api_port",
-                    "the nodes take consecutive ports from this one, and all must be from 1 to \
-                     65535",
-                )
-            }
-            Some(_) | None => Ok(()),
-        }
-    }
-
-    fn check_adversaries(&self) -> Result<(), LocalnetError> {
-        let about = self.consensus.about();
-        let role = about.makers().name();
-        let (count, behaviours): (usize, &[&str]) = match about.makers() {
-            Makers::Miners => (self.full_count(), &[SELFISH_MINER]),
-            Makers::Stakers => (self.nodes, &[GRINDER, MULTI_MINTER]),
-            _ => (self.validator_count(), about.adversaries()),
-        };
-        let names_allowed: Vec<String> = (0..count).map(peer_name).collect();
-        let has_overlays = !self.dht.is_empty() || !self.search.is_empty();
-        for (peer, behaviour) in &self.adversaries {
-            if behaviour == SABOTEUR && (0..self.nodes).any(|index| peer_name(index) == *peer) {
-                if has_overlays {
-                    continue;
-                }
-                return Err(LocalnetError::Setting {
-                    name: "dht",
-                    expected: "a saboteur needs an overlay to attack; add `--dht` or `--search`",
-                });
-            }
-            if !names_allowed.contains(peer) {
-                let expected = format!(
-                    "the {role} {} to {}",
-                    names_allowed[0],
-                    names_allowed[names_allowed.len() - 1]
-                );
-                return Err(LocalnetError::Adversary { expected, got: peer.clone() });
-            }
-            if !behaviours.contains(&behaviour.as_str()) {
-                return Err(LocalnetError::Adversary {
-                    expected: behaviours.join(", "),
-                    got: behaviour.clone(),
-                });
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks that an existing network with these settings can change to the settings `new`.
-    /// Settings that determine the genesis or the number of nodes are fixed.
-    pub fn check_change(&self, new: &Self) -> Result<(), LocalnetError> {
-        new.check()?;
-        let contradiction = |option: &str, expected, got| {
-            Err(LocalnetError::Contradiction { option: option.to_owned(), expected, got })
-        };
-        if new.nodes != self.nodes {
-            return contradiction("nodes", self.nodes.to_string(), new.nodes.to_string());
-        }
-        let is_play =
-            |settings: &Self| if settings.play.is_some() { "yes" } else { "no" }.to_owned();
-        if is_play(self) != is_play(new) {
-            return contradiction("play", is_play(self), is_play(new));
-        }
-        // The genesis names the validators.
-        if new.consensus == self.consensus && new.validator_count() != self.validator_count() {
-            return contradiction(
-                "validators",
-                self.validator_count().to_string(),
-                new.validator_count().to_string(),
-            );
-        }
-        // Some defaults follow from other settings, whose changes are reported below.
-        let with_new_params = Self { params: new.params.clone(), ..self.clone() };
-        if new.consensus == self.consensus && with_new_params.all_params() != self.all_params() {
-            let show = |settings: &Self| {
-                synod_formats::to_json(&settings.all_params().unwrap_or_default())
-                    .expect("they are JSON values")
-            };
-            return contradiction("params", show(self), show(&with_new_params));
-        }
-        if new.block_time != self.block_time {
-            let show = |duration| DurationForm::Argument.format(duration);
-            return contradiction("block_time", show(self.block_time), show(new.block_time));
-        }
-        // The new settings, except that those that may change have their current values.
-        let new_fixed = Self {
-            adversaries: self.adversaries.clone(),
-            defences: self.defences.clone(),
-            dht: self.dht.clone(),
-            gossip: self.gossip,
-            hash_rate: self.hash_rate,
-            light: self.light,
-            params: self.params.clone(),
-            payments: self.payments,
-            play: match (&self.play, &new.play) {
-                (Some(play), Some(new)) => Some(PlaySettings { mine: play.mine, ..new.clone() }),
-                _ => new.play.clone(),
-            },
-            prune: self.prune,
-            regions: self.regions.clone(),
-            replicas: self.replicas,
-            search: self.search.clone(),
-            transport: self.transport,
-            validators: self.validators,
-            ..new.clone()
-        };
-        let table = |settings| {
-            toml::Value::Table(
-                synod_formats::to_toml_table(settings).expect("settings are a table"),
-            )
-        };
-        match first_difference("", &table(self), &table(&new_fixed)) {
-            Some((option, [expected, got])) => contradiction(&option, expected, got),
-            None => Ok(()),
-        }
-    }
-}
-
-/// The links between nodes that take these regions in turn, if there are any.
-pub(crate) fn links_between(locations: Vec<String>) -> Option<Links> {
-    let regions = Some("aws".to_owned());
-    (!locations.is_empty()).then(|| Links { regions, locations, ..Links::default() })
-}
-
-/// The path of the first value that differs, such as `ledger.subsidy` or `wallets.alice.coins`, and
-/// both values.
-fn first_difference(
-    path: &str,
-    left: &toml::Value,
-    right: &toml::Value,
-) -> Option<(String, [String; 2])> {
-    use toml::Value::{Array, Table};
-    let below =
-        |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
-    match (left, right) {
-        (Table(left), Table(right)) if left.keys().eq(right.keys()) => left
-            .iter()
-            .find_map(|(name, value)| first_difference(&below(name), value, &right[name])),
-        (Array(left), Array(right)) if left.iter().map(label).eq(right.iter().map(label)) => left
-            .iter()
-            .zip(right)
-            .find_map(|(left, right)| first_difference(&below(&label(left)), left, right)),
-        _ => (left != right).then(|| (path.to_owned(), [left, right].map(label))),
-    }
-}
-
-/// A short text for a value: the name of a table, the names in a list, or the value itself.
-fn label(value: &toml::Value) -> String {
-    match value {
-        toml::Value::Array(items) if items.is_empty() => "none".to_owned(),
-        toml::Value::Array(items) => items.iter().map(label).collect::<Vec<_>>().join(", "),
-        toml::Value::String(text) => text.clone(),
-        toml::Value::Table(table) => table.get("name").map_or_else(|| value.to_string(), label),
-        other => other.to_string(),
-    }
-}
-
-/// The name of the node with this index.
-pub fn peer_name(index: usize) -> String {
-    format!("peer{}", index + 1)
-}
-
 fn one() -> u32 {
     1
-}
-
-mod coins {
-    use serde::{Deserializer, Serializer, de};
-    use synod_ledger::Amount;
-    use synod_sim::model::number_or_text;
-
-    pub(super) fn serialize<S: Serializer>(
-        amount: &Amount,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(amount)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Amount, D::Error> {
-        number_or_text(deserializer)?.parse().map_err(de::Error::custom)
-    }
-}
-
-mod duration {
-    use std::time::Duration;
-
-    use serde::{Deserialize, Deserializer, Serializer};
-    use synod_sim::model::Span;
-    use synod_text::duration::DurationForm;
-
-    pub(super) fn serialize<S: Serializer>(
-        duration: &Duration,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&DurationForm::Millis.format(*duration))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Duration, D::Error> {
-        Span::deserialize(deserializer).map(Span::duration)
-    }
-}
-
-mod hash_rate {
-    use serde::{Deserializer, Serializer, de};
-    use synod_node::config::parse_hash_rate;
-    use synod_sim::model::number_or_text;
-
-    pub(super) fn serialize<S: Serializer>(rate: &u64, serializer: S) -> Result<S::Ok, S::Error> {
-        // Write all digits, because the short form, such as `50k`, is rounded.
-        serializer.collect_str(rate)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
-        parse_hash_rate(&number_or_text(deserializer)?).map_err(de::Error::custom)
-    }
 }
 
 #[cfg(test)]
@@ -648,6 +252,7 @@ mod tests {
     #[test]
     fn more_nodes_than_validators_get_a_warning() {
         let devnet = Settings { consensus: Consensus::Pbft, nodes: 129, ..Settings::default() };
+        let devnet = devnet.describe().expect("the settings are valid");
         assert!(
             devnet.validators_warning().is_some_and(|it| it.starts_with("only 128 of the 129"))
         );
@@ -657,7 +262,7 @@ mod tests {
     fn an_empty_file_means_the_default_settings() {
         let settings: Settings = synod_formats::from_toml("").expect("every setting has a default");
         assert_eq!(settings, Settings::default());
-        assert_eq!(settings.check().map_err(|error| error.to_string()), Ok(()));
+        assert_eq!(settings.describe().map(drop).map_err(|error| error.to_string()), Ok(()));
     }
 
     #[test]
@@ -709,47 +314,9 @@ mod tests {
             ),
             (Settings { wallets: twice, ..Settings::default() }, "wallets"),
         ] {
-            let error = settings.check().expect_err("a setting is invalid").to_string();
+            let error =
+                settings.describe().map(drop).expect_err("a setting is invalid").to_string();
             assert!(error.contains(name), "{error}");
         }
-    }
-
-    #[test]
-    fn settings_that_determine_the_chain_cannot_change() {
-        let current = Settings::default();
-        let faster = Settings {
-            hash_rate: 9,
-            transport: Transport::Both,
-            gossip: Gossip::Mesh,
-            ..current.clone()
-        };
-        assert!(current.check_change(&faster).is_ok());
-        let mut richer = current.clone();
-        let mut fewer = current.clone();
-        let mut cheaper = current.clone();
-        richer.wallets[0].coins = 7;
-        fewer.wallets.truncate(2);
-        cheaper.ledger.fee_min = Amount(0);
-        for (new, expected) in [
-            (Settings { nodes: 6, ..current.clone() }, "nodes = 5, not 6"),
-            (
-                Settings { block_time: Duration::from_secs(3), ..current.clone() },
-                "block_time = 2s, not 3s",
-            ),
-            (
-                Settings { consensus: Consensus::Pbft, ..current.clone() },
-                "consensus = pow, not pbft",
-            ),
-            (Settings { slasher: false, ..current.clone() }, "slasher = true, not false"),
-            (richer, "wallets.alice.coins = 100, not 7"),
-            (fewer, "wallets = alice, bob, carol, dave, erin, not alice, bob"),
-            (cheaper, "ledger.fee_min = 0.00001, not 0"),
-        ] {
-            let error = current.check_change(&new).expect_err(expected).to_string();
-            assert_eq!(error, format!("this network was created with {expected}"));
-        }
-        let voters = Settings { consensus: Consensus::Pbft, ..current };
-        let named = Settings { validators: 5, ..voters.clone() };
-        voters.check_change(&named).expect("all five peers are validators already");
     }
 }

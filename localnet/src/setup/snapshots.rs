@@ -6,6 +6,7 @@
 
 mod copy;
 mod folder;
+mod membership;
 mod revert;
 mod stores;
 
@@ -19,16 +20,17 @@ use serde::{Deserialize, Serialize};
 use synod_collections::SharedSort;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::BlockRef;
+use synod_node::net::Identity;
 use synod_node::store::log_paths;
 
-use self::folder::{About, Contents, Draft, copy_file, digest_of, faults_name, remove, store_name};
+use self::folder::{About, Contents, Draft, copy_file, digest_of, faults_name, store_name};
 pub use self::revert::Returned;
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, POLL, PeerState};
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::wallets;
-use crate::setup::create::STORE;
-use crate::setup::files;
+use crate::setup::create::{IDENTITY_FILE, STORE};
+use crate::setup::files::{self, remove};
 
 /// The folder of the snapshots in a network's directory.
 const FOLDER: &str = "snapshots";
@@ -71,11 +73,14 @@ impl Network {
         let mut list = SnapshotList::default();
         for name in self.snapshot_names()? {
             let folder = self.dir().join(FOLDER).join(&name);
-            let has_stores = self.peers().iter().try_for_each(|entry| {
-                let path = folder.join(store_name(entry));
-                fs::metadata(&path).map(drop).map_err(|error| LocalnetError::io(&path, error))
+            let whole = About::read(&folder).and_then(|about| {
+                for index in self.saved_nodes(&about) {
+                    let path = folder.join(store_name(&self.nodes()[index]));
+                    fs::metadata(&path).map_err(|error| LocalnetError::io(&path, error))?;
+                }
+                Ok(about)
             });
-            match has_stores.and(About::read(&folder)) {
+            match whole {
                 Ok(about) => list.snapshots.push(about.snapshot),
                 Err(error) => list.damaged.push(DamagedSnapshot { name, error: error.to_string() }),
             }
@@ -84,8 +89,9 @@ impl Network {
     }
 
     /// Saves the state of all nodes, once those that can reach each other are in step.
-    pub async fn save_snapshot(&self, name: &str) -> Result<Snapshot, LocalnetError> {
-        let _lock = self.lock_play().await?;
+    pub async fn save_snapshot(&mut self, name: &str) -> Result<Snapshot, LocalnetError> {
+        self.check_play()?;
+        let _lock = self.lock_changes().await?;
         // Like a wallet's name, it becomes that of a file.
         wallets::check_name(name)
             .map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
@@ -93,9 +99,15 @@ impl Network {
         if path.exists() {
             return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
         }
+        // A snapshot may lack only the stores of added nodes.
+        for (index, node) in self.nodes().iter() {
+            if !node.is_added && self.has_no_store_yet(index) {
+                return Err(LocalnetError::NotRunning { peer: node.name.clone() });
+            }
+        }
         for side in self.sides().await? {
             side.wait_in_step().await?;
-            if self.manifest().settings.validator_count() == 0 {
+            if self.validators().is_empty() {
                 side.store_pending().await?;
             }
         }
@@ -129,7 +141,7 @@ impl Network {
 
     /// Checks that this is a devnet.
     pub fn check_play(&self) -> Result<(), LocalnetError> {
-        if self.manifest().settings.play.is_some() { Ok(()) } else { Err(LocalnetError::NoPlay) }
+        if self.description().is_play() { Ok(()) } else { Err(LocalnetError::NoPlay) }
     }
 
     /// The folder of the snapshot with this name.
@@ -146,7 +158,13 @@ impl Network {
         Err(LocalnetError::UnknownSnapshot { name: name.to_owned(), known })
     }
 
-    fn snapshot_names(&self) -> Result<Vec<String>, LocalnetError> {
+    /// Deletes all snapshots, for a reset.
+    pub(super) fn discard_snapshots(&self) -> Result<(), LocalnetError> {
+        let folder = self.dir().join(FOLDER);
+        self.snapshot_names()?.iter().try_for_each(|it| self.discard_snapshot(&folder.join(it)))
+    }
+
+    pub(super) fn snapshot_names(&self) -> Result<Vec<String>, LocalnetError> {
         let folder = self.dir().join(FOLDER);
         let entries = match fs::read_dir(&folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -169,18 +187,27 @@ impl Network {
         Draft::create(self.dir().join(".draft"))
     }
 
+    /// Whether a node lacks a store only because it has not run since it was added or reset.
+    fn has_no_store_yet(&self, index: usize) -> bool {
+        let data = self.data_path(index);
+        !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
+    }
+
     /// Copies the stores and the faults of all nodes into a folder.
     async fn copy_state(&self, folder: &Path) -> Result<Contents, LocalnetError> {
         let mut contents = Contents::default();
         let mut sources = Vec::new();
         let mut logs = Vec::new();
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             let data = self.data_path(index);
             let faults = self.faults_path(index);
             match self.state(index) {
                 PeerState::Paused { .. } => contents.paused.push(entry.name.clone()),
                 PeerState::Ready(_) | PeerState::Starting { .. } => {}
                 PeerState::Stopped => contents.stopped.push(entry.name.clone()),
+            }
+            if self.has_no_store_yet(index) {
+                continue;
             }
             sources.push((data.join(STORE), store_name(entry)));
             let copies = log_paths(&folder.join(store_name(entry)));

@@ -204,6 +204,28 @@ pub struct NewItem {
     pub keywords: String,
 }
 
+/// The query of `GET /v1/items`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ItemsQuery {
+    /// List only shared files, and no blocks or transactions.
+    #[serde(default)]
+    pub files: bool,
+}
+
+/// The body of `POST /v1/overlays/publish`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PublishRequest {
+    /// Up to 64 items, as `GET /v1/items` lists them at this node or at another.
+    pub items: Vec<ItemInfo>,
+}
+
+impl PublishRequest {
+    /// The maximum number of items. The node may read a block for each.
+    pub const ITEMS_MAX: usize = 64;
+}
+
 /// A node of an overlay.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct NodeRef {

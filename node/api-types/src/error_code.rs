@@ -13,6 +13,8 @@ pub enum ErrorCode {
     NoOverlay,
     /// No transaction waits for the validators.
     NoPayments,
+    /// This node has no stake with which it could make the block.
+    NoStake,
     /// The node has deleted the old block.
     Pruned,
     /// The node is stopping.
@@ -52,6 +54,7 @@ impl ErrorCode {
             Self::Halted => "halted",
             Self::NoOverlay => "no_overlay",
             Self::NoPayments => "no_payments",
+            Self::NoStake => "no_stake",
             Self::Pruned => "pruned",
             Self::Stopping => "stopping",
             Self::TooMany => Reject::TooMany.name(),
@@ -67,11 +70,12 @@ impl ErrorCode {
         }
     }
 
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 17] = [
         Self::AlreadySigned,
         Self::Halted,
         Self::NoOverlay,
         Self::NoPayments,
+        Self::NoStake,
         Self::Pruned,
         Self::Stopping,
         Self::TooMany,

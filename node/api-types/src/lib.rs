@@ -8,6 +8,7 @@
 mod chain;
 mod commits;
 mod discovery;
+mod drain;
 mod error_code;
 pub mod fault_files;
 pub mod hex;
@@ -30,15 +31,16 @@ pub use chain::{
 pub use commits::CommitsInfo;
 pub use discovery::{
     BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest,
-    HitInfo, IndexInfo, ItemInfo, KademliaInfo, LookupAnswer, LookupRequest, NewItem, NodeRef,
-    OverlaysInfo, SuperpeerInfo, TrafficInfo,
+    HitInfo, IndexInfo, ItemInfo, ItemsQuery, KademliaInfo, LookupAnswer, LookupRequest, NewItem,
+    NodeRef, OverlaysInfo, PublishRequest, SuperpeerInfo, TrafficInfo,
 };
+pub use drain::{DrainInfo, DrainQuery};
 pub use error_code::ErrorCode;
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{
     CertifiedBlock, ChainInfo, ClockError, ClockWait, ConnectedPeer, Direction, EngineInfo, Faults,
-    FinalBlock, Health, MempoolSize, RefusedPeer, RoundInfo, Shape, Status, ViolationInfo,
-    VoteInfo, WaitingFor, WaitingInfo,
+    FinalBlock, Health, MempoolSize, RefusedPeer, Reloaded, RoundInfo, Shape, Status,
+    ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
 };
 pub use play::{ChainTime, MineRequest, Mined, MinedBlock};
 pub use transactions::{

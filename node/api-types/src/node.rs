@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use synod_ledger::{Amount, BlockId, ChainId, Height, Signature};
+use synod_ledger::{Address, Amount, BlockId, ChainId, Height, Signature};
 use synod_machine::Bytes;
 use utoipa::ToSchema;
 
@@ -16,6 +16,15 @@ pub struct Health {
     pub ok: bool,
     /// Whether the ledger's state is that of the best known block.
     pub settled: bool,
+}
+
+/// The answer of `POST /v1/reload`. It names fields and sections of the node's configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Reloaded {
+    /// Those that have changed, and are now in effect.
+    pub changed: Vec<String>,
+    /// Those that differ from what the node runs with, until it restarts.
+    pub needs_restart: Vec<String>,
 }
 
 /// The answer of `GET /v1/status`.
@@ -64,6 +73,11 @@ pub struct Status {
     pub hash_rate: f64,
     /// The number of hashes that the miner has computed since the start.
     pub hashes_total: u64,
+    /// Under proof of stake: the address with whose key the node signs blocks, whether that has a
+    /// stake or not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub mints_for: Option<Address>,
     /// The chain's target time between blocks.
     pub block_time_ms: u64,
     /// The clock of the node's machine, without injected faults.
@@ -80,6 +94,9 @@ pub struct Status {
     /// Whether it is a light client.
     #[serde(default)]
     pub light: bool,
+    /// Whether it is drained (`POST /v1/drain`), and so takes no transactions. Left out if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drained: bool,
     /// Left out unless the newest block lies so far ahead of this node's clock that no block can
     /// follow it yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -263,6 +280,9 @@ pub struct ChainInfo {
     pub fee_min: Amount,
     /// The number of blocks after which a coinbase can be spent.
     pub maturity: u64,
+    /// The size of the largest valid transaction, in bytes. Left out by earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transaction_bytes_max: Option<u64>,
 }
 
 /// The size of the mempool.

@@ -250,7 +250,7 @@ pub struct AddressInfo {
     /// The part of `balance` that is mature and that no pending transaction spends.
     #[schema(value_type = u64)]
     pub spendable: Amount,
-    /// The part of `balance` that is not yet mature.
+    /// The part of `balance` that is not yet mature, including locked and unlocking stake.
     #[schema(value_type = u64)]
     pub immature: Amount,
     /// The sum of the unspent outputs that pending transactions pay to this address, including

@@ -8,6 +8,7 @@ mod hash_rate;
 mod overlays;
 mod read;
 mod run_file;
+pub mod stake_key;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -61,8 +62,8 @@ pub struct Config {
     /// The address of its HTTP API; port 0 takes a free port.
     #[serde(default = "api")]
     pub api: SocketAddr,
-    /// Whether the API may inject faults. Off by default, because every client could cut the node
-    /// off; `synod up` switches it on.
+    /// Whether the API may inject faults, and make the node reload its files. Off by default,
+    /// because every client could cut the node off; `synod up` switches it on.
     #[serde(default)]
     pub faults: bool,
     /// The miner's settings; without them the node does not mine.
@@ -117,7 +118,8 @@ impl MineWhen {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MiningConfig {
-    /// The receiver of rewards.
+    /// The receiver of rewards. Under proof of stake, the node mints with its stake, if it has the
+    /// [key](stake_key).
     pub address: Address,
     /// The hash rate of all threads together, in hashes per second. With 0, the node does not mine.
     pub hash_rate: u64,

@@ -3,8 +3,8 @@
 use axum::http::Method;
 use synod_machine::Bytes;
 use synod_node_api_types::{
-    FetchRequest, FindAnswer, FindRequest, ItemInfo, LookupAnswer, LookupRequest, NewItem,
-    OverlaysInfo,
+    FetchRequest, FindAnswer, FindRequest, ItemInfo, ItemsQuery, LookupAnswer, LookupRequest,
+    NewItem, OverlaysInfo, PublishRequest,
 };
 
 use super::{Client, ClientError, Payload, parse};
@@ -37,6 +37,24 @@ impl Client {
     /// `GET /v1/items`: the items that the node shares.
     pub async fn items(&self) -> Result<Vec<ItemInfo>, ClientError> {
         self.read("/v1/items", &()).await
+    }
+
+    /// `GET /v1/items?files=true`: the shared items without blocks and transactions.
+    pub async fn files(&self) -> Result<Vec<ItemInfo>, ClientError> {
+        self.read("/v1/items", &ItemsQuery { files: true }).await
+    }
+
+    /// `POST /v1/overlays/publish`, in as many requests as the items need. Returns those that the
+    /// node publishes.
+    pub async fn publish(&self, items: &[ItemInfo]) -> Result<Vec<ItemInfo>, ClientError> {
+        let mut published = Vec::new();
+        for items in items.chunks(PublishRequest::ITEMS_MAX) {
+            let request = PublishRequest { items: items.to_vec() };
+            let answer: Vec<ItemInfo> =
+                self.write(Method::POST, "/v1/overlays/publish", &request).await?;
+            published.extend(answer);
+        }
+        Ok(published)
     }
 
     /// `POST /v1/items`. `Ok` means that the content is on the node's disk.

@@ -9,6 +9,7 @@
 //! methods that do HTTP, or work for each transaction or event, return boxed futures.
 
 mod discovery;
+mod drain;
 mod events;
 mod http;
 
@@ -26,13 +27,14 @@ use synod_node_api_types::{
     AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockIds, BlockInfo, BlockRef,
     BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, ErrorBody,
     Faults, Health, HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolQuery,
-    MineRequest, Mined, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode, TreeQuery,
-    hex,
+    MineRequest, Mined, Reloaded, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode,
+    TreeQuery, hex,
 };
 use synod_peer::detail::Detailed;
 use tokio::time::Instant;
 
 use self::http::{ConnectionPool, HttpError, Response};
+pub use drain::Drain;
 pub use events::Events;
 
 /// A client of one node's API.
@@ -165,6 +167,13 @@ impl Client {
         let (_, content) = self.call(Method::GET, &url, Payload::None).await?;
         Status::from_json(&content)
             .map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
+    }
+
+    /// `POST /v1/reload`: makes the node read its files again.
+    pub async fn reload(&self) -> Result<Reloaded, ClientError> {
+        let url = self.url("/v1/reload");
+        let (_, content) = self.call(Method::POST, &url, Payload::None).await?;
+        parse(url, &content)
     }
 
     /// `GET /v1/peers`.

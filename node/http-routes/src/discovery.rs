@@ -1,5 +1,6 @@
 //! Overlays: sharing, searching and fetching items, and the routing tables.
 
+pub(crate) mod publish;
 mod views;
 
 use std::time::{Duration, Instant};
@@ -19,7 +20,7 @@ use synod_node::api::error::{BODY_TOO_LARGE, Failure};
 use synod_node::api::extract::{Body, PathParam, QueryParams, RawBody};
 use synod_node::api::types::{
     CostInfo, ErrorBody, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo,
-    ItemInfo, LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
+    ItemInfo, ItemsQuery, LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
 };
 use synod_node::content_requests::{ContentRequest, FindHit, SearchBackend};
 use synod_node::net::PeerId;
@@ -195,15 +196,23 @@ pub(crate) async fn fetch(
     get,
     path = "/v1/items",
     tag = "overlays",
+    params(ItemsQuery),
     responses(
         (status = 200, description = "Sorted by hash", body = Vec<ItemInfo>),
         (status = 409, description = "The node is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(crate) async fn items(State(api): State<Api>) -> Result<Json<Vec<ItemInfo>>, Failure> {
-    let items = |view: &synod_node::handle::View<'_>| {
-        Some(view.overlays.as_ref()?.machine.content().items().map(views::item).collect())
+pub(crate) async fn items(
+    State(api): State<Api>,
+    QueryParams(query): QueryParams<ItemsQuery>,
+) -> Result<Json<Vec<ItemInfo>>, Failure> {
+    let items = move |view: &synod_node::handle::View<'_>| {
+        let content = view.overlays.as_ref()?.machine.content();
+        Some(match query.files {
+            true => content.stored().map(views::item).collect(),
+            false => content.items().map(views::item).collect(),
+        })
     };
     api.handle.query(items).await?.map(Json).ok_or_else(no_overlay)
 }
@@ -241,6 +250,7 @@ pub(crate) async fn add_item(
     let bytes = content.to_vec();
     let item = Item::new(hash_of(&bytes), &new.name, &new.keywords, bytes.len() as u64)?;
     let info = views::item(&item);
+    let _admission = api.admit()?;
     match api.handle.request_content(|reply| ContentRequest::Add { item, bytes, reply }).await? {
         Ok(()) => Ok((StatusCode::CREATED, Json(info))),
         Err(error) => Err(match error {

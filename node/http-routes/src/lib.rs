@@ -5,6 +5,7 @@
 
 mod chain;
 mod discovery;
+mod drain;
 mod events;
 mod faults;
 mod ids;
@@ -35,6 +36,7 @@ pub fn routes() -> Routes {
         ("/v1/blocks/{block}", get(chain::block)),
         ("/v1/blocks/{block}/ids", get(chain::block_ids)),
         ("/v1/chain", get(chain::chain)),
+        ("/v1/drain", get(drain::drain_info).post(drain::drain)),
         ("/v1/events", events::events()),
         ("/v1/fetch", post(discovery::fetch)),
         ("/v1/find", post(discovery::find)),
@@ -51,7 +53,9 @@ pub fn routes() -> Routes {
         ("/v1/mempool", get(transactions::mempool)),
         ("/v1/mine", post(play::mine)),
         ("/v1/overlays", get(discovery::overlays)),
+        ("/v1/overlays/publish", post(discovery::publish::publish)),
         ("/v1/peers", get(node::peers)),
+        ("/v1/reload", post(node::reload)),
         ("/v1/status", get(node::status)),
         ("/v1/time", get(play::time).put(play::set_time)),
         ("/v1/transactions", transactions::submit()),

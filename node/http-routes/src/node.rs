@@ -1,13 +1,14 @@
-//! The node itself: health, status, peers, metrics.
+//! The node itself: health, status, peers, reloading, metrics.
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::IntoResponse;
 use synod_node::api::error::Failure;
-use synod_node::api::types::{ConnectedPeer, ErrorBody, Health, Status};
+use synod_node::api::types::{ConnectedPeer, ErrorBody, Health, Reloaded, Status};
 use synod_node::api::{Api, views};
 use synod_node::metrics::{self, Snapshot};
+use synod_node::reload::ReloadError;
 
 /// Tells whether the node is running.
 #[utoipa::path(
@@ -35,7 +36,8 @@ pub(crate) async fn health(State(api): State<Api>) -> Result<Json<Health>, Failu
     )
 )]
 pub(crate) async fn status(State(api): State<Api>) -> Result<Json<Status>, Failure> {
-    Ok(Json(api.handle.query(views::status).await?))
+    let status = api.handle.query(views::status).await?;
+    Ok(Json(Status { drained: api.is_drained(), ..status }))
 }
 
 /// Lists the connected peers.
@@ -50,6 +52,37 @@ pub(crate) async fn status(State(api): State<Api>) -> Result<Json<Status>, Failu
 )]
 pub(crate) async fn peers(State(api): State<Api>) -> Result<Json<Vec<ConnectedPeer>>, Failure> {
     Ok(Json(api.handle.query(views::peers).await?))
+}
+
+/// Makes the node read its files again, and apply what can change while it runs: `[mining]`,
+/// `bootstrap`, `mine_after`, `network.connections_max`, `overlays.index`, and its devnet's nodes.
+#[utoipa::path(
+    post,
+    path = "/v1/reload",
+    tag = "node",
+    responses(
+        (status = 200, description = "The changes are in effect", body = Reloaded),
+        (
+            status = 403,
+            description = "The node was started without `faults = true`",
+            body = ErrorBody
+        ),
+        (status = 422, description = "A file is invalid; nothing has changed", body = ErrorBody),
+        (status = 503, description = "The node is stopping", body = ErrorBody)
+    )
+)]
+pub(crate) async fn reload(State(api): State<Api>) -> Result<Json<Reloaded>, Failure> {
+    api.handle.reload().await.map(Json).map_err(|error| match error {
+        ReloadError::Forbidden => {
+            Failure::new(StatusCode::FORBIDDEN, "reload_forbidden", error.to_string())
+                .hint("restart the node; with `faults = true` in its configuration it can reload")
+        }
+        ReloadError::Invalid(message) => {
+            Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "config_invalid", message)
+                .hint("correct the file; the node goes on as before")
+        }
+        ReloadError::Stopped(stopped) => stopped.into(),
+    })
 }
 
 /// Returns the node's metrics as OpenMetrics text, or in the text format of Prometheus if `Accept`

@@ -6,7 +6,7 @@ use axum::Json;
 use synod_node::api::types;
 use utoipa::OpenApi;
 
-use super::{chain, discovery, events, faults, ids, node, openapi, play, transactions};
+use super::{chain, discovery, drain, events, faults, ids, node, openapi, play, transactions};
 
 /// The API's OpenAPI document.
 #[utoipa::path(
@@ -48,7 +48,10 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
         discovery::items,
         discovery::lookup,
         discovery::overlays,
+        discovery::publish::publish,
         discovery::remove_item,
+        drain::drain,
+        drain::drain_info,
         events::events,
         faults::faults,
         faults::set_faults,
@@ -56,6 +59,7 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
         node::health,
         node::metrics,
         node::peers,
+        node::reload,
         node::status,
         openapi::openapi,
         play::mine,

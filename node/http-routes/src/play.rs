@@ -62,6 +62,7 @@ pub(crate) async fn mine(
         parent: request.parent,
         payments: payments.transpose()?,
     };
+    let _admission = api.admit()?;
     let mining = api.handle.play(|reply| PlayRequest::Mine { order, reply });
     let Ok(mined) = tokio::time::timeout(DECISION_TIME_MAX, mining).await else {
         let message = "the validators have not decided the transactions yet; they will be in a \

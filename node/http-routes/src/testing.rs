@@ -213,11 +213,13 @@ impl TestDriver {
     fn on_request(&mut self, request: DriverRequest) {
         match request {
             DriverRequest::Discovery(_) => panic!("this peer takes part in no overlay"),
+            DriverRequest::Drain(_) => {} // It mines only when a test says so.
             DriverRequest::Play(_) => panic!("this chain is not for play"),
             DriverRequest::Query(question) => {
                 let host = self.host.as_ref().expect("`run` has started the host");
                 question(&View::full(host.protocol(), host.counters(), &self.node));
             }
+            DriverRequest::Reconfigure { .. } => panic!("this peer has no files"),
             DriverRequest::SetFaults { faults, mining_paused, reply } => {
                 self.node.faults = *faults;
                 self.node.mining_paused = mining_paused;

@@ -238,7 +238,7 @@ impl From<MineError> for Failure {
                 "ask another node for this block",
             ),
             MineError::Draft(DraftError::Stake) => {
-                (StatusCode::CONFLICT, "no_stake", "ask a node with a stake")
+                (StatusCode::CONFLICT, ErrorCode::NoStake.name(), "ask a node with a stake")
             }
             MineError::Draft(DraftError::Votes) => {
                 (StatusCode::CONFLICT, "votes", "ask for one block, without other fields")

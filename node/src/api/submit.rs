@@ -41,6 +41,7 @@ async fn submit(
     Body(request): Body<SubmitRequest>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
     let result = async {
+        let _admission = api.admit()?;
         let tx = decode(&request.transaction)?;
         let id = tx.id();
         let result = api.handle.submit(tx).await;
@@ -60,6 +61,7 @@ async fn submit_batch(
         let message = format!("expected up to {BATCH_MAX} transactions, got {got}");
         return Err(Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "batch_too_large", message));
     }
+    let _admission = api.admit()?;
     let decoded = api
         .read(move || Ok(request.transactions.iter().map(|text| decode(text)).collect::<Vec<_>>()));
     let decoded = decoded.await?;

@@ -58,6 +58,8 @@ pub fn status(view: &View<'_>) -> Status {
         supply_scheduled: scheduled,
         hash_rate: node.hash_rate,
         hashes_total: node.hashes_total,
+        drained: false, // The route knows that.
+        mints_for: node.mints_for,
         block_time_ms: view.chain.genesis().engine.block_time_ms().unwrap_or_default(),
         time_unix_ms: SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, to_millis),
         uptime_ms: to_millis(node.started.elapsed()),
@@ -83,7 +85,7 @@ fn engine_info(chain: &Chain, state: EngineState) -> EngineInfo {
 }
 
 /// A validator's name in the genesis.
-fn validator_name(chain: &Chain, validator: ValidatorId) -> String {
+pub(crate) fn validator_name(chain: &Chain, validator: ValidatorId) -> String {
     let validators = chain.genesis().engine.validators();
     validators.get(usize::from(validator.0)).map(|it| it.name.clone()).unwrap_or_default()
 }
@@ -107,6 +109,7 @@ fn chain_info(chain: &Chain) -> ChainInfo {
         engine: genesis.engine.as_str().to_owned(),
         fee_min: rules.params.fee_min,
         maturity: rules.params.maturity,
+        transaction_bytes_max: Some(synod_ledger::payment_bytes_max(chain.rules()) as u64),
     }
 }
 

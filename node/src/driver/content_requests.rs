@@ -116,6 +116,7 @@ impl Driver {
                     DiscoveryCommand::Find { query, mode, question, wanted },
                 )
             }
+            ContentRequest::Leave { reply } => return self.leave_overlays(reply),
             ContentRequest::Lookup { table: None, key, reply } => {
                 self.pending_queries.insert(query.0, PendingQuery::Lookup(reply));
                 return self.queue_command(NetCommand::FindClosest {
@@ -126,7 +127,11 @@ impl Driver {
             ContentRequest::Lookup { table: Some(table), key, reply } => {
                 (PendingQuery::Lookup(reply), DiscoveryCommand::Lookup { query, table, key })
             }
+            ContentRequest::Offer { items, reply } => return self.on_offer(items, reply),
             ContentRequest::Remove { hash, reply } => return self.on_remove(hash, reply),
+            ContentRequest::Republish { hashes, reply } => {
+                return self.on_republish(&hashes, reply);
+            }
         };
         self.pending_queries.insert(query.0, pending);
         self.command(Command::Discovery(command));
@@ -141,7 +146,7 @@ impl Driver {
         self.remove(hash);
     }
 
-    fn shared_item(&self, hash: Bytes<32>) -> Option<Item> {
+    pub(super) fn shared_item(&self, hash: Bytes<32>) -> Option<Item> {
         self.host
             .protocol()
             .content_routing()?

@@ -111,12 +111,21 @@ impl Dialler {
         Self {
             dials: BTreeMap::new(),
             connections: BTreeMap::new(),
-            connections_high: kept.len() + connections_max.saturating_sub(kept.len()) * 5 / 8,
+            connections_high: Self::high_mark(connections_max, &kept),
             kept,
             timeouts: Timeouts::MIN,
             opened_at: None,
             tick_at: has_overlays.then_some(now),
         }
+    }
+
+    /// The network has a new limit.
+    pub(super) fn set_connections_max(&mut self, connections_max: usize) {
+        self.connections_high = Self::high_mark(connections_max, &self.kept);
+    }
+
+    fn high_mark(connections_max: usize, kept: &BTreeSet<PeerId>) -> usize {
+        kept.len() + connections_max.saturating_sub(kept.len()) * 5 / 8
     }
 
     /// Keeps a frame for a peer that is not connected. Returns whether the peer must be dialled.

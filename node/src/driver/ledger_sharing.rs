@@ -185,7 +185,7 @@ impl Driver {
         }
     }
 
-    fn offer(&mut self, item: Item) {
+    pub(super) fn offer(&mut self, item: Item) {
         if !self.ledger_sharing.add(item.hash) {
             return;
         }

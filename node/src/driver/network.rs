@@ -43,7 +43,11 @@ impl Driver {
         match event {
             NetEvent::DialFailed { peer, error, is_refused } => {
                 tracing::debug!(%peer, %error, is_refused, "dial failed");
-                self.command_with_identity(peer, NeighboursCommand::Failed);
+                if self.parts.removed.contains(&peer) {
+                    self.command_with_identity(peer, NeighboursCommand::Refused);
+                } else {
+                    self.command_with_identity(peer, NeighboursCommand::Failed);
+                }
                 if self.dialler.on_dial_failed(&peer, is_refused) {
                     let handle = self.peer_table.handle_for(peer);
                     self.command(Command::Discovery(DiscoveryCommand::Unreachable(handle)));

@@ -147,6 +147,7 @@ impl Driver {
             return;
         }
         self.share_waiting(now);
+        self.report_leave();
         self.log_alarms();
         let due = self.dialler.tick(now);
         due.to_dial.into_iter().for_each(|peer| self.dial(peer));
@@ -206,7 +207,7 @@ impl Driver {
 }
 
 /// The overlay node of an address that ends with a peer id.
-fn index_server(address: &Multiaddr, peer_table: &mut PeerTable) -> Option<Node> {
+pub(super) fn index_server(address: &Multiaddr, peer_table: &mut PeerTable) -> Option<Node> {
     let Some(Protocol::P2p(peer)) = address.iter().last() else { return None };
     let handle = peer_table.handle_for(peer);
     if handle != peer_table.own().peer {

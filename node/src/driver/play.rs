@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 
 use super::Driver;
 use super::turn::{AWAKE_INTERVAL, Turn};
-use crate::config::MineWhen;
+use crate::config::{Config, MineWhen};
 use crate::play::{MineError, MineOrder, PlayRequest};
 
 type MineReply = oneshot::Sender<Result<Vec<BlockId>, MineError>>;
@@ -55,6 +55,19 @@ fn selected(replica: &Replica) -> Vec<Tx> {
     replica.mempool().select(replica.chain().rules().payload_bytes_max())
 }
 
+/// Whether `owner` has no stake for a block on demand on `parent`, or else on the tip. If the
+/// stakes at the parent are no longer known, those at the tip count.
+fn lacks_stake(replica: &Replica, owner: &Address, parent: Option<BlockId>) -> bool {
+    let state = replica.state();
+    let at_parent = || {
+        let parent = replica.tree().get(&parent?)?;
+        let shared = replica.tree().common_ancestor(&replica.tip(), &parent.id()).height();
+        state.eligible_stake_max(owner, shared, parent.height())
+    };
+    let stake = at_parent().unwrap_or_else(|| state.eligible_stake(owner));
+    replica.chain().genesis().is_play() && stake.0 == 0
+}
+
 impl Play {
     /// The state at the start. `is_restored` says whether the node returns from a snapshot.
     pub fn new(
@@ -76,6 +89,12 @@ impl Play {
             released: Vec::new(),
             time_replies: Vec::new(),
         }
+    }
+
+    /// Applies a reloaded configuration.
+    pub(super) fn reconfigure(&mut self, config: &Config) {
+        self.reward_to = config.mining.as_ref().map(|mining| mining.address);
+        self.turn.reorder(config.mine_after.clone(), config.bootstrap.is_empty());
     }
 
     /// How long the driver may sleep.
@@ -170,7 +189,7 @@ impl Driver {
         }
         let now = Instant::now();
         play.turn.on_awake(now);
-        if !replica.is_settled() {
+        if !replica.is_settled() || self.is_drained {
             return false;
         }
         if std::mem::take(&mut play.is_restoring) {
@@ -198,6 +217,7 @@ impl Driver {
         let has_payments = self.replica().is_ok_and(|replica| !selected(replica).is_empty());
         if has_payments
             && let Err(error) = self.mine(MineOrder { blocks: 1, ..MineOrder::default() })
+            && !matches!(error, MineError::Draft(DraftError::Stake))
         {
             tracing::warn!(%error, "no block can be made for a transaction");
         }
@@ -251,6 +271,9 @@ impl Driver {
             // While the peer follows a new branch, that can still grow.
             if parent.is_none() && !replica.is_settled() {
                 return Err(MineError::Loading);
+            }
+            if self.parts.info.mints_for.is_some_and(|owner| lacks_stake(replica, &owner, parent)) {
+                return Err(DraftError::Stake.into());
             }
             let payments = payments.take().unwrap_or_else(|| match parent {
                 None => selected(replica),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use synod_consensus::engine::EngineEvent;
+use synod_consensus::engine::{EngineEvent, ValidatorId};
 use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict, PaymentRoute,
     Record as ReplicaRecord, SafetyViolation,
@@ -116,7 +116,7 @@ impl Driver {
             }
             ReplicaEvent::Evidence(evidence) => {
                 tracing::warn!(
-                    validator = evidence.by().0,
+                    validator = %self.validator_name(evidence.by()),
                     ?evidence,
                     "a validator signed contradicting votes"
                 );
@@ -140,7 +140,8 @@ impl Driver {
                 self.parts.handle.publish(ApiEvent::Transaction { id });
             }
             ReplicaEvent::Primary { view, validator } => {
-                tracing::info!(%view, validator = validator.0, "a view has started");
+                let validator = self.validator_name(validator);
+                tracing::info!(%view, %validator, "a view has started");
             }
             ReplicaEvent::Publish(item) => self.on_publish(item).await?,
             ReplicaEvent::Replied { id, height, block } => {
@@ -204,6 +205,10 @@ impl Driver {
         let payments = shown.filter_map(|id| replica.mempool().get(id));
         let messages = payments.map(wire::encode).collect();
         self.send(NetCommand::PublishForStrangers { topic: Topic::Transactions, messages }).await
+    }
+
+    fn validator_name(&self, validator: ValidatorId) -> String {
+        crate::api::views::validator_name(self.host.protocol().chain_node().chain(), validator)
     }
 
     fn on_stuck(&self, height: Height, reason: Reject) {

@@ -14,6 +14,15 @@ impl Driver {
     pub(super) fn on_request(&mut self, request: DriverRequest) {
         match request {
             DriverRequest::Discovery(request) => self.on_content_request(request),
+            DriverRequest::Drain(is_drained) => {
+                if is_drained {
+                    tracing::info!("drained: this node takes no transactions and makes no blocks");
+                } else {
+                    tracing::info!("no longer drained");
+                }
+                self.is_drained = is_drained;
+                self.apply_faults(self.parts.info.faults.behaviour);
+            }
             DriverRequest::Play(request) => self.on_play_request(request),
             DriverRequest::Query(query) => {
                 self.refresh_info();
@@ -43,13 +52,19 @@ impl Driver {
                             deadline: &|timer| {
                                 self.host.deadline(synod_peer::Timer::Replica(timer))
                             },
-                            mining_paused: self.parts.info.mining_paused,
+                            mining_paused: self.parts.info.mining_paused
+                                || self.parts.minting_hold.is_some(),
                             clock_wait: self.parts.info.clock_wait,
                         },
                     ),
                     ChainNode::Light(_) => None,
                 };
                 query(&View { overlays, waiting: Some(&waiting), ..view });
+            }
+            DriverRequest::Reconfigure { update, reply } => {
+                self.reconfigure(*update);
+                // The caller may be gone.
+                let _ = reply.send(());
             }
             DriverRequest::SetFaults { faults, mining_paused, reply } => {
                 self.peer_table.shape = Some(*faults.clone());
@@ -78,10 +93,12 @@ impl Driver {
     /// earlier faults have given the peer.
     pub(super) fn apply_faults(&mut self, turned_to: Option<Behaviour>) {
         let info = &self.parts.info;
-        let (is_resting, behaviour) = (info.mining_paused, info.faults.behaviour);
+        let is_resting = info.mining_paused || self.is_drained;
+        let behaviour = info.faults.behaviour;
         self.clock.error = info.faults.clock;
         self.parts.miner.set_paused(is_resting);
-        self.command(Command::Replica(ReplicaCommand::SuspendMinting(is_resting)));
+        let is_suspended = is_resting || self.parts.minting_hold.is_some();
+        self.command(Command::Replica(ReplicaCommand::SuspendMinting(is_suspended)));
         if behaviour != turned_to {
             self.command(Command::Behave(behaviour.unwrap_or(self.parts.params.behaviour)));
         }

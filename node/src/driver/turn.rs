@@ -29,6 +29,12 @@ impl Turn {
         Self { earlier, is_alone, started_at: now, awake_at: now, resumed_at: None }
     }
 
+    /// Peers have joined or left the network.
+    pub(super) fn reorder(&mut self, earlier: Vec<String>, is_alone: bool) {
+        self.earlier = earlier;
+        self.is_alone = is_alone;
+    }
+
     /// The driver runs. It must do so at least every [`AWAKE_INTERVAL`].
     pub(super) fn on_awake(&mut self, now: Instant) {
         if now - self.awake_at > PAUSE_MIN {

@@ -164,7 +164,7 @@ impl Behaviour {
     }
 }
 
-fn limits(connections_max: usize) -> ConnectionLimits {
+pub(super) fn limits(connections_max: usize) -> ConnectionLimits {
     let total = u32::try_from(connections_max).unwrap_or(u32::MAX).max(1);
     // Inbound connections must not use up the total, or this node could not dial others.
     let inbound = (total - total / 4).max(1);

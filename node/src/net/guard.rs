@@ -1,6 +1,8 @@
 //! Refuses connections that would bypass injected faults: all connections with peers that are cut
-//! off, and QUIC connections with peers whose link has faults.
+//! off, and QUIC connections with peers whose link has faults. It also refuses dials of nodes that
+//! have left the devnet.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -18,6 +20,8 @@ use super::shape::Links;
 /// The behaviour that refuses connections that would bypass injected faults. It emits no events.
 pub(super) struct Guard {
     links: Arc<Links>,
+    /// The nodes that have left. Stored contacts and the tables of other nodes still name them.
+    pub(super) removed: BTreeSet<PeerId>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -26,11 +30,13 @@ enum Denied {
     Cut,
     #[error("the link has injected faults, which QUIC does not support")]
     Quic,
+    #[error("the node was removed from the network")]
+    Removed,
 }
 
 impl Guard {
     pub(super) const fn new(links: Arc<Links>) -> Self {
-        Self { links }
+        Self { links, removed: BTreeSet::new() }
     }
 
     fn admit(
@@ -61,6 +67,9 @@ impl NetworkBehaviour for Guard {
     ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
         match peer {
             Some(peer) if self.links.is_cut(&peer) => Err(ConnectionDenied::new(Denied::Cut)),
+            Some(peer) if self.removed.contains(&peer) => {
+                Err(ConnectionDenied::new(Denied::Removed))
+            }
             Some(_) | None => Ok(Vec::new()),
         }
     }

@@ -41,8 +41,8 @@ pub(super) struct Queries {
     publications: HashMap<kad::QueryId, Bytes<32>>,
     /// How often each key is provided.
     provided: BTreeMap<Bytes<32>, u32>,
-    /// The keys that have never been published. The last one is next, because users wait for what
-    /// they have just shared.
+    /// The keys that are new, or whose publication was requested. The last one is next, because
+    /// users wait for what they have just shared.
     unpublished: Vec<Bytes<32>>,
     /// When keys are published again. Those that are no longer provided by then are skipped.
     due: BTreeSet<(Instant, Bytes<32>)>,
@@ -155,6 +155,20 @@ impl Task {
             queries.unpublished.push(*key);
             self.publish_providers(Instant::now());
         }
+    }
+
+    /// Makes a key the next one to be published.
+    pub(super) fn on_republish(&mut self, key: Bytes<32>) {
+        let queries = &mut self.queries;
+        if !queries.provided.contains_key(&key)
+            || queries.publications.values().any(|it| *it == key)
+        {
+            return;
+        }
+        queries.due.retain(|(_, other)| *other != key);
+        queries.unpublished.retain(|other| *other != key);
+        queries.unpublished.push(key);
+        self.publish_providers(Instant::now());
     }
 
     /// `is_stored` says whether the publication has ended in time, and has reached any peer.

@@ -6,7 +6,7 @@
 //! continues afterwards, unless unanswered pings have closed it. A link without faults costs one
 //! atomic load for each read and write.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,7 +22,7 @@ use synod_machine::Rng;
 use synod_machine::shaping::{random_delay, retransmission_delay};
 use tokio::time::{Instant, Sleep};
 
-use super::faults::{Fate, Faults, Path, Routes};
+use super::faults::{Fate, Faults, Path, Route, Routes};
 
 /// The injected faults and the streams they apply to.
 pub(super) struct Links {
@@ -34,6 +34,7 @@ pub(super) struct Links {
 
 struct Inner {
     faults: Faults,
+    routes: Routes,
     rng: Rng,
     streams: Vec<Stream>,
 }
@@ -41,7 +42,8 @@ struct Inner {
 /// What all streams of a node share.
 #[derive(Default)]
 struct Line {
-    routes: Routes,
+    /// See [`Routes::jitter`].
+    jitter: Vec<Duration>,
     /// When all queued bytes have been transmitted at the limit of all links together.
     free_at: Mutex<Option<Instant>>,
 }
@@ -90,12 +92,13 @@ impl Links {
     pub(super) fn new(seed: u64, routes: Routes, faults: Faults) -> Self {
         Self {
             spares_frames: AtomicBool::new(!faults.harm_frames(&routes)),
+            line: Arc::new(Line { jitter: routes.jitter.clone(), ..Line::default() }),
             inner: Mutex::new(Inner {
                 faults,
+                routes,
                 rng: Rng::new(seed, 0, "links"),
                 streams: Vec::new(),
             }),
-            line: Arc::new(Line { routes, ..Line::default() }),
         }
     }
 
@@ -104,8 +107,8 @@ impl Links {
         if self.spares_frames.load(Ordering::Acquire) {
             return Fate::UNHARMED;
         }
-        let Inner { faults, rng, .. } = &mut *self.lock();
-        faults.draw_fate(&self.line.routes, to, rng)
+        let Inner { faults, routes, rng, .. } = &mut *self.lock();
+        faults.draw_fate(routes, to, rng)
     }
 
     /// Draws whether a frame from a peer is lost.
@@ -124,7 +127,7 @@ impl Links {
         let (remote, peer) = split_peer_id(remote(point));
         let link = Arc::new(Link::new());
         if let Some(peer) = peer {
-            link.apply(&inner.faults, &self.line.routes, &peer);
+            link.apply(&inner.faults, &inner.routes, &peer);
         }
         inner.streams.retain(|stream| stream.link.strong_count() > 0);
         inner.streams.push(Stream { remote, peer, is_bound: false, link: Arc::downgrade(&link) });
@@ -141,11 +144,11 @@ impl Links {
     pub(super) fn bind(&self, peer: &PeerId, point: &ConnectedPoint) -> Option<Arc<Link>> {
         let mut inner = self.lock();
         let (remote, _) = split_peer_id(remote(point));
-        let Inner { faults, streams, .. } = &mut *inner;
+        let Inner { faults, routes, streams, .. } = &mut *inner;
         streams.retain(|stream| stream.link.strong_count() > 0);
         for stream in streams.iter_mut().filter(|stream| stream.remote == remote) {
             stream.peer = Some(*peer);
-            stream.apply(faults, &self.line.routes);
+            stream.apply(faults, routes);
         }
         let stream =
             streams.iter_mut().rfind(|stream| !stream.is_bound && stream.remote == remote)?;
@@ -161,7 +164,7 @@ impl Links {
     /// Whether the link to a peer has any faults.
     pub(super) fn is_shaped(&self, peer: &PeerId) -> bool {
         let inner = self.lock();
-        inner.faults.is_cut(peer) || inner.faults.path(&self.line.routes, peer) != Path::default()
+        inner.faults.is_cut(peer) || inner.faults.path(&inner.routes, peer) != Path::default()
     }
 
     /// Whether a connection at this address would bypass the peer's faults, as QUIC does.
@@ -172,13 +175,20 @@ impl Links {
     /// Replaces the faults of all current and future links. Returns the old faults.
     pub(super) fn replace(&self, faults: Faults) -> Faults {
         let mut inner = self.lock();
-        inner.streams.iter().for_each(|stream| stream.apply(&faults, &self.line.routes));
-        self.spares_frames.store(!faults.harm_frames(&self.line.routes), Ordering::Release);
+        inner.streams.iter().for_each(|stream| stream.apply(&faults, &inner.routes));
+        self.spares_frames.store(!faults.harm_frames(&inner.routes), Ordering::Release);
         if faults.default.bandwidth_bytes_per_s != inner.faults.default.bandwidth_bytes_per_s {
             // Bytes that were booked at the old rate do not hold up new ones.
             *self.line.free_at.lock().unwrap_or_else(PoisonError::into_inner) = None;
         }
         std::mem::replace(&mut inner.faults, faults)
+    }
+
+    /// Replaces the route to each peer, for current and future links.
+    pub(super) fn set_routes(&self, to: BTreeMap<PeerId, Route>) {
+        let mut inner = self.lock();
+        inner.routes.to = to;
+        inner.streams.iter().for_each(|stream| stream.apply(&inner.faults, &inner.routes));
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -388,7 +398,7 @@ impl Pacer {
         let now = Instant::now();
         self.free_at = self.free_at.max(now) + transmission_time(bytes.len(), path.bandwidth);
         let sent_at = self.free_at.max(line.transmit(now, bytes.len(), path.upload));
-        let jitter = rng.pick(&line.routes.jitter).filter(|_| path.is_routed).copied();
+        let jitter = rng.pick(&line.jitter).filter(|_| path.is_routed).copied();
         let due = sent_at
             + jitter.unwrap_or_default()
             + random_delay(path.delay, path.jitter, rng)

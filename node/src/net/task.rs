@@ -133,6 +133,11 @@ impl Task {
                     messages.into_iter().for_each(|bytes| self.on_publish(topic, bytes));
                 }
             }
+            NetCommand::Reconfigure { update, reply } => {
+                self.on_update(*update);
+                // The caller may be gone.
+                let _ = reply.send(());
+            }
             NetCommand::Send { to, frame } => self.on_send(&to, &frame),
             NetCommand::Shape(faults) => self.on_shape(&faults),
             NetCommand::Unban { peer } => {
@@ -143,6 +148,7 @@ impl Task {
                 self.on_find_providers(query, &key, is_complete)
             }
             NetCommand::Provide { key, is_provided } => self.on_provide(&key, is_provided),
+            NetCommand::Republish { key } => self.on_republish(key),
             NetCommand::Verdict { id, source, acceptance } => {
                 self.on_verdict(&id, &source, acceptance)
             }

@@ -25,6 +25,22 @@ impl Store {
     pub fn hot_of_peer(&self) -> Result<Vec<(Key, synod_peer::Record)>, StoreError> {
         self.hot()?.collect()
     }
+
+    /// The keys of all pieces of shared files. The hot records name only the files.
+    pub fn piece_keys(&self) -> Result<Vec<Key>, StoreError> {
+        self.writer().write_through(&[])?;
+        let [first, last] = [0, u8::MAX]
+            .map(|byte| synod_peer::content_key(Key::new(Key::COLD, Bytes([byte; 32]))).to_bytes());
+        self.tables.damage.catch(|| {
+            let transaction = self.tables.database.begin_read().map_err(storage)?;
+            let records = transaction.open_table(RECORDS).map_err(storage)?;
+            let mut keys = Vec::new();
+            for entry in records.range_owned::<&[u8; 33]>(&first..=&last).map_err(storage)? {
+                keys.extend(Key::from_bytes(entry.map_err(storage)?.0.value()));
+            }
+            Ok(keys)
+        })
+    }
 }
 
 /// An iterator over the records in hot keyspaces. It ends after an error of the file.

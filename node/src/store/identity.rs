@@ -81,6 +81,16 @@ pub(super) fn check_identity(
     Ok(())
 }
 
+/// Replaces the public key of the store's node.
+pub(super) fn write_peer(tables: &Tables, peer: &Bytes<32>) -> Result<(), StoreError> {
+    let transaction = tables.begin()?;
+    {
+        let mut meta = transaction.open_table(META).map_err(storage)?;
+        meta.insert(META_PEER, peer.as_slice()).map_err(storage)?;
+    }
+    transaction.commit().map_err(storage)
+}
+
 /// Raises the schema, so that older programs refuse the store.
 pub(super) fn write_schema(transaction: &WriteTransaction) -> Result<(), StoreError> {
     let mut meta = transaction.open_table(META).map_err(storage)?;

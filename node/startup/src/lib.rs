@@ -4,6 +4,8 @@
 mod faults;
 mod params;
 mod play;
+mod reload;
+mod signer;
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,9 +15,11 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use nix::sys::signal::Signal;
 use prometheus_client::registry::Registry;
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, ChainError};
+use synod_dht::overlay::ProviderKey;
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{Bytes, Wire, wire};
 use synod_node::config::{
@@ -27,7 +31,7 @@ use synod_node::metrics::ChainMetrics;
 use synod_node::miner::Miner;
 use synod_node::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
 use synod_node::store::{self, Store, StoreError, StoreIdentity, Write};
-use synod_node::{Emulation, api, damage_report};
+use synod_node::{api, damage_report};
 use synod_node_http_routes::routes;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -35,6 +39,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use self::faults::FirstFaults;
 use self::params::{check_adversary, params};
+use self::reload::Reloader;
+pub use self::reload::{NodeFiles, ReadFiles};
+use self::signer::Signer;
 
 /// The maximum number of events that wait between the network and the driver. While so many wait,
 /// the network reads nothing from nodes.
@@ -127,6 +134,14 @@ pub enum StartError {
         /// The address.
         address: String,
     },
+    /// The key of the wallet for which the node mints cannot be read.
+    #[error("the wallet's key {} cannot be used: {source}", path.display())]
+    StakeKey {
+        /// The file.
+        path: PathBuf,
+        /// The reason.
+        source: io::Error,
+    },
     /// The store could not be opened.
     #[error("the store {} cannot be opened: {source}", path.display())]
     Store {
@@ -160,7 +175,8 @@ impl StartError {
             | Self::KeyMissing { .. }
             | Self::Light { .. }
             | Self::PlayPublic { .. }
-            | Self::Route(_) => 3,
+            | Self::Route(_)
+            | Self::StakeKey { .. } => 3,
             Self::Store { source, .. } => match source {
                 StoreError::OtherNetwork { .. }
                 | StoreError::OtherPeer { .. }
@@ -194,6 +210,7 @@ impl StartError {
             }
             Self::Config(_) => "correct the file; `synod node --help` lists its fields",
             Self::Route(_) => "remove `payments` from the configuration",
+            Self::StakeKey { .. } => "restore the key file, or remove it to run without that stake",
             Self::DataGone { .. } => "start the node again where its files are now",
             Self::Data { .. } => {
                 "make the folder writable, or set another `data` folder in the configuration"
@@ -221,11 +238,11 @@ impl StartError {
     }
 }
 
-/// Runs the node that the configuration describes until SIGTERM or Ctrl-C. Calls `on_ready` as soon
-/// as the node has read its chain from disk.
+/// Runs the node that `files` describe until SIGTERM or Ctrl-C. Calls `on_ready` as soon as the
+/// node has read its chain from disk, and `read` whenever it reloads.
 pub fn run(
-    config: Config,
-    emulation: Emulation,
+    files: NodeFiles,
+    read: ReadFiles,
     on_ready: &mut dyn FnMut(&RunFile),
 ) -> Result<(), StartError> {
     synod_ledger::verify_every_signature();
@@ -235,10 +252,10 @@ pub fn run(
         .enable_all()
         .build()
         .map_err(StartError::System)?;
-    let data = config.data.clone();
+    let data = files.config.data.clone();
     let emptied = damage_report::empty(&data);
     emptied.map_err(|source| StartError::Data { path: data.clone(), source })?;
-    match runtime.block_on(serve(config, emulation, on_ready)) {
+    match runtime.block_on(serve(files, read, on_ready)) {
         Err(StartError::Driver(DriverError::Store(source)) | StartError::Store { source, .. })
             if source.is_damage() =>
         {
@@ -254,6 +271,18 @@ fn report_damage(data: &Path, source: StoreError) -> StartError {
         tracing::warn!(%error, "{} cannot be written", damage_report::FILE);
     }
     error
+}
+
+/// Reads the genesis, and checks that the configuration fits its chain.
+fn load_chain(config: &Config) -> Result<Arc<Chain>, StartError> {
+    let genesis = load_genesis(&config.genesis)?;
+    let chain = Chain::real(genesis)
+        .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?
+        .with_payment_route(config.network.payments)?
+        .with_trusted_block(config.network.trusted_block);
+    check_adversary(config, &chain)?;
+    play::check(config, &chain)?;
+    Ok(chain)
 }
 
 /// Opens the node's key and its store, and creates them at the first start.
@@ -276,17 +305,14 @@ fn open_data(
 }
 
 async fn serve(
-    config: Config,
-    emulation: Emulation,
+    files: NodeFiles,
+    read: ReadFiles,
     on_ready: &mut dyn FnMut(&RunFile),
 ) -> Result<(), StartError> {
-    let genesis = load_genesis(&config.genesis)?;
-    let chain = Chain::real(genesis)
-        .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?
-        .with_payment_route(config.network.payments)?
-        .with_trusted_block(config.network.trusted_block);
-    check_adversary(&config, &chain)?;
-    play::check(&config, &chain)?;
+    let resumed = signal(SignalKind::from_raw(Signal::SIGCONT as i32));
+    let resumed = resumed.map_err(StartError::System)?;
+    let NodeFiles { config, emulation } = files.clone();
+    let chain = load_chain(&config)?;
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
     let key_path = config.data.join("identity.key");
     let (identity, store) = open_data(&config, &chain, &key_path)?;
@@ -299,10 +325,15 @@ async fn serve(
     let mut registry = Registry::default();
     let (net_sender, net_events) = mpsc::channel(EVENTS_MAX);
     let first = faults::load(&config)?;
-    let params = params(&config, &chain, &identity, &emulation)?;
+    let signer = Signer::load(&config, &chain, &identity)?;
+    let params = params(&config, &chain, &identity, &signer.key, &emulation)?;
     let net_config = net_config(&config, &chain, &identity, emulation.routes, &first.faults)?;
     let network = Arc::new(net::start(net_config, net_sender, &mut registry).await?);
-    let (handle, requests) = NodeHandle::channel(Arc::new(Records(Arc::clone(&store))));
+    let (mut handle, requests) = NodeHandle::channel(Arc::new(Records(Arc::clone(&store))));
+    let commands = network.commands().clone();
+    let reloader =
+        Reloader { read, files, chain: chain.clone(), driver: handle.clone(), network: commands };
+    reloader.start(&mut handle, resumed).await.map_err(|_| DriverError::Network)?;
     let (found_sender, found) = mpsc::unbounded_channel();
     let (ready_sender, ready) = oneshot::channel();
     let parts = driver::DriverParts {
@@ -320,28 +351,26 @@ async fn serve(
         }),
         found_nonces: found,
         play: play::start(&config, &chain, first.is_restored),
-        info: info(&config, &identity, first),
+        info: info(&config, &identity, &signer, first),
         overlays: config.overlays.clone().with_table_of(config.network.gossip),
-        provider_key: synod_dht::overlay::ProviderKey::new(
-            identity.secret(),
-            chain.genesis().digest(),
-        ),
+        provider_key: ProviderKey::new(identity.secret(), chain.genesis().digest()),
         connections_max: config.network.connections_max,
         is_first: config.bootstrap.is_empty(),
+        removed: emulation.removed,
+        minting_hold: signer.hold,
         seed: (seed_of(&identity), unix_ms()),
         prune: config.prune,
         stop: stop.clone(),
         ready: ready_sender,
     };
+    let has_overlays = parts.overlays.is_on();
     let (result_sender, mut driver_end) = oneshot::channel();
     let protocol_thread = spawn_driver(parts, result_sender)?;
 
     let api_address = listener.local_addr().map_err(StartError::System)?;
-    let mut api_stop = stop;
-    let api_stop = Box::pin(async move {
-        let _ = api_stop.wait_for(|&stop| stop).await;
-    });
-    let server = tokio::spawn(api::serve(listener, routes(), handle, registry, access, api_stop));
+    let api_stop = Box::pin(stopped(stop));
+    let server =
+        tokio::spawn(api::serve(listener, routes(), handle.clone(), registry, access, api_stop));
     let run_file = run_file(&config, &chain, &network, api_address);
     let mut ready = Some(ready);
     let data_failure = data_failure(&config.data, &key_path, &identity, &store);
@@ -353,7 +382,12 @@ async fn serve(
                 break result.map_err(|_| StartError::Internal).and_then(|result| Ok(result?));
             }
             _ = interrupt.recv() => break Ok(()),
-            _ = terminate.recv() => break Ok(()),
+            _ = terminate.recv() => {
+                if has_overlays {
+                    handle.leave_overlays().await;
+                }
+                break Ok(());
+            }
             Ok(()) = async { ready.as_mut().expect("this branch needs `ready`").await },
                 if ready.is_some() =>
             {
@@ -378,6 +412,11 @@ async fn serve(
         tracing::warn!(%error, "the API has failed");
     }
     shut_down(protocol_thread, network).await.and(result)
+}
+
+async fn stopped(mut stop: watch::Receiver<bool>) {
+    // Without a sender, the node is stopping, too.
+    let _ = stop.wait_for(|&stop| stop).await;
 }
 
 /// Waits for the protocol thread to end, and then stops the network.
@@ -537,7 +576,7 @@ fn miner(
     Miner::start(threads, hash_rate, nonce_first, on_found)
 }
 
-fn info(config: &Config, identity: &Identity, first: FirstFaults) -> NodeInfo {
+fn info(config: &Config, identity: &Identity, signer: &Signer, first: FirstFaults) -> NodeInfo {
     NodeInfo {
         name: config.name.clone(),
         adversary: config.adversary.clone(),
@@ -553,6 +592,7 @@ fn info(config: &Config, identity: &Identity, first: FirstFaults) -> NodeInfo {
         mining_paused: first.is_resting,
         hash_rate: 0.0,
         hashes_total: 0,
+        mints_for: signer.mints_for,
     }
 }
 

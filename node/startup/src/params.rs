@@ -10,17 +10,20 @@ use synod_dht::content_routing::Dht;
 use synod_dht::{Identity as PublicIdentity, broadcast, flood, mesh, neighbours, plumtree};
 use synod_ledger::{BLOCK_BYTES_MAX, SecretKey};
 use synod_machine::{Bytes, Rng};
+use synod_node::Emulation;
 use synod_node::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use synod_node::net::Identity;
+use synod_node::reload::mining_address;
 use synod_peer::{ChainNodeParams, ChainParts, Gossip, GossipParams, Parts};
 
-use super::{Emulation, StartError, public_key, seed_of, unix_ms};
+use super::{StartError, public_key, seed_of, unix_ms};
 
 /// The parts of the node but its overlays, which depend on the driver's table of nodes.
 pub(super) fn params(
     config: &Config,
     chain: &Arc<Chain>,
     identity: &Identity,
+    signer: &SecretKey,
     emulation: &Emulation,
 ) -> Result<Parts, StartError> {
     let key = public_key(identity);
@@ -42,7 +45,7 @@ pub(super) fn params(
     };
     let gossip = gossip(config.network.gossip, Rng::new(seed, unix_ms(), "gossip"));
     let gossip = emulation.gossip.clone().unwrap_or(gossip);
-    let mut keeper = chain_node_params(config, chain, identity)?;
+    let mut keeper = chain_node_params(config, chain, identity, signer)?;
     if let (ChainNodeParams::Full(params), Some(limits)) = (&mut keeper, &emulation.limits) {
         params.limits =
             Limits { bodies_bytes_max: params.limits.bodies_bytes_max, ..limits.clone() };
@@ -56,6 +59,7 @@ fn chain_node_params(
     config: &Config,
     chain: &Arc<Chain>,
     identity: &Identity,
+    signer: &SecretKey,
 ) -> Result<ChainNodeParams, StartError> {
     let key = PublicIdentity(Bytes(public_key(identity)));
     if config.light {
@@ -68,13 +72,11 @@ fn chain_node_params(
             .map(ChainNodeParams::Light)
             .map_err(|error| StartError::Light { why: error.to_string() });
     }
-    let mining = config.mining.as_ref().filter(|mining| mining.hash_rate > 0 && mining.threads > 0);
-    let mining = mining.filter(|_| !chain.genesis().is_play());
     Ok(ChainNodeParams::Full(synod_consensus::Params {
         chain: Arc::clone(chain),
         limits: limits(chain, seed_of(identity)),
-        miner: mining.map(|mining| mining.address),
-        signer: Some(SecretKey::from_bytes(*identity.secret())),
+        miner: mining_address(config, chain),
+        signer: Some(signer.clone()),
         behaviour: check_adversary(config, chain).expect("`serve` has checked the adversary"),
         // Nodes that mine for the same address must not build identical blocks.
         extra: seed_of(identity),

@@ -102,7 +102,9 @@ impl Trial {
             Makers::Stakers => state.stake_of(&signer(peer).address()),
             _ => Default::default(),
         };
-        let leader_of = |peer: &Peer| Some(PeerId(peer.replica().engine_state().leader?.0.into()));
+        let validators = self.plan.validators();
+        let leader_of =
+            |peer: &Peer| Some(validators.node_of(peer.replica().engine_state().leader?));
         if let Some(up) = net.full_peer(peer) {
             return Some(Standing { stake: stake_in(up.replica().state()), leader: leader_of(up) });
         }
@@ -111,7 +113,7 @@ impl Trial {
         }
         let mut standing = Standing { stake: stake_in(self.plan.chain.state()), leader: None };
         // Only a running engine names its first leader, so a copy of the validator is started.
-        if (peer.0 as usize) < self.plan.chain.genesis().engine.validators().len() {
+        if validators.contains(peer) {
             let copy = Peer::assemble(self.parts(net, peer), Vec::new().into_iter());
             standing.leader = leader_of(Host::start(copy, net.clock(peer), drop).protocol());
         }

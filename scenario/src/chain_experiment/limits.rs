@@ -89,6 +89,6 @@ impl Trial {
             *limits.terms.entry(leader).or_default() += net.now().since(since);
         }
         let leader = net.full_peer(peer).and_then(|it| it.replica().engine_state().leader);
-        limits.leader = leader.map(|leader| (PeerId(leader.0.into()), net.now()));
+        limits.leader = leader.map(|leader| (self.plan.validators().node_of(leader), net.now()));
     }
 }

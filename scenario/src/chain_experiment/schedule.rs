@@ -121,8 +121,8 @@ impl Trial {
         if !self.schedule.has_moves() && !self.observed.keeps_arrivals {
             return;
         }
-        let validators = self.plan.chain.genesis().engine.validators().len();
-        let is_validator = (self.twins.original(peer).0 as usize) < validators;
+        let validators = self.plan.validators();
+        let is_validator = validators.contains(self.twins.original(peer));
         let Some(node) = net.full_peer(peer).filter(|_| is_validator) else { return };
         let state = node.replica().engine_state();
         let counts_on =
@@ -148,7 +148,7 @@ impl Trial {
         // The validators of an ordering protocol start in a round 0, which the schedule lacks.
         let is_in_front = progress == self.schedule.front && number > 0;
         if let Some(leader) = state.leader.filter(|_| is_in_front) {
-            self.on_leader(net, leader.0.into());
+            self.on_leader(net, validators.node_of(leader).0);
         }
         self.end_expired_moves(net);
         if is_news {

@@ -378,7 +378,8 @@ impl Action {
         }
     }
 
-    pub(crate) fn selections_mut(&mut self) -> &mut [PeerSelection] {
+    #[doc(hidden)]
+    pub fn selections_mut(&mut self) -> &mut [PeerSelection] {
         match self {
             Self::Bandwidth { peers, .. }
             | Self::Clock { peers, .. }

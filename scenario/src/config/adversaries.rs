@@ -65,7 +65,8 @@ pub enum ValidatorBehaviour {
 
 impl ValidatorBehaviour {
     /// The behaviour with this name, if pBFT or an added engine has it.
-    pub(crate) fn named(name: &str) -> Result<Self, de::value::Error> {
+    #[doc(hidden)]
+    pub fn named(name: &str) -> Result<Self, de::value::Error> {
         let added = engine::added()
             .flat_map(|engine| engine.adversaries())
             .chain([&TWINS, &SCHEDULED])

@@ -127,7 +127,7 @@ pub enum EngineConfig {
         #[serde(default = "a_thousand_coins")]
         stake: Coins,
         /// The factor by which `stake` is multiplied for each of these nodes, in the order of their
-        /// numbers. By default 1 for each.
+        /// numbers. By default 1 for each. With 0, the node has no stake.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         shares: Vec<u32>,
         /// Whether a stake is slashed if its owner signs two blocks with the same height or time.
@@ -148,6 +148,35 @@ pub enum EngineConfig {
     /// Proof of work.
     #[default]
     Pow,
+}
+
+impl EngineConfig {
+    /// pBFT with its default parameters.
+    #[doc(hidden)]
+    pub fn pbft(validators: u32) -> Self {
+        Self::Pbft {
+            validators,
+            view_timeout: defaults::view_timeout(),
+            batch_delay: defaults::batch_delay(),
+            batch_max: defaults::batch_max(),
+            checkpoint_interval: defaults::checkpoint_interval(),
+            watermark_window: defaults::watermark_window(),
+        }
+    }
+
+    /// Proof of stake with equal stakes and its default parameters.
+    #[doc(hidden)]
+    pub fn pos(minters: u32, stake: Coins, slasher: bool) -> Self {
+        Self::Pos {
+            minters,
+            stake,
+            shares: Vec::new(),
+            slasher,
+            finder_share: defaults::finder_share(),
+            stake_depth: defaults::stake_depth(),
+            unbonding: defaults::unbonding(),
+        }
+    }
 }
 
 const fn a_thousand_coins() -> Coins {

@@ -147,7 +147,8 @@ impl ChainConfig {
             let name = format!("{}{name}", founders.stake_prefix);
             Balance { name, address: key.address(), amount, stake: amount, coins: 1 }
         };
-        (0..*minters).map(stake_of).collect()
+        let has_stake = |peer: &u32| shares.get(*peer as usize) != Some(&0);
+        (0..*minters).filter(has_stake).map(stake_of).collect()
     }
 }
 

@@ -108,12 +108,8 @@ impl PeerSelection {
     }
 
     /// The selected nodes of a network with `peers` nodes, in ascending order.
-    pub(super) fn draw(
-        &self,
-        peers: u32,
-        seed: u64,
-        field: &str,
-    ) -> Result<Vec<PeerId>, ScenarioError> {
+    #[doc(hidden)]
+    pub fn draw(&self, peers: u32, seed: u64, field: &str) -> Result<Vec<PeerId>, ScenarioError> {
         if let Self::Listed(ranges) = self
             && let Some(role) = ranges.iter().find(|range| range.is_role())
         {

@@ -6,15 +6,17 @@ use synod_ledger::{BlockId, BlockNode, Header, Height, Seal, SharedHeader, U256}
 use synod_machine::{Bytes, PeerId};
 
 use crate::payer::signer;
+use crate::validator_nodes::ValidatorNodes;
 
 /// A greeting of a validator other than `sender`. Validators of the first release signed greetings,
 /// which anybody can repeat. `None` if the chain has no validators.
 pub(crate) fn repeated_greeting(replica: &Replica, sender: PeerId, draw: u64) -> Option<Message> {
     let rules = replica.agreement()?.rules();
     let validators = (0..rules.validators.count() as u8).map(ValidatorId);
-    let others: Vec<ValidatorId> = validators.filter(|id| u32::from(id.0) != sender.0).collect();
+    let nodes = ValidatorNodes::of(replica.chain());
+    let others: Vec<ValidatorId> = validators.filter(|id| nodes.node_of(*id) != sender).collect();
     let id = others[(draw % others.len() as u64) as usize];
-    let identity = ValidatorIdentity { id, secret: signer(PeerId(u32::from(id.0))) };
+    let identity = ValidatorIdentity { id, secret: signer(nodes.node_of(id)) };
     let hello = Signed::new(rules, &identity, Hello { salt: draw });
     Some(Message::Agreement(pbft::Message::Hello { hello, asks: false }))
 }

@@ -52,7 +52,8 @@ impl Phases {
         };
         let first_commit = |height: usize| {
             let decided = |peer| trial.engine_log.decided.get(&(main[height].id, peer)).copied();
-            let peers = (0..trial.plan.full_count()).map(PeerId);
+            let peers = (0..trial.plan.graph.peer_count()).map(PeerId);
+            let peers = peers.filter(|peer| trial.plan.is_full(*peer));
             peers.filter_map(|peer| decided(peer).or_else(|| confirmed_at(height, peer))).min()
         };
         let mut first_commits = BTreeMap::new();

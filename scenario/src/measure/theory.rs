@@ -74,11 +74,13 @@ impl ScenarioPlan {
 
 /// The mean delay of the links between validators, in seconds.
 fn mean_delay(plan: &ScenarioPlan) -> f64 {
-    let validators = plan.chain.genesis().engine.validators().len() as u32;
+    let validators = || plan.validators().nodes().map(|peer| peer.0);
     let regions =
         plan.links.assign_regions(plan.graph.peer_count(), &mut Rng::new(plan.seed, 0, "regions"));
     let end = |peer: u32| LinkEnd { peer, region: regions[peer as usize] };
-    let pairs = (0..validators).flat_map(|one| (0..one).map(move |other| (one, other)));
+    let pairs = validators()
+        .enumerate()
+        .flat_map(|(earlier, one)| validators().take(earlier).map(move |other| (one, other)));
     let delays: Vec<f64> = pairs
         .map(|(one, other)| plan.links.base_latency(end(one), end(other)) as f64 / 1e9)
         .collect();

@@ -10,6 +10,7 @@ use synod_machine::{PeerId, Time};
 use super::Found;
 use crate::ScenarioPlan;
 use crate::history::{Decision, Fork};
+use crate::validator_nodes::ValidatorNodes;
 
 /// How the reason of a violation begins if two conflicting blocks are final.
 pub(crate) const FORK: &str = "two blocks are final";
@@ -155,7 +156,8 @@ impl Finality {
         if first.is_some_and(|first| first.block == header.id()) {
             return;
         }
-        let maker = block().and_then(|block| replica.chain().maker(&block)).map(|it| it.0.into());
+        let maker = block().and_then(|block| replica.chain().maker(&block));
+        let maker = maker.map(|id| ValidatorNodes::of(replica.chain()).node_of(id).0);
         let decision =
             Decision { block: header.id(), maker, made_at: header.time, node: peer.0, at: now };
         match first {

@@ -18,11 +18,11 @@ type VoteRecord = pbft::Record<Block>;
 /// votes, and is asked about lost ones.
 pub(super) fn check_identities(world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
     let Some(agreement) = host.replica().agreement() else { return Ok(()) };
+    let validators = world.experiment().scenario_plan().validators();
     for neighbour in world.net().neighbours(peer) {
-        // A validator has the same number as its node.
-        let number = world.experiment().twins.original(neighbour).0;
+        let original = world.experiment().twins.original(neighbour);
         if let Some(validator) =
-            agreement.validator_at(neighbour).filter(|id| u32::from(id.0) != number)
+            agreement.validator_at(neighbour).filter(|id| validators.node_of(*id) != original)
         {
             let reason =
                 format!("node {} takes node {} for validator {}", peer.0, neighbour.0, validator.0);

@@ -48,42 +48,53 @@ impl RealNetwork {
     /// Executes a command to its end. Returns the id of the transaction that it has made, if any.
     pub(crate) async fn execute(
         self: Arc<Self>,
-        command: Command,
+        mut command: Command,
     ) -> Result<Option<ShortId>, String> {
-        command.check(self.network.peers().len())?;
-        let name = |node: usize| self.network.peers()[node].name.clone();
+        let network = self.network();
+        for node in command.nodes_mut() {
+            *node = self.numbering.index(*node).ok_or("the network has no such node")?;
+        }
+        command.check(network.nodes().index_end())?;
+        let name = |node: usize| network.nodes()[node].name.clone();
         let arguments = arguments(
             &command,
             &command.nodes().iter().map(|node| name(*node)).collect::<Vec<_>>().join(","),
-            self.network.manifest().settings.validator_count() > 0,
+            !network.validators().is_empty(),
         )?;
         let text = command.text(name);
         let line = Some((self.command_line)(&arguments));
         let time_ms = self.now_ms();
         let action = actions_text(&command.actions(Span::from_millis(time_ms as u64)));
-        let note = || {
+        let note = |scenario| {
             let (text, line, action) = (text.clone(), line.clone(), action.clone());
-            Note::Command { text, line, action, scenario: self.scenario().ok() }
+            Note::Command { text, line, action, scenario }
         };
         // These take a while, and the page shows them meanwhile. Others are shown if they have
         // worked.
         let takes_long = matches!(command, Command::Attack { .. } | Command::Search { .. });
         if takes_long {
-            self.note(&note());
+            self.note(&note(self.scenario().await.ok()));
         }
         if let Command::Search { node, words } = &command {
-            return self.search(*node, words, &arguments).await.map(|()| None);
+            return self
+                .search(self.numbering.number(*node), words, &arguments)
+                .await
+                .map(|()| None);
         }
         let answer = self.run(&arguments).await?;
         if !takes_long {
-            self.feed.note(time_ms, &note());
+            self.feed.note(time_ms, &note(self.scenario().await.ok()));
         }
         Ok(answer["id"].as_str().and_then(|id| id.parse::<Bytes<32>>().ok()).map(short_id))
     }
 
     /// What `synod scenario export` writes.
-    pub(crate) fn scenario(&self) -> Result<String, String> {
-        self.network.export().map(|scenario| scenario.to_toml()).map_err(|error| error.to_string())
+    pub(crate) async fn scenario(&self) -> Result<String, String> {
+        self.network()
+            .export()
+            .await
+            .map(|export| export.to_toml())
+            .map_err(|error| error.to_string())
     }
 
     /// Runs the program, and returns its JSON.
@@ -93,7 +104,7 @@ impl RealNetwork {
         process
             .arg("--json")
             .arg("--dir")
-            .arg(self.network.dir())
+            .arg(self.network().dir())
             .args(arguments)
             .stdin(Stdio::null());
         let io_error = |error| format!("{}: {error}", self.program.display());
@@ -125,7 +136,7 @@ impl RealNetwork {
     /// Searches by one mode after the other, and watches the messages of each.
     async fn search(&self, node: usize, words: &str, arguments: &[OsString]) -> Result<(), String> {
         let question = Question::words(words).map_err(|error| error.to_string())?;
-        let modes: Vec<FindMode> = modes(&self.network).collect();
+        let modes: Vec<FindMode> = modes(&self.network()).collect();
         if modes.is_empty() {
             return Err(
                 "this network has no overlays; start one with `synod up --dht all --search all`"
@@ -165,7 +176,7 @@ impl RealNetwork {
                 words: words.to_owned(),
                 mode: mode.name(),
                 key,
-                holders: hits.filter_map(|hit| self.index_of(hit["holder"].as_str()?)).collect(),
+                holders: hits.filter_map(|hit| self.number_of(hit["holder"].as_str()?)).collect(),
                 failure: failure.or_else(|| answer.as_ref().err().cloned()),
                 hops: result["hops"].as_u64().map(|hops| hops as u32),
                 messages: sent,

@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use futures::future::{BoxFuture, join_all};
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use synod_collections::SharedSort;
 use synod_localnet::attack::{AttackStep, journal_path, running_attacker};
 use synod_localnet::nodes::network::PeerState;
@@ -25,7 +26,7 @@ const MERGE_DELAY_MS: RangeInclusive<f64> = 200.0..=3_000.0;
 /// The interval at which waiting observations are written.
 const TICK: Duration = Duration::from_millis(100);
 /// The interval at which processes are looked at, and a node that does not answer is asked again.
-const STATE_INTERVAL: Duration = Duration::from_millis(400);
+pub(super) const STATE_INTERVAL: Duration = Duration::from_millis(400);
 /// The interval at which routing tables are read.
 const TABLES_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of written blocks that are remembered. All nodes report each block, but the feed
@@ -59,25 +60,25 @@ impl RealNetwork {
         Box::pin(async move {
             let inbox = Inbox::default();
             lock(&self.read_ms).clear();
-            let nodes = self.network.indices().into_iter();
-            let peers = join_all(nodes.map(|node| self.follow_peer(node, &inbox)));
+            let follow = |index| self.follow_peer(index, &inbox).boxed();
+            let peers = self.for_each_node(&follow);
             tokio::join!(peers, self.follow_attacker(&inbox), self.merge(&inbox));
         })
     }
 
-    async fn follow_peer(&self, node: usize, inbox: &Inbox) {
-        loop {
-            self.read_observations(node, &self.network.client(node), inbox).await;
+    async fn follow_peer(&self, index: usize, inbox: &Inbox) {
+        while let Some(client) = self.client(index) {
+            self.read_observations(self.numbering.number(index), &client, inbox).await;
             sleep(STATE_INTERVAL).await;
         }
     }
 
     async fn follow_attacker(&self, inbox: &Inbox) {
-        let node = self.network.peers().len();
+        let node = self.numbering.attacker;
         self.note(&Note::State { node, state: "stopped" });
         loop {
-            if let Some(attacker) = running_attacker(&self.network) {
-                lock(&self.indices).insert(attacker.peer_id, node);
+            if let Some(attacker) = running_attacker(&self.network()) {
+                lock(&self.numbers).insert(attacker.peer_id, node);
                 self.note(&Note::State { node, state: "running" });
                 self.read_observations(node, &Client::new(&attacker.api.to_string()), inbox).await;
                 self.note(&Note::State { node, state: "stopped" });
@@ -91,13 +92,15 @@ impl RealNetwork {
         let Ok(mut observations) = client.observations().await else { return };
         // The node tells all its connections again.
         self.note(&Note::Watch { node });
-        let ahead_ms = self.network.clock_ahead_ms(node);
+        let network = self.network();
+        let ahead_ms = self.numbering.index(node).map_or(0.0, |it| network.clock_ahead_ms(it));
+        let has_timers = network.nodes().count() <= TIMED_NODES_MAX;
         while let Ok(Some(Observed { time_ms, what, .. })) = observations.next().await {
             let time_ms = self.since_origin(time_ms - ahead_ms);
             lock(&self.read_ms).insert(node, time_ms);
-            let is_wanted = !matches!(what.observation(), Some(Observation::Timer { .. }))
-                || self.network.peers().len() <= TIMED_NODES_MAX;
-            let what = what.rename(|peer_id| self.index_of(&peer_id)).filter(|_| is_wanted);
+            let is_wanted =
+                !matches!(what.observation(), Some(Observation::Timer { .. })) || has_timers;
+            let what = what.rename(|peer_id| self.number_of(&peer_id)).filter(|_| is_wanted);
             lock(inbox).extend(what.map(|what| Observed { time_ms, node, what }));
         }
         lock(&self.read_ms).remove(&node);
@@ -106,7 +109,7 @@ impl RealNetwork {
     /// Writes observations in the order of their times, and the steps of attacks.
     async fn merge(&self, inbox: &Inbox) {
         let mut blocks: HashSet<ShortId> = HashSet::new();
-        let journal = journal_path(self.network.dir());
+        let journal = journal_path(self.network().dir());
         let read_journal = || std::fs::read_to_string(&journal).unwrap_or_default();
         let mut told = read_journal();
         let mut delay_ms = *MERGE_DELAY_MS.start();
@@ -142,7 +145,7 @@ impl RealNetwork {
             let steps = text.strip_prefix(&told).unwrap_or(&text).lines();
             steps
                 .filter_map(|line| serde_json::from_str::<AttackStep>(line).ok())
-                .for_each(|step| self.note(&Note::Attack(step)));
+                .for_each(|step| self.note_attack(step));
             told = text;
             let complete_ms = lock(&self.read_ms).values().copied().fold(until_ms, f64::min);
             self.merged.send_replace(Merged { until_ms, complete_ms });
@@ -151,21 +154,24 @@ impl RealNetwork {
     }
 
     async fn follow_states(&self) {
-        let mut states = vec![""; self.network.peers().len()];
-        for (name, behaviour) in &self.network.manifest().settings.adversaries {
-            let node = self.network.find(name);
-            node.into_iter()
-                .for_each(|node| self.note(&Note::Behaviour { node, name: behaviour.clone() }));
+        let mut states = BTreeMap::new();
+        for (index, entry) in self.network().nodes().iter() {
+            if let Some(name) = entry.adversary.clone() {
+                self.note(&Note::Behaviour { node: self.numbering.number(index), name });
+            }
         }
         loop {
-            for (node, known) in states.iter_mut().enumerate() {
-                let state = match self.network.state(node) {
+            let network = self.network();
+            for index in network.indices() {
+                let state = match network.state(index) {
                     PeerState::Paused { .. } => "paused",
                     PeerState::Ready(_) => "running",
-                    PeerState::Starting { .. } | PeerState::Stopped => "stopped",
+                    _ if states.get(&index) == Some(&"stopped") => continue,
+                    _ if network.is_down(index) => "stopped",
+                    PeerState::Starting { .. } | PeerState::Stopped => continue,
                 };
-                if std::mem::replace(known, state) != state {
-                    self.note(&Note::State { node, state });
+                if states.insert(index, state) != Some(state) {
+                    self.note(&Note::State { node: self.numbering.number(index), state });
                 }
             }
             sleep(STATE_INTERVAL).await;
@@ -173,29 +179,39 @@ impl RealNetwork {
     }
 
     async fn follow_tables(&self) {
-        let follow = async |node: usize| {
-            let mut known = None;
-            loop {
-                if let Ok(overlays) = self.network.client(node).overlays().await {
-                    let tables = self.tables(node, &overlays);
-                    let text = serde_json::to_string(&tables).ok();
-                    if text != known {
-                        self.note(&tables);
-                    }
-                    known = text;
-                }
-                sleep(TABLES_INTERVAL).await;
-            }
-        };
-        if modes(&self.network).next().is_some() {
-            join_all(self.network.indices().into_iter().map(follow)).await;
+        if modes(&self.network()).next().is_some() {
+            self.for_each_node(&|index| self.follow_tables_of(index).boxed()).await;
         }
+    }
+
+    async fn follow_tables_of(&self, index: usize) {
+        let mut known = None;
+        while let Some(client) = self.client(index) {
+            if let Ok(overlays) = client.overlays().await {
+                let tables = self.tables(self.numbering.number(index), &overlays);
+                let text = serde_json::to_string(&tables).ok();
+                if text != known {
+                    self.note(&tables);
+                }
+                known = text;
+            }
+            sleep(TABLES_INTERVAL).await;
+        }
+    }
+
+    fn note_attack(&self, mut step: AttackStep) {
+        // It may name a node that was just added.
+        self.network();
+        for node in step.attackers.iter_mut().chain([&mut step.merchant]) {
+            *node = self.numbering.number(*node);
+        }
+        self.note(&Note::Attack(step));
     }
 
     fn tables(&self, node: usize, overlays: &OverlaysInfo) -> Note {
         let mut roles: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for entry in table_entries(overlays) {
-            roles.entry(entry.role).or_default().extend(self.index_of(&entry.node.peer_id));
+            roles.entry(entry.role).or_default().extend(self.number_of(&entry.node.peer_id));
         }
         let keys = overlays
             .chord

@@ -11,3 +11,9 @@ export async function pay(network: Network): Promise<string> {
 export const connect = (token: string) => new Node("127.0.0.1:8001", { token, timeoutMs: 5000 });
 
 export const copy = (network: Network) => Network.start({ copyOf: network.dir });
+
+export async function replaceFirst(network: Network): Promise<Node> {
+  const added = await network.addNode({ miner: "alice" });
+  await network.removeNode(network.node);
+  return added;
+}

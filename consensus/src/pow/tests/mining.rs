@@ -7,8 +7,10 @@ use synod_ledger::{Block, Header, Seal, U256};
 use synod_machine::Time;
 
 use crate::testing::test_peer::{P1, TestPeer, TestReplica, Tested};
-use crate::testing::{Branch, chain, chain_with, claim_with_work, coin, headers, params, pay};
-use crate::{Chain, Light, PowRule, Replica, Solution, Timer};
+use crate::testing::{
+    Branch, address, chain, chain_with, claim_with_work, coin, headers, params, pay,
+};
+use crate::{Chain, Command, Light, PowRule, Replica, Solution, Timer};
 
 fn chain_with_real_work() -> std::sync::Arc<Chain> {
     chain_with(|genesis| {
@@ -60,6 +62,17 @@ fn a_replica_without_a_reward_address_does_not_mine() {
     let mut node = TestReplica::on(&chain());
     assert!(node.start_effects().is_empty(), "no job must be issued, and no timer set");
     assert!(node.mined(1, Solution::Declared { draw: 5 }).is_empty());
+}
+
+#[test]
+fn a_replica_starts_and_stops_mining_when_its_address_changes() {
+    let mut node = TestReplica::on(&chain());
+    assert!(node.start_effects().is_empty());
+    assert_eq!(node.command(Command::SetMiner(Some(address(9)))), ["mine job 1"]);
+    assert!(node.command(Command::SetMiner(Some(address(9)))).is_empty());
+    assert_eq!(node.command(Command::SetMiner(Some(address(8)))), ["stop mining", "mine job 2"]);
+    assert_eq!(node.command(Command::SetMiner(None)), ["stop mining"]);
+    assert!(node.mined(2, Solution::Declared { draw: 5 }).is_empty());
 }
 
 #[test]

@@ -50,6 +50,21 @@ fn a_client_registers_with_every_server_when_it_starts_even_if_it_shares_nothing
 }
 
 #[test]
+fn a_client_moves_to_a_new_server_with_its_search_or_becomes_the_server() {
+    let mut index = index(0, &[8]);
+    step(&mut index, NOW, Input::Command(Command::Share(item(7, "fox"))));
+    step(&mut index, NOW, find(1));
+    let mut out = Out::new();
+    index.set_servers(NOW, vec![node(9)], &mut out);
+    let out: Vec<String> = out.drain().map(|effect| format!("{effect:?}")).collect();
+    assert!(out[0].starts_with("send to p9: Register"), "{out:?}");
+    assert!(out[1].starts_with("send to p9: Ask"), "{out:?}");
+    index.set_servers(NOW, vec![node(0)], &mut Out::new());
+    index.check();
+    assert_eq!((index.is_server(), index.items()), (true, 1));
+}
+
+#[test]
 fn sharing_registers_an_item_with_every_server_and_unsharing_withdraws_it() {
     let mut index = index(0, &[8, 9]);
     let out = step(&mut index, NOW, Input::Command(Command::Share(item(7, "fox"))));

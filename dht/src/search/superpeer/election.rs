@@ -147,12 +147,7 @@ impl Superpeer {
     }
 
     pub(super) fn promote(&mut self, now: Time, out: &mut Out<Self>) {
-        if let Role::Leaf(attachments) = &self.role {
-            out.broadcast(
-                attachments.iter().map(|attachment| attachment.node.peer).collect(),
-                Message::Leave,
-            );
-        }
+        self.resign(out);
         self.role = Role::Superpeer(Box::default());
         self.promote_at = None;
         self.role_since = now;
@@ -160,16 +155,39 @@ impl Superpeer {
     }
 
     pub(super) fn demote(&mut self, now: Time, out: &mut Out<Self>) {
-        let Role::Superpeer(superpeer) = &self.role else { return };
-        let mut hosts = superpeer.neighbours_by_room();
-        out.broadcast(hosts.iter().map(|node| node.peer).collect(), Message::Leave);
-        hosts.truncate(NODES_MAX);
-        let leaves = superpeer.leaves(self.params.own.peer).collect();
-        out.broadcast(leaves, Message::Refused(hosts.clone()));
+        let hosts = self.resign(out);
         self.role = Role::Leaf(Vec::new());
         self.role_since = now;
         self.add_known_superpeers(&hosts);
         self.maintain_attachments(now, out);
+    }
+
+    /// Gives up this peer's role and ends its searches, before it ends for good.
+    pub(crate) fn leave(&mut self, out: &mut Out<Self>) {
+        self.resign(out);
+        for query in self.searches.queries_by_state(|_| true) {
+            self.stop(query, out);
+        }
+    }
+
+    /// Tells the others that this peer gives up its role. A superpeer sends its leaves to the
+    /// neighbours with the most room, and returns these.
+    fn resign(&self, out: &mut Out<Self>) -> Vec<Node> {
+        match &self.role {
+            Role::Leaf(attachments) => {
+                let to = attachments.iter().map(|attachment| attachment.node.peer).collect();
+                out.broadcast(to, Message::Leave);
+                Vec::new()
+            }
+            Role::Superpeer(superpeer) => {
+                let mut hosts = superpeer.neighbours_by_room();
+                out.broadcast(hosts.iter().map(|node| node.peer).collect(), Message::Leave);
+                hosts.truncate(NODES_MAX);
+                let leaves = superpeer.leaves(self.params.own.peer).collect();
+                out.broadcast(leaves, Message::Refused(hosts.clone()));
+                hosts
+            }
+        }
     }
 
     /// Registers this peer's own items, and connects to other superpeers.

@@ -27,9 +27,9 @@ pub(in crate::cli) struct GrindingArgs {
     /// Simulate the attack with both lotteries instead of attacking the network
     #[arg(long, help_heading = "Simulation")]
     sim: bool,
-    /// The node that grinds
-    #[arg(long, conflicts_with = "sim", value_name = "NODE", default_value = "peer1")]
-    minter: String,
+    /// The node that grinds [default: the first with a stake]
+    #[arg(long, conflicts_with = "sim", value_name = "NODE")]
+    minter: Option<String>,
     /// How long the attack lasts
     #[arg(long = "for", conflicts_with = "sim", value_name = "TIME", default_value = "2m")]
     #[arg(value_parser = units::positive_duration)]

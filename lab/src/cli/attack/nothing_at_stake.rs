@@ -21,9 +21,9 @@ Example:
 
 Afterwards the node is honest again, but it does not get a slashed stake back.")]
 pub(in crate::cli) struct NothingAtStakeArgs {
-    /// The node that mints on every branch
-    #[arg(long, value_name = "NODE", default_value = "peer1")]
-    minter: String,
+    /// The node that mints on every branch [default: the first with a stake]
+    #[arg(long, value_name = "NODE")]
+    minter: Option<String>,
     /// Stop after this time if the stake has not been slashed
     #[arg(long = "for", value_name = "TIME", default_value = "5m")]
     #[arg(value_parser = units::positive_duration)]

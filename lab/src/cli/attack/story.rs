@@ -21,7 +21,7 @@ impl Story {
     pub(super) fn line(&self, text: &str) {
         if !self.shell.json {
             // The attack must go on to restore its network. Printing its result reports the error.
-            let _ = self.bar.suspend(|| write_line(text));
+            let _ = self.bar.suspend(|| write_line(&crate::suggestions::complete(text)));
         }
     }
 

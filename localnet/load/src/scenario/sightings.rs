@@ -21,7 +21,9 @@ const RETRY: Duration = Duration::from_millis(50);
 pub struct Sightings {
     /// As [`ScenarioPlan::blocks_above`](synod_scenario::ScenarioPlan::blocks_above).
     blocks_above: Option<usize>,
-    /// The tip of each full node, while it answers.
+    /// The number of full nodes.
+    full_count: usize,
+    /// The tip of each full node by its index, while it answers.
     pub tips: Vec<Option<BlockId>>,
     /// All blocks that have been on a node's chain.
     pub blocks: HashMap<BlockId, SeenBlock>,
@@ -68,9 +70,10 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Sightings {
-    /// Nothing has been seen yet of so many full nodes.
-    pub fn new(full_peers: usize, blocks_above: Option<usize>) -> Self {
-        Self { blocks_above, tips: vec![None; full_peers], ..Self::default() }
+    /// Nothing has been seen yet of the full nodes with these indices.
+    pub fn new(full_peers: &[usize], blocks_above: Option<usize>) -> Self {
+        let tips = vec![None; full_peers.iter().max().map_or(0, |last| last + 1)];
+        Self { blocks_above, full_count: full_peers.len(), tips, ..Self::default() }
     }
 
     /// The height of the highest block.
@@ -103,7 +106,7 @@ impl Sightings {
                 break;
             }
             block.committed_at.insert(peer, at);
-            if block.half_at.is_none() && 2 * block.committed_at.len() >= self.tips.len() {
+            if block.half_at.is_none() && 2 * block.committed_at.len() >= self.full_count {
                 block.half_at = Some(at);
                 // A client goes on when its sender is dropped.
                 block.payments.iter().for_each(|id| drop(self.waiting.remove(id)));
@@ -197,7 +200,7 @@ mod tests {
     #[test]
     fn a_block_is_committed_when_half_of_the_peers_have_its_confirmations() {
         let id = |number: u8| BlockId(Bytes([number; 32]));
-        let mut seen = Sightings::new(4, Some(1));
+        let mut seen = Sightings::new(&[0, 1, 2, 3], Some(1));
         // The chain 1, 2, 3, 4, and the stale block 5 on top of 2.
         for (number, parent, height) in [(1, 0, 0), (2, 1, 1), (3, 2, 2), (4, 3, 3), (5, 2, 2)] {
             let (payments, committed_at) = (Vec::new(), BTreeMap::new());

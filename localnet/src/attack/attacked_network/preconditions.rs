@@ -20,14 +20,14 @@ impl AttackedNetwork {
     /// Refuses a network in which a node listens on or bootstraps from an address that is neither
     /// loopback nor one of its machines.
     pub(super) fn check_addresses(&self) -> Result<(), LocalnetError> {
-        let machines = self.network.peers().iter().map(|it| Some(it.ip())).collect_set();
+        let machines = self.network.nodes().values().map(|it| Some(it.ip())).collect_set();
         let is_foreign =
             |address: &&_| !is_loopback(address) && !machines.contains(&ip_of(address));
-        for index in 0..self.network.peers().len() {
+        for index in self.network.indices() {
             let config = Config::load(&self.network.config_path(index))?;
             let addresses = config.listen.iter().chain(&config.bootstrap);
             if let Some(address) = addresses.into_iter().find(is_foreign) {
-                let peer = self.network.peers()[index].name.clone();
+                let peer = self.network.nodes()[index].name.clone();
                 return Err(LocalnetError::NotLoopback { peer, address: address.to_string() });
             }
         }
@@ -35,12 +35,13 @@ impl AttackedNetwork {
     }
 
     /// Refuses a peer that is connected to a node outside this network, so that the attack cannot
-    /// spread.
+    /// spread. It takes an index in the network, because light clients have no number.
     pub(in crate::attack) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
-        let peer = self.name(index);
+        let peer = self.network.nodes()[index].name.as_str();
         let started_at = Instant::now();
         loop {
             let links = self
+                .network
                 .client(index)
                 .peers()
                 .await
@@ -56,7 +57,7 @@ impl AttackedNetwork {
                 });
             }
             let is_known =
-                |id: &String| self.network.peers().iter().any(|entry| entry.peer_id == *id);
+                |id: &String| self.network.nodes().values().any(|entry| entry.peer_id == *id);
             let Some(unknown_peer) =
                 links.iter().map(|link| &link.peer_id).find(|id| !is_known(id))
             else {
@@ -76,17 +77,18 @@ impl AttackedNetwork {
 
     /// Refuses a network without a hash rate, of which an attacker can have no share.
     pub(in crate::attack) fn check_miners(&self) -> Result<(), LocalnetError> {
-        if self.network.manifest().settings.hash_rate > 0 {
+        if self.network.description().total_hash_rate() > 0 {
             return Ok(());
         }
-        let message = "this network has no miners; create one with a `--hash-rate` above 0";
+        let message = "this network has no miners; give a node a `--hash-rate` above 0 with \
+                       `synod node set`";
         Err(LocalnetError::InvalidRequest { message: message.to_owned() })
     }
 
     /// Refuses a network with Byzantine nodes: their behaviour would distort the results.
     pub fn check_honest(&self) -> Result<(), LocalnetError> {
-        let Some((peer, behaviour)) =
-            self.network.manifest().settings.adversaries.first_key_value()
+        let mut nodes = self.network.nodes().values();
+        let Some((peer, behaviour)) = nodes.find_map(|it| Some((&it.name, it.adversary.as_ref()?)))
         else {
             return Ok(());
         };
@@ -99,11 +101,11 @@ impl AttackedNetwork {
 
     /// Checks that these nodes are still connected to each other when all other nodes are cut off.
     /// Waits for connections that are still being made.
-    pub async fn check_connected(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+    pub async fn check_connected(&self, numbers: &[usize]) -> Result<(), LocalnetError> {
         let started_at = Instant::now();
-        while !self.are_connected(indices).await? {
+        while !self.are_connected(numbers).await? {
             if started_at.elapsed() > CONNECT_TIMEOUT {
-                let names: Vec<&str> = indices.iter().map(|&index| self.name(index)).collect();
+                let names: Vec<&str> = numbers.iter().map(|&number| self.name(number)).collect();
                 let message = format!(
                     "{} are connected to each other only through other nodes; attack a smaller \
                      network",
@@ -116,16 +118,16 @@ impl AttackedNetwork {
         Ok(())
     }
 
-    async fn are_connected(&self, indices: &[usize]) -> Result<bool, LocalnetError> {
+    async fn are_connected(&self, numbers: &[usize]) -> Result<bool, LocalnetError> {
         let mut links = BTreeMap::new();
-        for &index in indices {
+        for &number in numbers {
             let peers = self
-                .client(index)
+                .client(number)
                 .peers()
                 .await
-                .map_err(|error| LocalnetError::api(self.name(index), error))?;
+                .map_err(|error| LocalnetError::api(self.name(number), error))?;
             links.insert(
-                self.peer_id(index),
+                self.peer_id(number),
                 peers.into_iter().map(|peer| peer.peer_id).collect::<Vec<String>>(),
             );
         }

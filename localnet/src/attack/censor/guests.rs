@@ -12,15 +12,12 @@ use synod_node::net::Identity;
 
 use super::placement::Member;
 use crate::attack::attacker_node::NodeFolder;
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::nodes::standalone::StandaloneNode;
-use crate::setup::create::{
-    CONFIG, DATA, IDENTITY_FILE, LOOPBACK, listen_addresses, node_config, overlays_config,
-    save_config,
-};
+use crate::setup::create::{CONFIG, DATA, IDENTITY_FILE, LOOPBACK, listen_addresses, save_config};
 use crate::setup::files;
-use crate::setup::manifest::Manifest;
 
 /// A node's secret key, and the id that it has in the overlays.
 #[derive(Clone, Copy)]
@@ -38,8 +35,8 @@ impl NodeKey {
 
 /// The overlays of a network that the attack's nodes join. libp2p's Kademlia, which IPFS runs, is
 /// never one of them.
-pub(super) fn attacked_overlays(manifest: &Manifest) -> OverlaysConfig {
-    let mut overlays = overlays_config(manifest).with_table_of(manifest.settings.gossip);
+pub(super) fn attacked_overlays(description: &Description) -> OverlaysConfig {
+    let mut overlays = description.overlays_config().with_table_of(description.deployment.gossip);
     overlays.dht.retain(|kind| *kind != DhtKind::Kademlia);
     overlays.search.retain(|kind| [SearchKind::Flood, SearchKind::Superpeer].contains(kind));
     OverlaysConfig { index: Vec::new(), ledger: false, ..overlays }
@@ -101,9 +98,9 @@ impl<'a> Guests<'a> {
     /// The configuration of the next node. It listens on loopback, knows only nodes of the network,
     /// looks for no others, and does not speak `/ipfs/kad/1.0.0`.
     fn config(&self, name: String, overlays: OverlaysConfig) -> Config {
-        let manifest = self.network.manifest();
-        let transport = manifest.settings.transport;
-        let full = &manifest.peers[..manifest.settings.full_count()];
+        let description = self.network.description();
+        let transport = description.deployment.transport;
+        let full = description.nodes.full();
         let count = BOOTSTRAP_PEERS.min(full.len());
         // Each begins at other nodes, so that none of them runs out of connections.
         let known = full.iter().cycle().skip(self.running.len() * count).take(count);
@@ -112,7 +109,7 @@ impl<'a> Guests<'a> {
             data: DATA.into(),
             genesis: self.network.genesis_path(),
             listen: listen_addresses(transport, LOOPBACK, 0),
-            bootstrap: known.flat_map(|peer| peer.addresses(transport)).collect(),
+            bootstrap: known.flat_map(|index| description.addresses(*index)).collect(),
             api: (LOOPBACK, 0).into(),
             faults: false,
             mining: None,
@@ -125,7 +122,7 @@ impl<'a> Guests<'a> {
                 discover: false,
                 kad_public: false,
                 neighbours_min: count,
-                ..node_config(manifest, 0).network
+                ..description.node_config(full[0]).network
             },
             overlays,
         }

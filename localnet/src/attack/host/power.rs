@@ -35,7 +35,7 @@ impl Host<'_> {
             Makers::Miners => return Ok(Power::Hashes(status.hashes_total)),
             Makers::Stakers if faults.resting => 0,
             Makers::Stakers => {
-                let address = self.network.network.peers()[node].miner;
+                let address = self.network.node(node).miner;
                 let info = client.address(address, AddressQuery { coins: Some(1) }).await?;
                 info.stake.map_or(0, |stake| stake.counting.0)
             }

@@ -120,7 +120,7 @@ impl RewardsReport {
         Ok(Self {
             attack: attack.strategy.family.name(),
             dir: network.network.dir().display().to_string(),
-            chain_id: network.network.manifest().chain_id.clone(),
+            chain_id: network.network.description().chain.id.clone(),
             peers: network.full_peers.len(),
             share: rewards.stake.map_or(options.share, |stake| stake.share()),
             measured: rewards.share,
@@ -171,7 +171,7 @@ impl StakerFigures {
             let witness = network.merchant_peer;
             let block = network.client(witness).block(BlockRef::Height(height)).await;
             evidence = block.map_err(|it| LocalnetError::api(network.name(witness), it))?.evidence;
-            evidence.retain(|it| it.owner == network.network.peers()[minter].miner);
+            evidence.retain(|it| it.owner == network.node(minter).miner);
         }
         Ok(Self {
             peer: network.name(minter).to_owned(),

@@ -9,11 +9,11 @@ use synod_scenario::config::{Action, PeerBehaviour};
 use synod_sim::model::{Rate, Span};
 
 use crate::control::faults::selection;
-use crate::setup::manifest::PeerEntry;
+use crate::description::{Node, Nodes};
 
 /// The actions for a change at the node with this index, without their time. An action treats both
 /// directions of a link alike, whichever of them the client has changed.
-pub(super) fn actions(peers: &[PeerEntry], index: usize, change: &FaultChange) -> Vec<Action> {
+pub(super) fn actions(peers: &Nodes, index: usize, change: &FaultChange) -> Vec<Action> {
     let (at, own) = (Span::ZERO, || selection(&[index]));
     let after = &change.after;
     // Only a repair ends a rest.
@@ -51,7 +51,7 @@ pub(super) fn actions(peers: &[PeerEntry], index: usize, change: &FaultChange) -
     }
     actions.extend((after.resting && !before.resting).then(|| Action::Rest { at, peers: own() }));
     let (cut_before, cut_after) = (cut_ids(before), cut_ids(after));
-    for (other, PeerEntry { peer_id, .. }) in peers.iter().enumerate().filter(|it| it.0 != index) {
+    for (other, Node { peer_id, .. }) in peers.ever().filter(|it| it.0 != index) {
         let cut = cut_after.contains(peer_id);
         let shape = after.links.get(peer_id);
         if (cut, shape) != (cut_before.contains(peer_id), before.links.get(peer_id)) {
@@ -70,21 +70,13 @@ fn cut_ids(faults: &Faults) -> BTreeSet<&String> {
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
-    use synod_ledger::Address;
-    use synod_machine::Bytes;
 
     use super::*;
 
     #[test]
     fn a_change_becomes_the_actions_for_what_differs() {
-        let peers = ["a", "b"].map(|id| PeerEntry {
-            place: None,
-            name: id.to_owned(),
-            peer_id: id.to_owned(),
-            miner: Address(Bytes::ZERO),
-            port: 0,
-            api_port: 0,
-        });
+        let node = |(index, id): (usize, &str)| Node { peer_id: id.to_owned(), ..Node::new(index) };
+        let peers: Nodes = ["a", "b"].into_iter().enumerate().map(node).collect();
         let delayed = json!({ "default": { "delay_ms": 80 } });
         let table: [(Value, Value, &[&str]); 5] = [
             (json!({}), delayed.clone(), &["delay"]),

@@ -9,9 +9,9 @@ use synod_sim::model::{Rate, Span};
 
 use super::indices_in;
 use crate::control::episode::now_unix_ms;
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
-use crate::setup::manifest::Manifest;
 use crate::setup::settings::Gossip;
 
 impl Network {
@@ -53,7 +53,8 @@ impl Network {
 /// An action in a network.
 pub(super) struct Effect<'a> {
     action: &'a Action,
-    ids: Vec<&'a str>,
+    /// The peer id of each node, with its index.
+    ids: Vec<(usize, &'a str)>,
     /// The nodes that the action names.
     named: BTreeSet<usize>,
     /// Single messages of gossipsub cannot be lost, so its cuts stall the connections instead.
@@ -62,12 +63,16 @@ pub(super) struct Effect<'a> {
 }
 
 impl<'a> Effect<'a> {
-    pub(super) fn new(action: &'a Action, manifest: &'a Manifest) -> Self {
+    pub(super) fn new(action: &'a Action, description: &'a Description) -> Self {
         Self {
             action,
-            ids: manifest.peers.iter().map(|entry| entry.peer_id.as_str()).collect(),
+            ids: description
+                .nodes
+                .iter()
+                .map(|(index, node)| (index, node.peer_id.as_str()))
+                .collect(),
             named: indices_in(action).collect_set(),
-            has_gossipsub: manifest.settings.gossip == Gossip::Gossipsub,
+            has_gossipsub: description.deployment.gossip == Gossip::Gossipsub,
             now_unix_ms: now_unix_ms(),
         }
     }
@@ -164,7 +169,7 @@ impl<'a> Effect<'a> {
     }
 
     fn ids_where(&self, is_meant: impl Fn(usize) -> bool) -> Vec<&'a str> {
-        (0..self.ids.len()).filter(|index| is_meant(*index)).map(|index| self.ids[index]).collect()
+        self.ids.iter().filter(|(index, _)| is_meant(*index)).map(|(_, id)| *id).collect()
     }
 }
 
@@ -201,7 +206,7 @@ mod tests {
             action["at"] = "0 s".into();
             let action: Action = synod_formats::from_json_value(&action).expect("a valid action");
             let named = indices_in(&action).into_iter().collect();
-            let ids = vec!["a", "b", "c"];
+            let ids = vec![(0, "a"), (1, "b"), (2, "c")];
             let effect =
                 Effect { action: &action, ids, named, has_gossipsub: false, now_unix_ms: 7 };
             faults =

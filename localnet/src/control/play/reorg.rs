@@ -106,24 +106,29 @@ async fn replaceable(
     Ok(info)
 }
 
-/// Makes a block at the first node that can: with proof of stake, one whose wallet has signed no
-/// other block of this height.
+/// Makes a block at the first node that can: with proof of stake, one whose wallet has a stake and
+/// has signed no other block of this height.
 async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock, LocalnetError> {
-    let mut refusal = LocalnetError::Check { what: "no block was made".to_owned() };
+    let no_block = || LocalnetError::Check { what: "no block was made".to_owned() };
+    let mut refusal = None;
     for peer in side.peers() {
         if let Some(parent) = request.parent {
             let has_parent = async || Ok(peer.client.block(BlockRef::Id(parent)).await.is_ok());
             side.wait(peer, "the parent of the next block", has_parent).await?;
         }
         match peer.client.mine(request).await {
-            Ok(mined) => return mined.blocks.first().copied().ok_or(refusal),
+            Ok(mined) => return mined.blocks.first().copied().ok_or_else(no_block),
             Err(ClientError::Api(error)) if error.is(ErrorCode::AlreadySigned) => {
-                refusal = peer.error(error.into());
+                refusal = Some(peer.error(error.into()));
+            }
+            // The reason of a node with a stake says more.
+            Err(ClientError::Api(error)) if error.is(ErrorCode::NoStake) => {
+                refusal.get_or_insert_with(|| peer.error(error.into()));
             }
             Err(error) => return Err(peer.error(error)),
         }
     }
-    Err(refusal)
+    Err(refusal.unwrap_or_else(no_block))
 }
 
 /// Another transaction of the same UTXOs, to their owner.

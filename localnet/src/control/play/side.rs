@@ -6,16 +6,15 @@ use std::time::{Duration, Instant};
 use futures::future::{join_all, try_join_all};
 use synod_collections::Collect;
 use synod_consensus::engine::ValidatorId;
-use synod_ledger::{BlockId, Tx, TxId};
+use synod_ledger::{Tx, TxId};
 use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{
-    BlockRef, Faults, MempoolInfo, MempoolQuery, Shape, Status, TransactionStatus,
-};
+use synod_node::api::types::{Faults, MempoolInfo, MempoolQuery, Shape, Status, TransactionStatus};
 
 use crate::control::faults;
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, POLL, PeerState};
 use crate::nodes::reach::{ReachablePeer, UnreachablePeer};
+use crate::pay::resubmit::{self, branch_payments};
 
 /// Nodes that answer, and that no partition separates.
 #[derive(Debug)]
@@ -44,9 +43,10 @@ impl Network {
 
     /// All sides, that of the first node first. It is an error if no node answers.
     pub(crate) async fn sides(&self) -> Result<Vec<Side>, LocalnetError> {
-        let answers = self.reach_all().await?;
-        let reached: Vec<(usize, &ReachablePeer)> = (answers.iter().enumerate())
-            .filter_map(|(index, answer)| Some((index, answer.as_ref().ok()?)))
+        let answers = self.indices().into_iter().zip(self.reach_all().await?).collect_map();
+        let reached: Vec<(usize, &ReachablePeer)> = answers
+            .iter()
+            .filter_map(|(index, answer)| Some((*index, answer.as_ref().ok()?)))
             .collect();
         let faults = try_join_all(reached.iter().map(async |(index, peer)| {
             let faults = peer.client.faults().await.map_err(|error| peer.error(error))?;
@@ -55,12 +55,12 @@ impl Network {
         let faults: BTreeMap<usize, Faults> = faults.await?.collect_map();
         let side = |members: Vec<usize>| {
             let peers: Vec<ReachablePeer> =
-                members.iter().filter_map(|index| answers[*index].clone().ok()).collect();
+                members.iter().filter_map(|index| answers[index].clone().ok()).collect();
             let slow = members.iter().filter(|index| is_slow(&faults[*index]));
             let others = self.indices().into_iter().filter(|index| !members.contains(index));
             let left_out = others.map(|index| {
-                let peer = self.peers()[index].name.clone();
-                let error = match &answers[index] {
+                let peer = self.nodes()[index].name.clone();
+                let error = match &answers[&index] {
                     Ok(_) => format!("{peer} is cut off from {}", peers[0].name),
                     Err(_) if self.state(index) == PeerState::Stopped => {
                         format!("{peer} is not running")
@@ -69,16 +69,15 @@ impl Network {
                 };
                 UnreachablePeer { peer, error }
             });
-            let validator_count = self.manifest().settings.validator_count();
-            let validators = members.iter().filter(|index| **index < validator_count);
+            let validators = members.iter().filter_map(|index| self.validators().id_of(*index));
             Side {
-                slow: slow.map(|index| self.peers()[*index].name.clone()).collect(),
-                validators: validators.map(|index| ValidatorId(*index as u8)).collect(),
+                slow: slow.map(|index| self.nodes()[*index].name.clone()).collect(),
+                validators: validators.collect(),
                 left_out: left_out.collect(),
                 peers,
             }
         };
-        Ok(faults::sides(self.peers(), &faults).into_iter().map(side).collect())
+        Ok(faults::sides(self.nodes(), &faults).into_iter().map(side).collect())
     }
 }
 
@@ -104,7 +103,7 @@ impl Side {
 
     /// Checks that the side has enough validators to decide a block, if the engine has any.
     pub(crate) fn check_quorum(&self, network: &Network) -> Result<(), LocalnetError> {
-        let all = network.manifest().settings.validator_count();
+        let all = network.validators().count();
         if all == 0 {
             return Ok(());
         }
@@ -246,44 +245,14 @@ async fn fetch(
 /// The number of requests that a node gets at once.
 const REQUESTS_MAX: usize = 8;
 
-/// The transactions in the blocks of `peer`'s main chain that are neither on `target`'s nor `seen`.
-async fn branch_payments(
-    peer: &ReachablePeer,
-    target: &ReachablePeer,
-    seen: &mut BTreeSet<BlockId>,
-) -> Result<Vec<Tx>, LocalnetError> {
-    let mut payments = Vec::new();
-    let mut id = peer.status_now().await?.tip;
-    while seen.insert(id) && !target.has_followed(id).await? {
-        let block = peer.client.block(BlockRef::Id(id)).await.map_err(|error| peer.error(error))?;
-        payments.extend(block.transactions.iter().map(|tx| tx.payment.to_tx(peer.status.chain.id)));
-        id = block.summary.parent;
-    }
-    Ok(payments)
-}
-
-/// Submits transactions, each after those whose outputs it spends. Those that contradict the node's
-/// chain or mempool are left out.
-async fn submit(peer: &ReachablePeer, mut payments: Vec<Tx>) -> Result<(), LocalnetError> {
-    while !payments.is_empty() {
-        let ids: BTreeSet<TxId> = payments.iter().map(Tx::id).collect();
-        let has_parent = |tx: &Tx| tx.inputs.iter().any(|input| ids.contains(&input.coin.tx));
-        let (children, ready): (Vec<Tx>, Vec<Tx>) = payments.into_iter().partition(has_parent);
-        for batch in ready.chunks(BATCH_MAX) {
-            let results = peer.client.submit_batch(batch).await.map_err(|it| peer.error(it))?;
-            let contradictions =
-                [ErrorCode::TxConflict, ErrorCode::TxImmature, ErrorCode::TxMissingCoin];
-            for error in results.into_iter().filter_map(Result::err) {
-                // A transaction with too many unconfirmed ancestors has to wait for a later block.
-                if !error.is(ErrorCode::TooMany) && !contradictions.iter().any(|it| error.is(*it)) {
-                    return Err(peer.error(error.into()));
-                }
-            }
+/// Submits transactions. Those that contradict the node's chain or mempool are left out.
+async fn submit(peer: &ReachablePeer, payments: Vec<Tx>) -> Result<(), LocalnetError> {
+    let contradictions = [ErrorCode::TxConflict, ErrorCode::TxImmature, ErrorCode::TxMissingCoin];
+    for (_, error) in resubmit::submit(peer, payments).await? {
+        // A transaction with too many unconfirmed ancestors has to wait for a later block.
+        if !error.is(ErrorCode::TooMany) && !contradictions.iter().any(|it| error.is(*it)) {
+            return Err(peer.error(error.into()));
         }
-        payments = children;
     }
     Ok(())
 }
-
-/// So many of the largest transactions fit into a request.
-const BATCH_MAX: usize = (4 << 20) / synod_ledger::TX_BYTES_MAX - 1;

@@ -55,7 +55,7 @@ impl Network {
         if let Err(error) = self.check_machine(index) {
             return error;
         }
-        let name = self.peers()[index].name.clone();
+        let name = self.nodes()[index].name.clone();
         match self.damage_report(index) {
             Some(report) => LocalnetError::StoresDamaged {
                 peers: vec![DamagedPeer { name, report }],

@@ -1,11 +1,7 @@
-//! Changes the settings and the ports of an existing network.
-//!
-//! `net.toml` and the nodes' configurations cannot be replaced at once. The new manifest is
-//! therefore first written to [`PENDING`], which replaces `net.toml` at the end. The next command
-//! that starts nodes completes an interrupted change.
+//! Changes the settings and the ports of an existing network, and updates the nodes'
+//! configurations. What people have edited there stays, unless the change concerns it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::time::{Duration, Instant};
 
 use synod_collections::Collect;
@@ -13,45 +9,44 @@ use synod_consensus::engine::params_of;
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
 
+use super::change::PENDING;
 use super::{Network, POLL};
+use crate::description::Description;
 use crate::error::LocalnetError;
-use crate::setup::create::{LOOPBACK, check_route, node_config, read_config, save_config};
-use crate::setup::manifest::{MANIFEST, Manifest};
+use crate::setup::create::{LOOPBACK, check_route, read_config, save_config};
+use crate::setup::manifest::MANIFEST;
 use crate::setup::ports;
-use crate::setup::settings::{Settings, Transport};
+use crate::setup::settings::Transport;
 
 /// The time for killed nodes to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
 
-/// The manifest of a change that is not complete yet.
-const PENDING: &str = "net.toml.new";
-
 impl Network {
-    /// Replaces the settings and updates the nodes' configurations. Running nodes use the new
-    /// settings after a restart. The settings that determine the chain must stay the same; see
-    /// [`Settings::check_change`].
-    pub fn reconfigure(&mut self, settings: Settings) -> Result<(), LocalnetError> {
-        if settings.payments != self.manifest.settings.payments {
-            check_route(&load_genesis(&self.genesis_path())?, settings.payments)?;
+    /// Replaces the description and updates the nodes' configurations. Running nodes use them after
+    /// a restart. What determines the genesis must stay the same.
+    pub fn reconfigure(&mut self, new: Description) -> Result<(), LocalnetError> {
+        if new.chain.payments != self.description.chain.payments {
+            check_route(&load_genesis(&self.genesis_path())?, new.chain.payments)?;
         }
-        self.change(Manifest { settings, ..self.manifest.clone() })
+        self.change(new)
     }
 
-    /// The settings. In a network from a scenario, only the genesis has the parameters of a
+    /// The description. In a network from a scenario, only the genesis has the parameters of a
     /// built-in engine, so they are read from there.
-    pub(crate) fn settings_with_params(&self) -> Result<Settings, LocalnetError> {
-        let mut settings = self.manifest.settings.clone();
-        if self.manifest.layout.is_some() && settings.params.is_empty() {
-            settings.params = params_of(&load_genesis(&self.genesis_path())?);
+    pub(crate) fn description_with_params(&self) -> Result<Description, LocalnetError> {
+        let mut description = self.description.clone();
+        if description.has_scenario && description.chain.params.is_empty() {
+            description.chain.params = params_of(&load_genesis(&self.genesis_path())?);
         }
-        Ok(settings)
+        Ok(description)
     }
 
     /// Like [`reconfigure`](Self::reconfigure), but the next command that starts nodes restores the
-    /// present settings. This process must hold the lock, and may restart nodes meanwhile.
-    pub(crate) fn reconfigure_for_now(&mut self, settings: Settings) -> Result<(), LocalnetError> {
-        let present = self.manifest.clone();
-        self.reconfigure(settings)?;
+    /// present settings. This process must hold the lock of attacks, and may restart nodes.
+    pub(crate) fn reconfigure_for_now(&mut self, new: Description) -> Result<(), LocalnetError> {
+        let present = self.description.clone();
+        self.reconfigure(new)?;
+        self.is_changed_for_now = true;
         present.save(&self.dir.join(PENDING))
     }
 
@@ -59,9 +54,9 @@ impl Network {
     /// killed keeps its ports until the system has released its memory, and on a busy machine it is
     /// gone from the list of processes long before.
     pub(crate) async fn wait_for_ports(&self, indices: &[usize]) {
-        let transport = self.manifest.settings.transport;
+        let transport = self.description.deployment.transport;
         let is_free = |&index: &usize| {
-            let entry = &self.peers()[index];
+            let entry = &self.nodes()[index];
             ports::check_free(entry.ip(), entry.port, transport)
                 .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
                 .is_ok()
@@ -75,11 +70,11 @@ impl Network {
     /// Replaces ports that other programs use, so that all nodes can start. Returns the names of
     /// the nodes with new ports. No node may be running.
     pub(crate) fn replace_used_ports(&mut self) -> Result<Vec<String>, LocalnetError> {
-        let mut manifest = self.manifest.clone();
-        let mut reserved: BTreeSet<u16> = manifest.ports().collect_set();
-        let transport = manifest.settings.transport;
+        let mut description = self.description.clone();
+        let mut reserved: BTreeSet<u16> = description.nodes.ports().collect_set();
+        let transport = description.deployment.transport;
         let mut changed = Vec::new();
-        for entry in manifest.peers.iter_mut().filter(|entry| entry.place.is_none()) {
+        for entry in description.nodes.values_mut().filter(|entry| entry.place.is_none()) {
             let before = (entry.port, entry.api_port);
             for (port, transport) in
                 [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)]
@@ -93,22 +88,23 @@ impl Network {
                 changed.push(entry.name.clone());
             }
         }
-        self.change(manifest)?;
+        self.change(description)?;
         Ok(changed)
     }
 
     /// The configurations of all nodes, which people may have edited.
-    pub fn configs(&self) -> Result<Vec<Config>, LocalnetError> {
-        self.indices().into_iter().map(|index| read_config(&self.config_path(index))).collect()
+    pub fn configs(&self) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+        let read = |index| Ok((index, read_config(&self.config_path(index))?));
+        self.indices().into_iter().map(read).collect()
     }
 
     /// Takes the settings that can change from the nodes' configurations, and writes nothing. It
     /// does nothing while a change is under way, or if a configuration cannot be read.
     pub fn follow_nodes(&mut self) {
-        if !self.dir.join(PENDING).exists()
+        if !self.has_pending_change()
             && let Ok(configs) = self.configs()
         {
-            self.ignored_settings.extend(self.manifest.follow_nodes(&configs));
+            self.ignored_settings.extend(self.description.follow_nodes(&configs));
         }
     }
 
@@ -118,19 +114,19 @@ impl Network {
         if self.ignored_settings.is_empty() {
             return Ok(());
         }
-        self.manifest.save(&self.dir.join(MANIFEST))
+        self.description.save(&self.dir.join(MANIFEST))
     }
 
     /// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
     /// have added to `node.toml` stays, such as further addresses.
     pub(crate) fn follow_ports(&self) -> Result<(), LocalnetError> {
-        let transport = self.manifest.settings.transport;
+        let transport = self.description.deployment.transport;
         let addresses: BTreeMap<String, Vec<Multiaddr>> = self
-            .peers()
-            .iter()
+            .nodes()
+            .values()
             .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
             .collect_map();
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             let path = self.config_path(index);
             let mut config = read_config(&path)?;
             let before = config.clone();
@@ -139,7 +135,7 @@ impl Network {
             replace_old(&mut config.bootstrap, &addresses);
             replace_old(&mut config.overlays.index, &addresses);
             // In networks of earlier releases, no node takes over the first one's blocks.
-            let usual = node_config(&self.manifest, index);
+            let usual = self.description.node_config(index);
             if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
                 config.mine = usual.mine;
                 config.mine_after = usual.mine_after;
@@ -151,36 +147,38 @@ impl Network {
         Ok(())
     }
 
-    /// Completes a change that was interrupted.
-    pub(crate) fn complete_change(&mut self) -> Result<(), LocalnetError> {
-        match Manifest::load_file(&self.dir.join(PENDING))? {
-            Some(pending) => self.apply_change(pending),
-            None => Ok(()),
+    /// Updates the configurations of the nodes that stay to `new`. Can be repeated.
+    pub(super) fn update_configs(&self, new: &Description) -> Result<(), LocalnetError> {
+        for (index, config) in self.updated_configs(new)? {
+            save_config(&self.config_path(index), &config)?;
         }
-    }
-
-    pub(crate) fn change(&mut self, new: Manifest) -> Result<(), LocalnetError> {
-        if new == self.manifest {
-            return Ok(());
-        }
-        new.save(&self.dir.join(PENDING))?;
-        self.apply_change(new)
-    }
-
-    /// Updates the configurations to `new`, which [`PENDING`] contains, and makes it the manifest.
-    /// Can be repeated.
-    fn apply_change(&mut self, new: Manifest) -> Result<(), LocalnetError> {
-        for index in 0..new.peers.len() {
-            let path = self.config_path(index);
-            let mut config = read_config(&path)?;
-            update(&mut config, &node_config(&self.manifest, index), node_config(&new, index));
-            save_config(&path, &config)?;
-        }
-        let pending = self.dir.join(PENDING);
-        let path = self.dir.join(MANIFEST);
-        fs::rename(&pending, &path).map_err(|error| LocalnetError::io(&path, error))?;
-        self.manifest = new;
         Ok(())
+    }
+
+    /// The configurations that `new` changes, with the indices of their nodes.
+    pub(super) fn updated_configs(
+        &self,
+        new: &Description,
+    ) -> Result<Vec<(usize, Config)>, LocalnetError> {
+        let is_foreign = |address: &&Multiaddr| {
+            let text = address.to_string();
+            !new.nodes.ever().any(|(_, node)| text.ends_with(&node.peer_id))
+        };
+        let mut updated = Vec::new();
+        for index in self.indices().into_iter().filter(|index| new.nodes.contains(*index)) {
+            let before = read_config(&self.config_path(index))?;
+            let mut config = before.clone();
+            update(&mut config, &self.description.node_config(index), new.node_config(index));
+            for address in before.bootstrap.iter().filter(is_foreign) {
+                if !config.bootstrap.contains(address) {
+                    config.bootstrap.push(address.clone());
+                }
+            }
+            if config != before {
+                updated.push((index, config));
+            }
+        }
+        Ok(updated)
     }
 }
 
@@ -239,7 +237,13 @@ fn update(config: &mut Config, old: &Config, new: Config) {
     set(&mut config.listen, &old.listen, new.listen);
     set(&mut config.bootstrap, &old.bootstrap, new.bootstrap);
     set(&mut config.api, &old.api, new.api);
-    set(&mut config.mining, &old.mining, new.mining);
+    match (&mut config.mining, &old.mining, new.mining) {
+        (Some(mining), Some(old), Some(new)) => {
+            set(&mut mining.address, &old.address, new.address);
+            set(&mut mining.hash_rate, &old.hash_rate, new.hash_rate);
+        }
+        (mining, old, new) => set(mining, old, new),
+    }
     set(&mut config.adversary, &old.adversary, new.adversary);
     set(&mut config.mine, &old.mine, new.mine);
     set(&mut config.mine_after, &old.mine_after, new.mine_after);
@@ -268,13 +272,19 @@ mod tests {
     use synod_node::config::GossipKind;
 
     use super::*;
-    use crate::setup::settings::Gossip;
+    use crate::setup::settings::{Gossip, Settings};
 
     fn network() -> (tempfile::TempDir, Network) {
         let base = tempfile::tempdir().expect("the directory can be created");
         let settings = Settings { nodes: 3, ..Settings::default() };
         let network = Network::create(&base.path().join("net"), &settings, Path::new("unused"));
         (base, network.expect("the settings are valid"))
+    }
+
+    fn with_mesh(network: &Network) -> Description {
+        let mut new = network.description.clone();
+        new.deployment.gossip = Gossip::Mesh;
+        new
     }
 
     fn config(network: &Network, index: usize) -> Config {
@@ -284,31 +294,30 @@ mod tests {
     #[test]
     fn settings_for_now_are_replaced_by_the_next_start() {
         let (_base, mut network) = network();
-        let usual = network.manifest.clone();
-        let settings = Settings { gossip: Gossip::Mesh, ..usual.settings.clone() };
-        network.reconfigure_for_now(settings.clone()).expect("a writable directory");
+        let usual = network.description.clone();
+        let new = with_mesh(&network);
+        network.reconfigure_for_now(new.clone()).expect("a writable directory");
         let mut reopened =
             Network::open(&network.dir, Path::new("unused")).expect("the network exists");
-        assert_eq!(reopened.manifest.settings, settings);
+        assert_eq!(reopened.description, new);
         reopened.complete_change().expect("the change can be completed");
-        assert_eq!(reopened.manifest, usual);
-        network.reconfigure(usual.settings.clone()).expect("a writable directory");
-        assert_eq!(network.manifest, usual);
+        assert_eq!(reopened.description, usual);
+        network.reconfigure(usual.clone()).expect("a writable directory");
+        assert_eq!(network.description, usual);
     }
 
     #[test]
     fn an_interrupted_change_of_settings_is_completed() {
         let (_base, mut network) = network();
-        let settings = Settings { gossip: Gossip::Mesh, ..network.manifest.settings.clone() };
-        let new = Manifest { settings, ..network.manifest.clone() };
+        let new = with_mesh(&network);
         // The change is interrupted after the first of three nodes.
         new.save(&network.dir.join(PENDING)).expect("a writable directory");
-        save_config(&network.config_path(0), &node_config(&new, 0)).expect("a writable directory");
+        save_config(&network.config_path(0), &new.node_config(0)).expect("a writable directory");
         let mut reopened =
             Network::open(&network.dir, Path::new("unused")).expect("the network exists");
-        assert_eq!(reopened.manifest, network.manifest, "the change is not complete");
+        assert_eq!(reopened.description, network.description, "the change is not complete");
         reopened.complete_change().expect("the change can be completed");
-        assert_eq!(reopened.manifest, new);
+        assert_eq!(reopened.description, new);
         assert!((0..3).all(|index| config(&reopened, index).network.gossip == GossipKind::Mesh));
         assert!(!network.dir.join(PENDING).exists());
         network.complete_change().expect("nothing is left to do");
@@ -317,7 +326,7 @@ mod tests {
     #[tokio::test]
     async fn the_ports_of_a_peer_that_is_ending_are_not_replaced() {
         let (_base, mut network) = network();
-        let ports: Vec<u16> = network.manifest.ports().collect();
+        let ports: Vec<u16> = network.description.nodes.ports().collect();
         let ending = TcpListener::bind((Ipv4Addr::LOCALHOST, ports[1])).expect("the port is free");
         let release = async {
             tokio::task::yield_now().await;
@@ -330,8 +339,8 @@ mod tests {
     #[test]
     fn ports_that_another_program_took_are_replaced() {
         let (_base, mut network) = network();
-        let old = network.manifest.clone();
-        let taken = old.peers[1].port;
+        let old = network.description.clone();
+        let taken = old.nodes[1].port;
         let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, taken)).expect("the port is free");
         assert!(
             network
@@ -339,10 +348,10 @@ mod tests {
                 .expect("other ports are free")
                 .contains(&"peer2".to_owned())
         );
-        let new = network.manifest.peers[1].port;
-        assert!(old.ports().all(|port| port != new), "{new} belonged to a peer");
+        let new = network.description.nodes[1].port;
+        assert!(old.nodes.ports().all(|port| port != new), "{new} belonged to a peer");
         assert_eq!(
-            network.manifest.peers[1].api_port, old.peers[1].api_port,
+            network.description.nodes[1].api_port, old.nodes[1].api_port,
             "the API's port is free"
         );
         assert!(config(&network, 1).listen[0].to_string().ends_with(&format!("/{new}")));
@@ -364,12 +373,12 @@ mod tests {
         let before = config(&network, 0);
         network.follow_ports().expect("nothing has changed");
         assert_eq!(config(&network, 0), before);
-        let mut manifest = network.manifest.clone();
-        manifest.peers[1].port = 1_111;
-        manifest.peers[1].api_port = 2_222;
-        manifest.save(&network.dir.join(MANIFEST)).expect("a writable directory");
+        let mut description = network.description.clone();
+        description.nodes[1].port = 1_111;
+        description.nodes[1].api_port = 2_222;
+        description.save(&network.dir.join(MANIFEST)).expect("a writable directory");
         let parse = |text: &str| text.parse::<Multiaddr>().expect("a valid address");
-        let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", manifest.peers[1].peer_id);
+        let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", description.nodes[1].peer_id);
         let mut edited = config(&network, 0);
         edited.bootstrap.push(parse(&at_home));
         edited.overlays.index = before.bootstrap.iter().take(1).cloned().collect();
@@ -390,10 +399,10 @@ mod tests {
         assert_eq!(listen[1..], ["/ip4/127.0.0.1/tcp/7"]);
         let of_second = |list: &[Multiaddr]| {
             let texts = list.iter().map(ToString::to_string);
-            texts.filter(|text| text.ends_with(&manifest.peers[1].peer_id)).collect::<Vec<_>>()
+            texts.filter(|text| text.ends_with(&description.nodes[1].peer_id)).collect::<Vec<_>>()
         };
-        let present: Vec<String> = manifest.peers[1]
-            .addresses(manifest.settings.transport)
+        let present: Vec<String> = description.nodes[1]
+            .addresses(description.deployment.transport)
             .iter()
             .map(ToString::to_string)
             .collect();
@@ -408,14 +417,14 @@ mod tests {
         let mut edited = config(&network, 1);
         edited.mining.as_mut().expect("the peer mines").hash_rate = 9;
         save_config(&network.config_path(1), &edited).expect("a writable directory");
-        let settings = Settings { gossip: Gossip::Mesh, ..network.manifest.settings.clone() };
-        network.reconfigure(settings).expect("the gossip protocol can change");
+        network.reconfigure(with_mesh(&network)).expect("the gossip protocol can change");
         assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(9));
-        let settings = Settings { hash_rate: 7_000, ..network.manifest.settings.clone() };
-        network.reconfigure(settings).expect("the hash rate can change");
+        let mut faster = network.description.clone();
+        faster.deployment.hash_rate = 7_000;
+        network.reconfigure(faster).expect("the hash rate can change");
         assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(7_000));
         let reopened =
             Network::open(&network.dir, Path::new("unused")).expect("the network exists");
-        assert_eq!(reopened.manifest, network.manifest);
+        assert_eq!(reopened.description, network.description);
     }
 }

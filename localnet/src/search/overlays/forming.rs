@@ -6,35 +6,32 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_collections::{Collect, SharedSort};
-use synod_node::api::types::{FindMode, FindQuestion, FindRequest, ItemInfo, OverlaysInfo};
+use synod_node::api::types::{FindMode, OverlaysInfo};
 
-use super::{POLL, table_entries};
+use super::records::{Scope, wait_found};
+use super::{members, pause, table_entries};
 use crate::control::faults;
-use crate::nodes::connectivity::POLL_PER_PEER;
 use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::connected_groups;
 use crate::search::content::search_modes;
-use crate::setup::create::overlays_config;
 
 impl Network {
     /// Waits until the nodes that run have formed their overlays and published their records, on
     /// each side of a partition. Gives up after `limit`, or when no node is new any more, because
     /// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
     pub async fn wait_formed(&self, limit: Duration) -> BTreeSet<&'static str> {
-        let config =
-            overlays_config(self.manifest()).with_table_of(self.manifest().settings.gossip);
-        if !config.is_on() {
+        if !self.has_overlays() {
             return BTreeSet::new();
         }
-        let ready = self.ready(&self.within_reach(&self.indices()));
-        let candidates = Vec::from_iter(ready.into_iter().map(|index| self.candidate(index)));
-        let sides = connected_groups(&candidates).await;
-        let forming_time = config.round() * FORMING_ROUNDS;
-        let waits = sides.iter().map(|side| {
+        let sides = self.overlay_sides(&self.indices()).await;
+        let forming_time = self.description().overlays_config().round() * FORMING_ROUNDS;
+        let waits = sides.iter().map(|side| async move {
             let youngest_ms = side.iter().map(|peer| peer.status.uptime_ms).min();
             let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
-            wait_side(side, age, forming_time.saturating_sub(age).min(limit))
+            let limit = forming_time.saturating_sub(age).min(limit);
+            let deadline = Instant::now() + limit;
+            let lacking = wait_tables(side, age, limit).await;
+            wait_found(side, Scope::Start, lacking, deadline).await
         });
         join_all(waits).await.into_iter().flatten().map(FindMode::name).collect()
     }
@@ -47,20 +44,22 @@ const FORMING_ROUNDS: u32 = 20;
 /// first nodes get their neighbours after five seconds.
 const FIRST_TABLE_TIME: Duration = Duration::from_secs(8);
 
-/// `age` is the uptime of the youngest node.
-async fn wait_side(peers: &[ReachablePeer], age: Duration, limit: Duration) -> Vec<FindMode> {
+/// Waits for the routing tables of one side, and for the records that its nodes are publishing.
+/// `age` is the time that the overlays have had already.
+pub(super) async fn wait_tables(
+    peers: &[ReachablePeer],
+    age: Duration,
+    limit: Duration,
+) -> Vec<FindMode> {
     let deadline = Instant::now() + limit;
     let tables_due = Instant::now() + FIRST_TABLE_TIME.saturating_sub(age);
     let mut lacking = Vec::new();
     // New blocks bring new records, so the nodes need not be done at the same moment.
     let mut published = BTreeSet::new();
     while Instant::now() < deadline {
-        let answers = join_all(peers.iter().map(|peer| peer.client.overlays())).await;
-        let members: Vec<OverlaysInfo> = answers.into_iter().flatten().collect();
+        let asked_at = Instant::now();
+        let members = members(peers).await;
         lacking = unformed(&members, Instant::now() < tables_due);
-        if lacking.is_empty() {
-            lacking = without_records(peers, &members).await;
-        }
         if lacking.is_empty() {
             // A lone node has nobody to store its records.
             let done = members.iter().filter(|it| it.unpublished == 0 || members.len() == 1);
@@ -69,42 +68,9 @@ async fn wait_side(peers: &[ReachablePeer], age: Duration, limit: Duration) -> V
                 break;
             }
         }
-        tokio::time::sleep(POLL.max(POLL_PER_PEER * peers.len() as u32)).await;
+        pause(peers.len(), asked_at).await;
     }
     lacking
-}
-
-/// The added DHTs in which a node does not find the first item of the next. They do not tell
-/// whether their records are in place.
-async fn without_records(peers: &[ReachablePeer], members: &[OverlaysInfo]) -> Vec<FindMode> {
-    let has_table =
-        |name: &str| members.iter().any(|member| member.added_tables.contains_key(name));
-    let mut lacking = Vec::new();
-    for mode in FindMode::all().into_iter().filter(|mode| has_table(mode.name())) {
-        let pairs = peers.iter().zip(peers.iter().cycle().skip(1));
-        let found = join_all(pairs.map(|(asker, holder)| finds_item(mode, asker, holder))).await;
-        if peers.len() > 1 && found.contains(&false) {
-            lacking.push(mode);
-        }
-    }
-    lacking
-}
-
-/// Whether `asker` finds the first item of `holder` by each kind of key, if there is an item.
-async fn finds_item(mode: FindMode, asker: &ReachablePeer, holder: &ReachablePeer) -> bool {
-    let items = holder.client.items().await.unwrap_or_default();
-    let Some(ItemInfo { hash, name, keywords, .. }) = items.into_iter().next() else { return true };
-    let questions =
-        [FindQuestion::Hash(hash), FindQuestion::Name(name), FindQuestion::Words(keywords)];
-    for question in questions {
-        let request =
-            FindRequest { mode, question, ttl: 1, wanted: Some(1), replicas: None, read: None };
-        // A question that is refused, such as one without words, tells nothing.
-        if asker.client.find(&request).await.is_ok_and(|answer| answer.hits.is_empty()) {
-            return false;
-        }
-    }
-    true
 }
 
 /// The overlays in which a search from one of these nodes could miss another.

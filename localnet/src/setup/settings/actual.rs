@@ -3,38 +3,37 @@
 //! `net.toml` only records them, and people edit it. The nodes follow the genesis and their own
 //! configurations, so these count wherever the record differs.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_ledger::{
-    Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget, RulesVersion,
-    VersionedGenesis,
+    Amount, Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget,
+    RulesVersion, VersionedGenesis,
 };
 use synod_node::config::Config;
 
-use super::{
-    Consensus, LedgerSettings, Settings, Transport, WalletSettings, first_difference, peer_name,
-};
-use crate::setup::create::miner_wallet;
+use super::change::first_difference;
+use super::{Consensus, LedgerSettings, Settings, Transport, WalletSettings};
+use crate::description::Description;
 use crate::setup::manifest::{MANIFEST, Manifest};
 
 impl Manifest {
     /// Takes the settings that cannot change from the genesis. Returns a warning for each that
     /// differed.
-    pub(crate) fn follow_genesis(&mut self, genesis: &VersionedGenesis) -> Vec<String> {
+    pub(in crate::setup) fn follow_genesis(&mut self, genesis: &VersionedGenesis) -> Vec<String> {
         let mut actual = self.settings.clone();
         actual.name.clone_from(&genesis.name);
-        actual.nodes = self.peers.len();
+        actual.nodes = self.founders().count();
         actual.play = genesis.is_play().then(|| self.settings.play.clone().unwrap_or_default());
         let LedgerParams { subsidy, halving_interval, maturity, block_bytes_max, fee_min } =
             genesis.ledger;
         actual.ledger =
             LedgerSettings { subsidy, halving_interval, maturity, block_bytes_max, fee_min };
         actual.follow_engine(genesis);
-        let miners = (0..actual.nodes).map(|it| miner_wallet(&peer_name(it))).collect_set();
         let (stakes, wallets): (Vec<&Balance>, Vec<&Balance>) =
-            genesis.balances.iter().partition(|balance| miners.contains(&balance.name));
+            genesis.balances.iter().partition(|balance| balance.stake > Amount::ZERO);
         actual.wallets = wallets.into_iter().map(|it| self.settings.wallet_of(it)).collect();
         // The settings of a scenario's network say nothing of its stakes.
         if let Some(rules) = genesis.engine.stake_rules()
@@ -43,20 +42,25 @@ impl Manifest {
             actual.slasher = rules.slasher;
             actual.stake = stakes.first().map_or(actual.stake, |balance| balance.stake);
         }
-        self.correct(actual, "the network was created with", "create a network in another --dir")
+        let recorded = std::mem::replace(&mut self.settings, actual);
+        let remedy = "create a network in another --dir";
+        recorded.warnings(&self.settings, "the network was created with", remedy)
     }
+}
 
+impl Description {
     /// Takes the settings that can change from the configurations of all nodes, as far as settings
     /// can express them. Returns a warning for each that differed.
-    pub(crate) fn follow_nodes(&mut self, configs: &[Config]) -> Vec<String> {
-        let mut actual = self.settings.clone();
-        let all = || configs.iter();
+    pub(crate) fn follow_nodes(&mut self, configs: &BTreeMap<usize, Config>) -> Vec<String> {
+        let recorded = self.settings();
+        let mut actual = recorded.clone();
+        let all = || configs.values();
         let full = || all().filter(|config| !config.light);
-        // A scenario gives each node a hash rate of its own.
-        if self.layout.is_none() {
-            let rates = full().map(|it| it.mining.as_ref().map_or(0, |mining| mining.hash_rate));
-            set_if_same(&mut actual.hash_rate, rates);
-        }
+        let usual = configs
+            .iter()
+            .filter(|(index, config)| !config.light && self.nodes[**index].own_hash_rate.is_none());
+        let rates = usual.map(|(_, it)| it.mining.as_ref().map_or(0, |mining| mining.hash_rate));
+        set_if_same(&mut actual.hash_rate, rates);
         set_if_same(&mut actual.prune, full().map(|it| it.prune));
         set_if_same(&mut actual.transport, all().filter_map(transport_of));
         set_if_same(&mut actual.gossip, all().map(|it| it.network.gossip));
@@ -68,23 +72,30 @@ impl Manifest {
         if let Some(play) = &mut actual.play {
             set_if_same(&mut play.mine, all().map(|it| it.mine));
         }
-        actual.light = all().rev().take_while(|config| config.light).count();
-        actual.adversaries = (self.peers.iter().zip(configs))
-            .filter_map(|(entry, config)| Some((entry.name.clone(), config.adversary.clone()?)))
-            .collect_map();
+        let is_light =
+            |index: &usize| configs.get(index).map_or(self.nodes[*index].light, |it| it.light);
+        actual.light = (0..actual.nodes).rev().take_while(is_light).count();
+        for (index, config) in configs {
+            let name = self.nodes[*index].name.clone();
+            match config.adversary.clone() {
+                Some(behaviour) => actual.adversaries.insert(name, behaviour),
+                None => actual.adversaries.remove(&name),
+            };
+        }
         // People may configure nodes in ways that no option of `up` allows.
-        if self.settings.check_change(&actual).is_err() {
-            return Vec::new();
-        }
-        self.correct(actual, "the nodes have", "use an option of `synod up`, or its --config")
+        let Ok(corrected) = self.with_settings(&actual) else { return Vec::new() };
+        *self = corrected;
+        recorded.warnings(&actual, "the nodes have", "use an option of `synod up`, or its --config")
     }
+}
 
-    fn correct(&mut self, actual: Settings, source: &str, remedy: &str) -> Vec<String> {
-        let recorded = std::mem::replace(&mut self.settings, actual);
-        if recorded == self.settings {
+impl Settings {
+    /// A warning for each of these recorded settings that is not the actual one.
+    fn warnings(&self, actual: &Self, source: &str, remedy: &str) -> Vec<String> {
+        if self == actual {
             return Vec::new();
         }
-        let [recorded, actual] = [&recorded, &self.settings]
+        let [recorded, actual] = [self, actual]
             .map(|settings| synod_formats::to_toml_table(settings).unwrap_or_default());
         let none = toml::Value::from("none");
         let warning = |name: &String| {
@@ -98,9 +109,7 @@ impl Manifest {
         let names = recorded.keys().chain(actual.keys()).collect_set();
         names.into_iter().filter_map(warning).collect()
     }
-}
 
-impl Settings {
     /// Takes over the engine and what it uses. Settings that it has no use for stay.
     fn follow_engine(&mut self, genesis: &VersionedGenesis) {
         let engine = &genesis.engine;
@@ -134,7 +143,7 @@ impl Settings {
         let given = params_of(genesis);
         // Completing gives a value one spelling, and adds the defaults that a genesis leaves out.
         let actual = self.consensus.about().complete_params(&given).unwrap_or(given);
-        let recorded = self.all_params().ok();
+        let recorded = self.chain().all_params().ok();
         let params = self.params.iter().filter_map(|(name, value)| {
             let key = name.replace('-', "_");
             let is_same = recorded.as_ref().is_some_and(|it| it.get(&key) == actual.get(&key));
@@ -180,7 +189,7 @@ mod tests {
     use std::path::Path;
 
     use synod_consensus::{PaymentRoute, engine};
-    use synod_ledger::{Amount, Lottery};
+    use synod_ledger::Lottery;
     use synod_node::config::{DhtKind, SearchKind};
 
     use super::*;
@@ -195,13 +204,13 @@ mod tests {
     }
 
     fn save_edited(network: &Network, edit: Edit) {
-        let mut manifest = network.manifest().clone();
+        let mut manifest = Manifest::from(network.description());
         edit(&mut manifest.settings);
         manifest.save(&network.dir().join(MANIFEST)).expect("a writable directory");
     }
 
     fn assert_ignored(network: &Network, name: &str, settings: &Settings) {
-        assert_eq!(&network.manifest().settings, settings, "{name}");
+        assert_eq!(&network.description().settings(), settings, "{name}");
         let warnings = network.ignored_settings();
         assert!(matches!(warnings, [only] if only.starts_with(name)), "{name}: {warnings:?}");
     }
@@ -212,9 +221,9 @@ mod tests {
             let base = tempfile::tempdir().expect("a directory");
             let consensus = Consensus::named(about.name).expect("the engine exists");
             let mut settings = Settings { consensus, nodes: 4, ..Settings::default() };
-            settings.params = settings.all_params().expect("the defaults are valid");
+            settings.params = settings.chain().all_params().expect("the defaults are valid");
             settings.params.retain(|_, value| !value.is_null());
-            assert_eq!(create(base.path(), &settings).manifest().settings, settings);
+            assert_eq!(create(base.path(), &settings).description().settings(), settings);
         }
     }
 

@@ -1,12 +1,8 @@
-//! The consensus engine of a local network, and what it requires of the genesis.
+//! The consensus engine of a local network.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::{self, About, EngineError, EngineType, Makers};
-use synod_ledger::{STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN};
 use synod_node::api::types::ChainInfo;
-
-use super::Settings;
-use crate::error::LocalnetError;
 
 /// The consensus engine. Files have its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,49 +53,10 @@ impl Consensus {
     pub fn has_validators(self) -> bool {
         self.makers() == Makers::Validators
     }
-}
 
-impl Settings {
-    /// Checks that the engine can run a network with these settings.
-    pub(super) fn check_engine(&self) -> Result<(), LocalnetError> {
-        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
-        let validators = self.validator_count();
-        let has_room = validators <= self.full_count().min(VALIDATORS_MAX);
-        match self.consensus {
-            Consensus::Other(_) if !has_room => setting(
-                "validators",
-                "there can be at most 128 validators, and each must be a full node; change \
-                 `--validators` or `--nodes`",
-            ),
-            Consensus::Other(engine) if self.play.is_some() && !engine.about().is_final() => {
-                setting(
-                    "consensus",
-                    "this engine's validators make blocks by the clock, so it cannot make them on \
-                     demand (`--mine`, `--seed` or `--api-port`); use pow, pos, or an engine whose \
-                     blocks are final at once",
-                )
-            }
-            Consensus::Other(engine) => engine
-                .check(&self.params, validators)
-                .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
-            Consensus::Pbft if !has_room || validators < VALIDATORS_MIN => setting(
-                "validators",
-                "pbft needs from 4 to 128 validators, and each must be a full node; change \
-                 `--validators` or `--nodes`",
-            ),
-            Consensus::Pos if self.light > 0 => setting(
-                "light",
-                "light clients do not work with proof of stake, because they cannot verify a \
-                 header without the stakes; use another engine",
-            ),
-            Consensus::Pos if self.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS) => {
-                setting(
-                    "block_time",
-                    "proof of stake needs 2s or more, because stakers have one attempt per second",
-                )
-            }
-            Consensus::Pbft | Consensus::Pos | Consensus::Pow => self.chain().map(drop),
-        }
+    /// Whether hash rates decide who makes the blocks.
+    pub fn has_miners(self) -> bool {
+        self.makers() == Makers::Miners
     }
 }
 

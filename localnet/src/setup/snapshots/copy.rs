@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use synod_node::config::stake_key;
 use synod_node::fault_files::RESTORED_FILE;
 use synod_node::store::log_paths;
 
-use super::folder::{ABOUT, Draft, remove, sync};
+use super::folder::{ABOUT, Draft};
 use super::revert::install;
 use super::{FOLDER, STORE};
 use crate::control::faults;
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::machines::Placement;
 use crate::nodes::connectivity::CONNECTIONS_MIN;
@@ -18,9 +20,10 @@ use crate::nodes::network::Network;
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets;
 use crate::scenario::{INPUTS, SCENARIO};
-use crate::setup::create::{self, GENESIS, IDENTITY_FILE, node_config, save_config};
+use crate::setup::create::{self, GENESIS, IDENTITY_FILE, save_config};
+use crate::setup::files::{remove, sync};
 use crate::setup::lock::NetworkLock;
-use crate::setup::manifest::{MANIFEST, Manifest};
+use crate::setup::manifest::MANIFEST;
 use crate::setup::{files, ports};
 
 impl Network {
@@ -36,7 +39,7 @@ impl Network {
         let is_snapshot =
             !from.join(MANIFEST).exists() && (is_among_snapshots || from.join(ABOUT).exists());
         let origin = from.ancestors().nth(if is_snapshot { 2 } else { 0 }).unwrap_or(from);
-        let origin = match Self::open(origin, program) {
+        let mut origin = match Self::open(origin, program) {
             Err(LocalnetError::NoNetwork { .. }) if is_snapshot => {
                 let what = format!(
                     "a snapshot needs the keys of its network; move {} back into that network's \
@@ -47,9 +50,9 @@ impl Network {
             }
             opened => opened?,
         };
-        let _lock = origin.lock_play().await?;
+        origin.check_play()?;
+        let _lock = origin.lock_changes().await?;
         origin.check_files(&[])?;
-        origin.complete_return()?;
         let state = origin.draft()?;
         if is_snapshot {
             origin.copy_checked(from, state.path())?;
@@ -79,24 +82,34 @@ impl Network {
 
     /// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
     async fn gather(&self, dir: &Path) -> Result<Self, LocalnetError> {
-        Placement::Here.check(&self.manifest().settings)?;
+        Placement::Here.check(self.description())?;
         self.while_suspended(&self.indices(), || self.download_peers(dir)).await?;
         self.copy_common_files(dir)?;
-        let mut manifest = self.manifest().clone();
-        manifest.peers.iter_mut().for_each(|entry| entry.place = None);
-        manifest.save(&dir.join(MANIFEST))?;
+        let mut description = self.description().clone();
+        description.nodes.values_mut().for_each(|entry| entry.place = None);
+        description.save(&dir.join(MANIFEST))?;
         Self::open(dir, self.program())
     }
 
-    /// Copies a node's key and store into a new data folder.
+    /// Copies a node's keys and store into a new data folder.
     pub(crate) async fn copy_peer(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
         files::create_dir(data)?;
+        self.copy_stake_key(index, data)?;
         let [from, to] = [&self.data_path(index), data].map(|data| {
             let store = data.join(STORE);
             log_paths(&store).into_iter().chain([store, data.join(IDENTITY_FILE)])
         });
         let mut files = from.zip(to).filter(|(from, _)| from.exists());
         self.while_suspended(&[index], || files.try_for_each(|(from, to)| copy(&from, &to))).await
+    }
+
+    /// Copies the key with which a node mints for a wallet, if it has one.
+    fn copy_stake_key(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
+        let name = stake_key::file_name(&self.nodes()[index].miner);
+        [name.as_str(), stake_key::HEIGHT_FILE].into_iter().try_for_each(|name| {
+            let file = self.data_path(index).join(name);
+            if file.exists() { copy(&file, &data.join(name)) } else { Ok(()) }
+        })
     }
 
     /// Copies the files that belong to no single node, but for the manifest.
@@ -116,14 +129,15 @@ impl Network {
         // The copy may be on another file system.
         let own_state = draft.join(FOLDER);
         copy(state, &own_state)?;
-        let mut manifest: Manifest = self.manifest().clone();
-        let ports = ports::free(2 * manifest.peers.len(), &manifest.ports().collect())?;
-        for (entry, pair) in manifest.peers.iter_mut().zip(ports.chunks_exact(2)) {
+        let mut description: Description = self.description().clone();
+        let ports =
+            ports::free(2 * description.nodes.count(), &description.nodes.ports().collect())?;
+        for (entry, pair) in description.nodes.values_mut().zip(ports.chunks_exact(2)) {
             entry.port = pair[0];
             entry.api_port = pair[1];
         }
         let mut cuts = BTreeMap::new();
-        for (index, entry) in manifest.peers.iter().enumerate() {
+        for (index, entry) in description.nodes.iter() {
             let data = draft.join(&entry.name).join(create::DATA);
             files::create_dir(&data)?;
             let key = self.data_path(index).join(IDENTITY_FILE);
@@ -132,24 +146,30 @@ impl Network {
                 let reason = format!("not the key of {}", entry.name);
                 return Err(LocalnetError::KeyFormat { path: key, reason });
             }
+            self.copy_stake_key(index, &data)?;
             install(&own_state, entry, &data)?;
-            self.forget_contacts(index, data.join(STORE))?;
+            if data.join(STORE).exists() {
+                self.forget_contacts(index, data.join(STORE))?;
+            } else {
+                create::mark_key_unused(&data)?;
+            }
             cuts.insert(index, faults::read(&data.join(RESTORED_FILE))?);
         }
         let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
-        for (index, entry) in manifest.peers.iter().enumerate() {
-            let mut config = node_config(&manifest, index);
+        for (index, entry) in description.nodes.iter() {
+            let mut config = description.node_config(index);
             // The usual first nodes may all be on other sides of a partition.
-            let linked = faults::linked(&manifest.peers, &cuts, index).filter(|_| has_cuts);
+            let linked = faults::linked(&description.nodes, &cuts, index).filter(|_| has_cuts);
             for other in linked.take(CONNECTIONS_MIN) {
-                let mut addresses = manifest.peers[other].addresses(manifest.settings.transport);
+                let mut addresses =
+                    description.nodes[other].addresses(description.deployment.transport);
                 addresses.retain(|address| !config.bootstrap.contains(address));
                 config.bootstrap.extend(addresses);
             }
             save_config(&draft.join(&entry.name).join(create::CONFIG), &config)?;
         }
         remove(&own_state)?;
-        manifest.save(&draft.join(MANIFEST))
+        description.save(&draft.join(MANIFEST))
     }
 }
 

@@ -16,10 +16,10 @@ use sha2::{Digest as _, Sha256};
 use synod_machine::Bytes;
 
 use super::Snapshot;
+use crate::description::Node;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
-use crate::setup::files;
-use crate::setup::manifest::PeerEntry;
+use crate::setup::files::{self, remove, sync};
 
 /// The file of a snapshot that describes it.
 pub(super) const ABOUT: &str = "snapshot.json";
@@ -82,7 +82,7 @@ impl About {
 
 impl Network {
     /// Copies the snapshot in `folder` to the empty folder `to`, and checks that the copy is whole
-    /// and belongs to this network.
+    /// and belongs to this network. The copy then has a store for each present node.
     pub(super) fn copy_checked(&self, folder: &Path, to: &Path) -> Result<About, LocalnetError> {
         self.copy_and_check(folder, to).map_err(|error| {
             let name = folder.file_name().unwrap_or_default().to_string_lossy();
@@ -96,9 +96,11 @@ impl Network {
 
     fn copy_and_check(&self, folder: &Path, to: &Path) -> Result<About, LocalnetError> {
         let about = About::read(folder)?;
-        let stores: Vec<String> = self.peers().iter().map(store_name).collect();
+        let saved = self.saved_nodes(&about);
+        let nodes = || saved.iter().map(|index| &self.nodes()[*index]);
+        let stores: Vec<String> = nodes().map(store_name).collect();
         if let Some(Contents { files, .. }) = &about.contents {
-            let faults: Vec<String> = self.peers().iter().map(faults_name).collect();
+            let faults: Vec<String> = nodes().map(faults_name).collect();
             if !stores.iter().all(|name| files.contains_key(name))
                 || !files.keys().all(|name| stores.contains(name) || faults.contains(name))
             {
@@ -119,17 +121,46 @@ impl Network {
             let what = format!("none of its stores has the block that {ABOUT} names");
             return Err(LocalnetError::Check { what });
         }
+        self.fit_to_nodes(to, &about)?;
         Ok(about)
+    }
+
+    /// The nodes of which a snapshot must have a store, including those that were removed since.
+    pub(super) fn saved_nodes(&self, about: &About) -> Vec<usize> {
+        let is_saved = |&(index, node): &(usize, &Node)| match &about.contents {
+            Some(contents) => {
+                let was_always_there = !node.is_added && self.nodes().contains(index);
+                was_always_there || contents.files.contains_key(&store_name(node))
+            }
+            None => !node.is_added,
+        };
+        self.nodes().ever().filter(is_saved).map(|(index, _)| index).collect()
+    }
+
+    /// Deletes the files of a snapshot, and its folder unless the user has others there.
+    pub(super) fn discard_snapshot(&self, folder: &Path) -> Result<(), LocalnetError> {
+        if folder.is_symlink() {
+            return remove(folder);
+        }
+        remove(&folder.join(ABOUT))?;
+        for (_, node) in self.nodes().ever() {
+            remove(&folder.join(store_name(node)))?;
+            remove(&folder.join(faults_name(node)))?;
+        }
+        match fs::remove_dir(folder) {
+            Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
+            removed => removed.map_err(|error| LocalnetError::io(folder, error)),
+        }
     }
 }
 
 /// The name of a node's store in the folder of a snapshot.
-pub(super) fn store_name(peer: &PeerEntry) -> String {
+pub(super) fn store_name(peer: &Node) -> String {
     format!("{}.redb", peer.name)
 }
 
 /// The name of a node's faults in the folder of a snapshot.
-pub(super) fn faults_name(peer: &PeerEntry) -> String {
+pub(super) fn faults_name(peer: &Node) -> String {
     format!("{}.faults.json", peer.name)
 }
 
@@ -194,16 +225,6 @@ impl Drop for Draft {
         // The next draft removes what is left.
         let _ = remove(&self.0);
     }
-}
-
-/// Removes a file, or a folder with its content, if it exists.
-pub(super) fn remove(path: &Path) -> Result<(), LocalnetError> {
-    synod_files::remove_all(path).map_err(|error| LocalnetError::io(path, error))
-}
-
-/// Makes the content of a file durable, or the names in a folder.
-pub(super) fn sync(path: &Path) -> Result<(), LocalnetError> {
-    synod_files::sync(path).map_err(|error| LocalnetError::io(path, error))
 }
 
 /// Opens a file, unless it is a folder, or a pipe or device, which could be read for ever.

@@ -16,13 +16,14 @@ use synod_ledger::TxId;
 use synod_node::api::HISTORY_FILE;
 use synod_node::fault_files::RESTORED_FILE;
 
-use super::folder::{faults_name, remove, store_name, sync};
+use super::folder::{faults_name, store_name};
 use super::{FOLDER, STORE, Snapshot};
+use crate::description::Node;
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, PeerState};
 use crate::pay::reservations::Reservations;
-use crate::setup::manifest::PeerEntry;
-use crate::setup::{files, lock};
+use crate::setup::files::{self, remove, sync};
+use crate::setup::lock;
 
 /// The folder in a network's directory with the state to which it is returning.
 const REVERTING: &str = ".reverting";
@@ -37,6 +38,12 @@ pub struct Returned {
     pub snapshot: Snapshot,
     /// The transactions that nodes had accepted since, and that no longer exist.
     pub dropped: Vec<TxId>,
+    /// The nodes that were added since. They stay, and have the snapshot's chain.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub added_since: Vec<String>,
+    /// The nodes that were removed since. They do not come back.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_since: Vec<String>,
 }
 
 impl Network {
@@ -47,10 +54,10 @@ impl Network {
         name: &str,
         limit: Duration,
     ) -> Result<Returned, LocalnetError> {
-        let _lock = self.lock_play().await?;
+        self.check_play()?;
+        let _lock = self.lock_changes().await?;
         let folder = self.find_snapshot(name)?;
         self.check_files(&self.indices())?;
-        self.complete_return()?;
         let draft = self.draft()?;
         let about = self.copy_checked(&folder, draft.path())?;
         let mut running = self.indices();
@@ -68,29 +75,41 @@ impl Network {
         };
         draft.rename(&self.dir().join(REVERTING))?;
         self.complete_return()?;
-        let mut snapshot = about.snapshot;
+        let names = |indices: Vec<usize>| {
+            indices.into_iter().map(|index| self.nodes()[index].name.clone()).collect()
+        };
+        let mut returned = Returned {
+            added_since: names(self.added_since(&about)),
+            removed_since: names(self.removed_since(&about)),
+            snapshot: about.snapshot,
+            dropped,
+        };
         if running.is_empty() {
             // In the foreground, a network goes on even if all its peers were killed.
             if !self.awaits_restart() || lock::supervisor(self.dir()).is_none() {
-                return Ok(Returned { snapshot, dropped });
+                return Ok(returned);
             }
             running = self.indices();
         }
         let mut paused = Vec::new();
         if let Some(contents) = &about.contents {
             let is_among =
-                |names: &[String], index: usize| names.contains(&self.peers()[index].name);
+                |names: &[String], index: usize| names.contains(&self.nodes()[index].name);
             running = self.indices();
             running.retain(|index| !is_among(&contents.stopped, *index));
             (paused, running) =
                 running.iter().partition(|index| is_among(&contents.paused, **index));
         }
         self.start_again(&running, &paused, limit).await?;
+        if running.is_empty() {
+            // All nodes that ran then have been removed.
+            return Ok(returned);
+        }
         // A snapshot without faults, from an earlier release, may have had a better branch.
         let status = self.side().await?.first().status_now().await?;
-        snapshot.height = status.height;
-        snapshot.tip = status.tip;
-        Ok(Returned { snapshot, dropped })
+        returned.snapshot.height = status.height;
+        returned.snapshot.tip = status.tip;
+        Ok(returned)
     }
 
     /// Completes the return to a snapshot, if one has begun. No node runs then.
@@ -110,7 +129,7 @@ impl Network {
         if !folder.exists() {
             return Ok(());
         }
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             install(&folder, entry, &self.data_path(index))?;
         }
         // UTXOs that were being spent are free again.
@@ -142,7 +161,7 @@ impl Network {
     /// Has another command start a node. A child of this process could not stay paused: when its
     /// parent ends, the system sends SIGHUP to a stopped process group.
     fn start_by_command(&self, index: usize) -> Result<(), LocalnetError> {
-        let peer = self.peers()[index].name.clone();
+        let peer = self.nodes()[index].name.clone();
         let mut command = Command::new(self.program());
         protocols::pass_to(&mut command).args(["fault", "restart", &peer, "--dir"]).arg(self.dir());
         let output = command.output().map_err(|error| LocalnetError::io(self.program(), error))?;
@@ -155,7 +174,7 @@ impl Network {
 
 /// Moves a node's store from `folder` to its data folder, and has it start with the faults in
 /// `folder`. This can be repeated.
-pub(super) fn install(folder: &Path, peer: &PeerEntry, data: &Path) -> Result<(), LocalnetError> {
+pub(super) fn install(folder: &Path, peer: &Node, data: &Path) -> Result<(), LocalnetError> {
     let store = folder.join(store_name(peer));
     if !store.exists() {
         return Ok(());

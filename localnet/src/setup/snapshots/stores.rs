@@ -24,25 +24,23 @@ use crate::setup::files;
 use crate::setup::manifest::MANIFEST;
 
 impl Network {
-    /// Checks that `folder` has a store of each node, with every page as it was written. Returns
-    /// the blocks that they have.
+    /// Checks that the stores in `folder` are their nodes', with every page as it was written.
+    /// Returns the blocks that they have.
     pub(super) fn verify_stores(
         &self,
         folder: &Path,
     ) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
         let chain = self.chain()?;
         let mut blocks = [(chain.id(), Height::GENESIS)].collect_set();
-        for (index, entry) in self.peers().iter().enumerate() {
-            let store = self.open_store(index, folder.join(store_name(entry)), Store::verify)?;
-            blocks.extend(store.blocks);
+        for (index, path) in self.stores_in(folder) {
+            blocks.extend(self.open_store(index, path, Store::verify)?.blocks);
         }
         Ok(blocks)
     }
 
     /// Opens and closes the copied stores in `folder`, so that each is one file without a log.
     pub(super) fn close_stores(&self, folder: &Path) -> Result<(), LocalnetError> {
-        self.peers().iter().enumerate().try_for_each(|(index, entry)| {
-            let path = folder.join(store_name(entry));
+        self.stores_in(folder).into_iter().try_for_each(|(index, path)| {
             drop(self.open_store(index, path.clone(), Store::open)?);
             if log_paths(&path).iter().any(|log| log.exists()) {
                 let what = format!("{} cannot be written; is the disk full?", path.display());
@@ -57,7 +55,7 @@ impl Network {
     /// No node may run.
     pub(super) fn record_dropped(&self, folder: &Path) -> Result<Vec<TxId>, LocalnetError> {
         let mut saved = Vec::new();
-        for (index, entry) in self.peers().iter().enumerate() {
+        for (index, entry) in self.nodes().iter() {
             saved.push(self.open_store(index, folder.join(store_name(entry)), Store::preview)?);
         }
         let mut blocks = BTreeMap::new();
@@ -100,29 +98,52 @@ impl Network {
         copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))
     }
 
+    /// Whether a stopped node has a store of another chain; `None` if the store cannot be read.
+    pub(crate) fn has_store_of_other_chain(&self, index: usize) -> Option<bool> {
+        let path = self.data_path(index).join(STORE);
+        match PeerStore::open(&path, &self.store_owner(index).ok()?, Store::preview) {
+            Ok(_) => Some(false),
+            Err(StoreError::OtherNetwork { .. }) => Some(true),
+            Err(_) => None,
+        }
+    }
+
+    /// The height of a stopped node's highest header, if its store can be read.
+    pub(crate) fn stored_height(&self, index: usize) -> Option<Height> {
+        let store = self.open_store(index, self.data_path(index).join(STORE), Store::preview);
+        store.ok()?.blocks.into_values().max()
+    }
+
+    /// The stores in a snapshot's folder, each with the index of its node.
+    fn stores_in(&self, folder: &Path) -> Vec<(usize, PathBuf)> {
+        let paths = self.nodes().ever().map(|(index, node)| (index, folder.join(store_name(node))));
+        paths.filter(|(_, path)| path.exists()).collect()
+    }
+
+    /// The key by which a store names its node.
+    pub(super) fn public_key(&self, index: usize) -> Result<Bytes<32>, LocalnetError> {
+        let node = &self.nodes()[index];
+        let key = node.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
+        key.ok_or_else(|| LocalnetError::Check {
+            what: format!("the `peer_id` of {} in {MANIFEST} is invalid", node.name),
+        })
+    }
+
     /// Opens a store of a node.
-    fn open_store(
+    pub(super) fn open_store(
         &self,
         index: usize,
         path: PathBuf,
         open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
     ) -> Result<PeerStore, LocalnetError> {
+        PeerStore::open(&path, &self.store_owner(index)?, open)
+            .map_err(|error| failure(&path, &error))
+    }
+
+    fn store_owner(&self, index: usize) -> Result<StoreIdentity, LocalnetError> {
         let genesis = load_genesis(&self.genesis_path())?;
-        let entry = &self.peers()[index];
-        let peer = entry.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
-        let peer = peer.ok_or_else(|| LocalnetError::Check {
-            what: format!("the `peer_id` of {} in {MANIFEST} is invalid", entry.name),
-        })?;
-        let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };
-        let deadline = Instant::now() + UNLOCK_TIME_MAX;
-        loop {
-            match open(&path, &owner).and_then(|store| PeerStore::read(store, &path)) {
-                Err(StoreError::Locked) if Instant::now() < deadline => {
-                    std::thread::sleep(POLL / 10)
-                }
-                opened => return opened.map_err(|error| failure(&path, &error)),
-            }
-        }
+        let peer = self.public_key(index)?;
+        Ok(StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer })
     }
 }
 
@@ -130,34 +151,88 @@ impl Network {
 const UNLOCK_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// An open store, and what its hot records name.
-struct PeerStore {
+pub(super) struct PeerStore {
     store: Store,
     path: PathBuf,
     /// The transactions that the node's user has submitted.
     acknowledged: BTreeSet<TxId>,
     /// The blocks whose headers it has.
-    blocks: BTreeMap<BlockId, Height>,
+    pub(super) blocks: BTreeMap<BlockId, Height>,
     contacts: Vec<Key>,
+    /// What the node's user has given it: transactions and shared files.
+    entrusted: Vec<Key>,
+    /// What its engine remembers, such as its votes.
+    engine: Vec<Key>,
 }
 
 impl PeerStore {
+    fn open(
+        path: &Path,
+        owner: &StoreIdentity,
+        open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
+    ) -> Result<Self, StoreError> {
+        let deadline = Instant::now() + UNLOCK_TIME_MAX;
+        loop {
+            match open(path, owner).and_then(|store| Self::read(store, path)) {
+                Err(StoreError::Locked) if Instant::now() < deadline => {
+                    std::thread::sleep(POLL / 10)
+                }
+                opened => return opened,
+            }
+        }
+    }
+
     fn read(store: Store, path: &Path) -> Result<Self, StoreError> {
         let mut acknowledged = BTreeSet::new();
         let mut blocks = BTreeMap::new();
         let mut contacts = Vec::new();
+        let mut entrusted = Vec::new();
+        let mut engine = Vec::new();
         for record in store.hot_of_peer()? {
             match record {
                 (key, Record::Neighbours(_)) => contacts.push(key),
                 (key, Record::Replica(ReplicaRecord::Header(stored))) => {
                     _ = blocks.insert(BlockId(key.name), stored.header.height)
                 }
-                (_, Record::Replica(ReplicaRecord::Payment(tx))) => {
-                    _ = acknowledged.insert(tx.id())
+                (key, Record::Replica(ReplicaRecord::Payment(tx))) => {
+                    acknowledged.insert(tx.id());
+                    entrusted.push(key);
                 }
-                (_, Record::Discovery(_) | Record::Replica(_)) => {}
+                (key, Record::Discovery(_)) => entrusted.push(key),
+                (key, Record::Replica(record)) => {
+                    use ReplicaRecord::{Agreement, Other, Signed};
+                    if matches!(record, Agreement(_) | Other(_) | Signed(_)) {
+                        engine.push(key);
+                    }
+                }
             }
         }
-        Ok(Self { store, path: path.to_owned(), acknowledged, blocks, contacts })
+        Ok(Self { store, path: path.to_owned(), acknowledged, blocks, contacts, entrusted, engine })
+    }
+
+    /// Makes this copy the store of another node, which gets only the chain and its time.
+    pub(super) fn give_to(self, peer: &Bytes<32>) -> Result<(), LocalnetError> {
+        let failed = |error| failure(&self.path, &error);
+        let pieces = self.store.piece_keys().map_err(failed)?;
+        let own = [self.contacts, self.entrusted, self.engine, pieces].concat();
+        let writes: Vec<Write> = own.into_iter().map(|key| Write::Delete { key }).collect();
+        self.store.commit(&writes).map_err(failed)?;
+        self.store.give_to(peer).map_err(failed)
+    }
+
+    /// Copies the transactions and shared files that were given to another node.
+    pub(super) fn inherit(&self, other: &Self) -> Result<(), LocalnetError> {
+        let unread = |error| failure(&other.path, &error);
+        let pieces = other.store.piece_keys().map_err(unread)?;
+        for keys in pieces.chunks(PIECES_PER_COMMIT).chain([&other.entrusted[..]]) {
+            let mut writes = Vec::new();
+            for &key in keys {
+                let bytes = other.store.get(&key).map_err(unread)?;
+                writes.extend(bytes.map(|bytes| Write::Put { key, bytes }));
+            }
+            self.store.commit(&writes).map_err(|error| failure(&self.path, &error))?;
+        }
+        Ok(())
     }
 
     /// A block, if it can be read. Of some branches, a node has the headers only.
@@ -179,6 +254,9 @@ impl PeerStore {
         Ok(unknown)
     }
 }
+
+/// Bounds the memory that a copy of shared files takes.
+const PIECES_PER_COMMIT: usize = 64;
 
 fn failure(path: &Path, error: &StoreError) -> LocalnetError {
     LocalnetError::Check { what: format!("{}: {error}", path.display()) }

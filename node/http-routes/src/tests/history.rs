@@ -240,6 +240,10 @@ async fn the_status_has_height_tip_and_peers() {
 struct NoRecentBlocks;
 
 impl RecentBlocks for NoRecentBlocks {
+    fn open_transactions(&self) -> Vec<synod_ledger::Tx> {
+        Vec::new()
+    }
+
     fn tx_status(&self, _: &TxId) -> Option<TxStatus> {
         None
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use synod_collections::Collect;
-use synod_consensus::engine::{About, Makers, ValidatorId};
+use synod_consensus::engine::{About, Makers};
 use synod_consensus::{Command as ReplicaCommand, PowRule, Replica, TxStatus};
 use synod_ledger::{Address, SharedHeader, Tx};
 use synod_machine::{PeerId, Time};
@@ -289,15 +289,14 @@ impl SimulatedTry {
         if makers == Makers::Stakers && self.stakers.is_empty() {
             self.stakers = net.peers().map(|peer| signer(peer).address()).collect();
         }
-        let validators = plan.chain.genesis().engine.validators().len();
+        let validators = plan.validators();
         let weight = |node: usize| {
             let replica = replica(net, node).filter(|_| !trial.is_silent(peer(node)))?;
             Some(match makers {
                 Makers::Miners | Makers::Stakers if trial.is_resting(peer(node)) => 0,
                 Makers::Miners => plan.power[node],
                 Makers::Stakers => replica.state().eligible_stake(&self.stakers[node]).0,
-                _ if node < validators => plan.chain.stakes().of(ValidatorId(node as u8)),
-                _ => 0,
+                _ => validators.id_of(peer(node)).map_or(0, |id| plan.chain.stakes().of(id)),
             })
         };
         (0..plan.power.len())

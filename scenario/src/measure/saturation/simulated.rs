@@ -140,17 +140,17 @@ fn busiest(world: &World<Trial>, shares: &[BusyShare], leader: Option<PeerId>) -
         Some(*alike[index])
     };
     let net = world.net();
-    let are_alike = |count: usize| {
-        let online = || net.peers().take(count).filter(|peer| net.is_up(*peer));
+    let are_alike = |is_meant: &dyn Fn(PeerId) -> bool| {
+        let online = || net.peers().filter(|peer| is_meant(*peer) && net.is_up(*peer));
         online().count() > 1 && online().all(|peer| find(peer).is_some())
     };
-    let validators = world.experiment().chain().genesis().engine.validators().len();
+    let validators = world.experiment().scenario_plan().validators();
     let name = top.resource.name();
     let place = if top.resource == Resource::SharedCores {
         format!("the {name}")
-    } else if validators < net.len() && are_alike(net.len()) {
+    } else if validators.count() < net.len() && are_alike(&|_| true) {
         format!("all nodes' {name}s")
-    } else if are_alike(validators) {
+    } else if are_alike(&|peer| validators.contains(peer)) {
         format!("all validators' {name}s")
     } else if let Some(of_leader) = leader.and_then(find).filter(|it| it.share >= top.share - TIE) {
         top = of_leader;

@@ -52,14 +52,12 @@ pub(super) fn pending_payments(world: &World<Trial>) -> usize {
 /// The honest validators that are online. One of an added engine that has lost its disk is no
 /// validator any more.
 pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica> {
-    // A validator has the same number as its node.
-    let count = world.experiment().chain().genesis().engine.validators().len();
+    let nodes = world.experiment().scenario_plan().validators();
     let is_added = world.experiment().chain().other().is_some();
     let is_retired = move |peer: PeerId| {
         is_added && world.net().disk(peer).get(&Record::disk_loss_marker().0).is_some()
     };
-    let validators =
-        honest(world).filter(move |peer| (peer.0 as usize) < count && !is_retired(*peer));
+    let validators = honest(world).filter(move |peer| nodes.contains(*peer) && !is_retired(*peer));
     validators.filter_map(|peer| world.net().full_peer(peer)).map(Peer::replica)
 }
 

@@ -81,9 +81,9 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
     let trial = world.experiment();
     let plan = trial.scenario_plan();
     let faulty = faulty_peers(plan);
-    let validators = world.net().peers().take(plan.chain.genesis().engine.validators().len());
+    let validators = plan.validators();
     let (faulty, mut healthy): (Vec<PeerId>, Vec<PeerId>) =
-        validators.partition(|peer| faulty.contains(peer));
+        validators.nodes().partition(|peer| faulty.contains(peer));
     // An engine may have fewer members than the chain has validators.
     let votes = |replica: &Replica| replica.engine_state().role != Role::Follower;
     healthy.retain(|peer| replica_of(world, *peer).is_some_and(votes));
@@ -92,7 +92,8 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
         healthy.iter().all(|other| one == other || plan.graph.has_link(one.0, other.0))
     };
     let stakes = plan.chain.stakes();
-    let stake_of = |peers: &[PeerId]| stakes.sum(peers.iter().map(|it| ValidatorId(it.0 as u8)));
+    let stake_of =
+        |peers: &[PeerId]| stakes.sum(peers.iter().filter_map(|it| validators.id_of(*it)));
     let members = stake_of(&faulty) + stake_of(&healthy);
     let is_tolerated = stake_of(&faulty) <= about.faulty_max(members as usize) as u64
         && has_enough_leaders(plan, |peer| healthy.contains(&peer))
@@ -105,7 +106,7 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
 
 /// Whether enough of the live validators lead in a row for the engine to commit.
 fn has_enough_leaders(plan: &ScenarioPlan, is_live: impl Fn(PeerId) -> bool) -> bool {
-    let is_live = |validator: ValidatorId| is_live(PeerId(validator.0.into()));
+    let is_live = |validator: ValidatorId| is_live(plan.validators().node_of(validator));
     plan.chain.other().is_none_or(|rule| rule.has_enough_leaders(&is_live))
 }
 

@@ -48,7 +48,7 @@ fn defaults_of(engine: &str) -> BTreeMap<String, String> {
     let usual = Settings { consensus, ..Settings::default() };
     let with_parent = Settings { lottery: Lottery::Parent, ..usual.clone() };
     let [usual, with_parent]: [EngineFields; 2] =
-        [usual, with_parent].map(|it| it.all_params().expect("the defaults are valid"));
+        [usual, with_parent].map(|it| it.chain().all_params().expect("the defaults are valid"));
     let default_of = |(name, value): (String, Value)| {
         let mut text = value_text(&value);
         if with_parent[&name] != value {

@@ -55,14 +55,14 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
     let prepared =
         Network::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &real_scenario);
     let network = prepared.unwrap_or_else(|it| panic!("{it}: {}", scenario.to_toml())).network;
-    let manifest = network.manifest();
     let genesis = scenario.chain.genesis(scenario.peers, &Founders::simulated(&scenario.chain, 0));
-    let mut text = format!("{:?}", (&manifest.settings, &manifest.layout, genesis));
+    let mut text = format!("{:?}", (real_scenario.description(), genesis));
     for index in network.indices() {
         let mut emulation = emulation(&network.config_path(index)).expect("the files are whole");
-        let index_of = |id: String| manifest.peers.iter().position(|peer| peer.peer_id == id);
+        let index_of = |id: String| network.nodes().find_id(&id);
         let routes = std::mem::take(&mut emulation.routes.to).into_iter();
         let routes = BTreeMap::from_iter(routes.map(|(id, it)| (index_of(id.to_string()), it)));
+        emulation.names.clear();
         emulation.routes.jitter.truncate(10);
         write!(text, "{:?}", (emulation, routes)).expect("a string can grow");
     }

@@ -1,0 +1,150 @@
+//! `synod node add` adds nodes to a network, and waits until they have caught up.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde::Serialize;
+use synod_localnet::membership::add::{CatchUp, NewNodes};
+use synod_localnet::nodes::network::Network;
+use synod_localnet::setup::settings::NODES_MAX;
+use synod_node::config::parse_hash_rate;
+use synod_text::list;
+
+use super::report::{NodeReport, names};
+use super::set::mining;
+use crate::cli::context::Context;
+use crate::cli::overlay::warn_unformed;
+use crate::cli::signals::unless_interrupted;
+use crate::error::CommandError;
+use crate::passphrase::PassphraseArg;
+use crate::shell::{warn_once, write_remark};
+use crate::units;
+
+/// `synod node add`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Example:
+  synod node add                       # the next node joins and catches up
+  synod node add --count 3 --light
+  synod node add --miner alice         # mines for alice, or mints with her stake
+  synod node add --beside peer2        # on peer2's side of a partition
+
+Under an engine with validators, an added node follows the chain and does not vote.")]
+pub(in crate::cli) struct AddArgs {
+    /// The number of nodes to add
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..NODES_MAX as i64))]
+    count: u16,
+    /// Add light clients, which store headers only and fetch blocks and transactions from others
+    #[arg(long, conflicts_with_all = ["miner", "hash_rate"])]
+    light: bool,
+    /// Pay the block rewards to this wallet or address; under proof of stake, mint with this
+    /// wallet's stake [default: a new wallet for each node]
+    #[arg(long, value_name = "WALLET")]
+    miner: Option<String>,
+    #[command(flatten)]
+    passphrase: PassphraseArg,
+    /// The hashes per second of each node under proof of work; with 0, it does not mine [default:
+    /// the network's]
+    #[arg(long, value_name = "RATE", value_parser = parse_hash_rate)]
+    hash_rate: Option<u64>,
+    /// In a partition, join the side of this node [default: one with the best chain]
+    #[arg(long, value_name = "NODE")]
+    beside: Option<String>,
+    /// The machine that runs them, in a network that spans machines [default: the one with the
+    /// fewest nodes]
+    #[arg(long, value_name = "NAME")]
+    machine: Option<String>,
+    /// How long to wait for a node that makes no progress
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = units::duration)]
+    timeout: Duration,
+}
+
+/// The result of `node add`.
+#[derive(Debug, Serialize)]
+struct AddReport {
+    added: Vec<NodeReport>,
+    /// The earlier nodes on their side, in a partition.
+    side: Option<Vec<String>>,
+    /// Whether the nodes were started.
+    running: bool,
+}
+
+pub(super) async fn run(context: &Context, args: AddArgs) -> Result<(), CommandError> {
+    let mut network = context.network()?;
+    let request = NewNodes {
+        count: args.count.into(),
+        light: args.light,
+        mining: mining(context, &network, args.hash_rate, args.miner.as_deref(), &args.passphrase)?,
+        beside: args.beside,
+        machine: args.machine,
+    };
+    let first = network.nodes().index_end();
+    let result = unless_interrupted(add(context, &mut network, &request, args.timeout)).await;
+    let report = result.inspect_err(|_| note_nodes_from(&network, first))?;
+    context.shell.result(&report, || text(&network, &report));
+    Ok(())
+}
+
+async fn add(
+    context: &Context,
+    network: &mut Network,
+    request: &NewNodes,
+    limit: Duration,
+) -> Result<AddReport, CommandError> {
+    let step = if network.is_changing() { "waiting for another command" } else { "starting" };
+    let spinner = context.shell.spinner(step);
+    let addition = network.add_nodes(request, limit).await?;
+    spinner.finish_and_clear();
+    warn_once(addition.stale.iter().map(ToString::to_string));
+
+    let bar = context.shell.bar(0).with_message("catching up");
+    let show = |CatchUp { height, goal }| {
+        bar.set_length(goal.0);
+        bar.set_position(height.0);
+    };
+    let heights = network.wait_caught_up(&addition, limit, show).await?;
+    bar.finish_and_clear();
+    if addition.is_running() {
+        let spinner = context.shell.spinner("the overlays are forming");
+        // Another command may have added or removed nodes meanwhile.
+        network.refresh();
+        let lacking = network.settle_overlays(limit).await;
+        spinner.finish_and_clear();
+        warn_unformed(&lacking);
+    }
+
+    let mut added = NodeReport::of_each(network, &addition.indices);
+    for (node, height) in added.iter_mut().zip(heights) {
+        node.height = Some(height.0);
+    }
+    let side = addition.side.as_ref().map(|side| names(network, side));
+    Ok(AddReport { added, side, running: addition.is_running() })
+}
+
+/// After an error, names the nodes that the network has gained all the same.
+fn note_nodes_from(network: &Network, first: usize) {
+    let mut added = network.indices();
+    added.retain(|index| *index >= first);
+    if !added.is_empty() {
+        let added = list(&names(network, &added), "and");
+        write_remark("note", &format!("the network now has {added}; see `synod status`"));
+    }
+}
+
+fn text(network: &Network, report: &AddReport) -> String {
+    let mut lines = Vec::new();
+    for node in &report.added {
+        let mut line = format!("added {}", node.name);
+        line.extend(node.machine.as_ref().map(|machine| format!(" on {machine}")));
+        line.extend(node.height.map(|height| format!(" at height {height}")));
+        lines.push(format!("{line}: it {}; API on http://{}", node.role(network), node.api));
+    }
+    if let Some(side) = &report.side {
+        lines.push(format!("joined the side of {}", list(side, "and")));
+    }
+    if !report.running {
+        lines.push("no node is running; `synod up` starts them all".to_owned());
+    }
+    lines.join("\n")
+}

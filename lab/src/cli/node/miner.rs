@@ -1,0 +1,91 @@
+//! `--miner`: the wallet for which a node mines, or with whose stake it mints.
+
+use synod_consensus::Chain;
+use synod_consensus::engine::Makers;
+use synod_ledger::VersionedGenesis;
+use synod_localnet::LocalnetError;
+use synod_localnet::setup::join::NewMining;
+use synod_localnet::setup::miner::Miner;
+
+use crate::cli::context::Context;
+use crate::error::CommandError;
+use crate::passphrase::PassphraseArg;
+use crate::shell::write_remark;
+
+/// The miner that `text` names on this chain. It may ask for a passphrase.
+pub(super) fn choose(
+    context: &Context,
+    text: &str,
+    passphrase: &PassphraseArg,
+    genesis: &VersionedGenesis,
+) -> Result<Miner, CommandError> {
+    let makers = makers(genesis)?;
+    if makers == Makers::Validators {
+        return Err(CommandError::usage(no_effect(genesis)));
+    }
+    let wallets = context.wallets();
+    let mut named = wallets.resolve(text)?;
+    named.wallet = named.wallet.or_else(|| wallets.names_by_address().remove(&named.address));
+    if makers == Makers::Miners {
+        return Ok(Miner::paying(named));
+    }
+    let Some(wallet) = named.wallet else {
+        return Err(CommandError::usage(format!(
+            "`--miner {text}`: under proof of stake a node needs the key of its stake, and no \
+             wallet has this address; name one of `synod wallet list`"
+        )));
+    };
+    let miner = Miner::staking(&context.dir, context.unlock(&wallet, passphrase)?)?;
+    if miner.has_private_key() {
+        let text = format!(
+            "a node that mints for {wallet} keeps that wallet's key in its data folder without a \
+             passphrase; whoever can read the file can spend the wallet's coins"
+        );
+        write_remark("warning", &text);
+    }
+    Ok(miner)
+}
+
+/// What `--miner` and `--hash-rate` mean for a guest. Scripts pass both under any engine, so one
+/// that has no effect only gets a warning.
+pub(super) fn for_guest(
+    context: &Context,
+    text: &str,
+    passphrase: &PassphraseArg,
+    hash_rate: Option<u64>,
+    genesis: &VersionedGenesis,
+) -> Result<Option<NewMining>, CommandError> {
+    if makers(genesis)? == Makers::Validators {
+        write_remark("warning", &no_effect(genesis));
+        return Ok(None);
+    }
+    // Scripts for earlier releases pass both, with any wallet or address, and expect no prompt.
+    if let (Makers::Stakers, Some(hash_rate)) = (makers(genesis)?, hash_rate) {
+        let miner = Miner::paying(context.wallets().resolve(text)?);
+        let warning = "under proof of stake, `--miner` with `--hash-rate` gives the node no key \
+                       to mint with; leave out `--hash-rate` to mint with a wallet's stake";
+        write_remark("warning", warning);
+        return Ok(Some(NewMining { miner, hash_rate }));
+    }
+    let miner = choose(context, text, passphrase, genesis)?;
+    let hash_rate = if miner.mints() {
+        0
+    } else {
+        let missing = "under proof of work `--miner` needs a hash rate, such as `--hash-rate 2k`";
+        hash_rate.ok_or_else(|| CommandError::usage(missing))?
+    };
+    Ok(Some(NewMining { miner, hash_rate }))
+}
+
+fn makers(genesis: &VersionedGenesis) -> Result<Makers, LocalnetError> {
+    let chain = Chain::real(genesis.clone());
+    let chain = chain.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    Ok(chain.about().makers())
+}
+
+fn no_effect(genesis: &VersionedGenesis) -> String {
+    let engine = genesis.engine.as_str();
+    format!(
+        "`--miner` has no effect under {engine}, whose validators make the blocks; leave it out"
+    )
+}

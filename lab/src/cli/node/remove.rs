@@ -1,0 +1,89 @@
+//! `synod node remove` removes nodes from a network, once others have what only they had.
+
+use std::time::Duration;
+
+use clap::Args;
+use synod_localnet::membership::remove::{IdleStake, Removal, RemoveRequest};
+use synod_text::{counted, escape, percent};
+
+use crate::cli::context::Context;
+use crate::cli::overlay::warn_unformed;
+use crate::cli::signals::unless_interrupted;
+use crate::error::CommandError;
+use crate::shell::{warn_once, write_remark};
+use crate::units;
+
+/// `synod node remove`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Example:
+  synod node remove peer3
+  synod node remove peer6 peer7
+  synod node remove peer2 --force      # even if its store is damaged
+
+A node first hands on the transactions, blocks and files that only it has. Then it stops, and its
+folder is deleted. Its wallet stays, and its name is never used again. A validator and the last
+node that makes blocks cannot be removed.")]
+pub(in crate::cli) struct RemoveArgs {
+    /// The nodes, such as peer3 or peer6,peer7
+    #[arg(value_name = "NODES", required = true)]
+    nodes: Vec<String>,
+    /// Give up what cannot be handed on, instead of refusing
+    #[arg(long)]
+    force: bool,
+    /// How long to wait for each step, such as the other nodes catching up
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = units::duration)]
+    timeout: Duration,
+}
+
+pub(super) async fn run(context: &Context, args: RemoveArgs) -> Result<(), CommandError> {
+    let mut network = context.network()?;
+    let limit = args.timeout;
+    let request = RemoveRequest { nodes: args.nodes.join(","), force: args.force, limit };
+    let step = if network.is_changing() { "waiting for another command" } else { "checking" };
+    let spinner = context.shell.spinner(step);
+    let show = |step| spinner.set_message(step);
+    let handover = network.hand_over(&request, &show);
+    let handover = unless_interrupted(async { Ok(handover.await?) }).await?;
+    // A signal does not interrupt this short step, which would leave the nodes stopped.
+    spinner.set_message("stopping");
+    let removal = handover.complete().await?;
+    if removal.running {
+        spinner.set_message("the overlays are forming");
+        // The nodes are removed, so a signal only ends the wait.
+        let settling = unless_interrupted(async { Ok(network.settle_overlays(limit).await) });
+        let lacking = settling.await.unwrap_or_default();
+        spinner.suspend(|| warn_unformed(&lacking));
+    }
+    spinner.finish_and_clear();
+    warn_once(removal.stale.iter().map(ToString::to_string));
+    for loss in removal.removed.iter().flat_map(|node| &node.lost) {
+        write_remark("warning", &format!("removed by force, although {loss}"));
+    }
+    context.shell.result(&removal, || text(&removal));
+    Ok(())
+}
+
+fn text(removal: &Removal) -> String {
+    let mut lines = Vec::new();
+    for node in &removal.removed {
+        lines.push(format!("removed {}; the wallet {} stays", node.name, node.wallet));
+        for (heir, count) in &node.transactions {
+            lines.push(format!("  {heir} took over {}", counted(count, "transaction")));
+        }
+        for file in &node.files {
+            lines.push(format!("  {} now shares {}", file.to, escape::line(&file.item.name)));
+        }
+    }
+    if let Some(server) = &removal.index_server {
+        lines.push(format!("{server} is now the index server"));
+    }
+    for IdleStake { wallet, locked, total } in &removal.idle_stakes {
+        let share = percent(locked.0 as f64 / total.0 as f64);
+        lines.push(format!(
+            "{wallet} keeps {share} of the stake, which makes no blocks until `synod node add \
+             --miner {wallet}`"
+        ));
+    }
+    lines.join("\n")
+}

@@ -1,0 +1,357 @@
+//! The options of `synod up`, and the settings that they choose.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use synod_collections::{Collect, SharedSort};
+use synod_consensus::PaymentRoute;
+use synod_consensus::adversary::Behaviour;
+use synod_consensus::engine::EngineType;
+use synod_dht::overlay::Quorum;
+use synod_ledger::{EngineFields, Lottery};
+use synod_localnet::description::Nodes;
+use synod_localnet::setup::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
+use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind, adversaries, parse_hash_rate};
+use synod_scenario::config::read_stakes;
+use synod_scenario::input;
+
+use crate::cli::choices;
+use crate::cli::machines::PlacementArgs;
+use crate::error::CommandError;
+use crate::shell::warn_once;
+use crate::units;
+
+/// `synod up`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Example:
+  synod up                                   # five nodes and a live table; Ctrl-C stops them
+  synod up --nodes 25 --block-time 5s --detach
+  synod up --consensus pbft --nodes 7 --validators 4
+  synod up --consensus pos
+  synod up --consensus jolteon --param timeout_ms=500
+  synod up --nodes 20 --dht chord,kademlia --search all
+  synod up --nodes 6 --dht kademlia --light-clients 1
+  synod up --consensus pbft --nodes 4 --adversary peer1=equivocator
+  synod up --nodes 10 --consensus pbft --regions us-east-1,eu-west-1,ap-northeast-1
+  synod up --scenario mine.toml              # that network, with its faults on schedule
+  synod up --hosts hosts.txt --nodes 30      # on machines that `ssh` reaches
+  synod up --on slurm --nodes 500 --sbatch=--nodes=10
+  synod up --dir /tmp/fast --block-time 500ms
+  synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # a devnet for your tests
+
+The first `up` creates the network's directory; later ones continue the same chain, until
+`synod reset` begins a new one. The wallets alice, bob, carol, dave and erin are for tests: everyone
+who can read the directory can spend their coins.")]
+pub(in crate::cli) struct UpArgs {
+    /// The number of nodes of a new network [default: 5]
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
+    nodes: Option<u16>,
+    /// The consensus engine [default: pow]
+    #[arg(long, value_name = "ENGINE", value_parser = choices::consensus())]
+    consensus: Option<Consensus>,
+    /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true", help_heading = "Consensus")]
+    prune: Option<bool>,
+    /// With --consensus pos: the source of randomness that chooses the next block producer
+    /// [default: epoch]
+    #[arg(long, value_parser = choices::lottery(), help_heading = "Consensus")]
+    lottery: Option<Lottery>,
+    /// Disable slashing: with --consensus pos, signing two blocks of one slot costs no stake
+    #[arg(long, help_heading = "Consensus")]
+    no_slasher: bool,
+    /// Set a parameter of the engine, such as timeout_ms=500 for jolteon; can be repeated.
+    /// docs/reference/parameters.md has the parameters of every engine, and an unknown name lists
+    /// those of this one
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = units::assignment)]
+    #[arg(help_heading = "Consensus")]
+    params: Vec<(String, String)>,
+    /// The number of validators, unless --consensus is pow or pos [default: all nodes, up to 128]
+    #[arg(long, value_name = "N", help_heading = "Consensus")]
+    validators: Option<usize>,
+    /// Make a node Byzantine, such as peer1=silent, until a later `up` sets it to `honest`; can be
+    /// repeated
+    ///
+    /// With pow: selfish-miner.
+    ///
+    /// With pos: grinder, multi-minter.
+    ///
+    /// With pbft: colluder, equivocating-primary, equivocating-voter, equivocator, forger,
+    /// lying-changer, lying-donor, replayer, selective, silent, slow.
+    ///
+    /// With other engines: replayer, silent, slow, twins, and their own.
+    ///
+    /// With overlays: saboteur.
+    ///
+    /// docs/reference/adversaries.md describes them.
+    #[arg(long = "adversary", value_name = "NODE=BEHAVIOUR", value_parser = adversary)]
+    #[arg(help_heading = "Consensus")]
+    adversaries: Vec<(String, String)>,
+    /// The hash rate of each node in hashes per second, with --consensus pow [default: 2k]
+    #[arg(long, value_name = "RATE", value_parser = parse_hash_rate)]
+    #[arg(help_heading = "Consensus")]
+    hash_rate: Option<u64>,
+    /// The average time between blocks [default: 2s]
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    #[arg(help_heading = "Consensus")]
+    block_time: Option<Duration>,
+    /// Make blocks at once when they are needed, for tests [default: by the engine's own pace, or
+    /// `payments` with --seed]
+    #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
+    #[arg(help_heading = "Blocks on demand")]
+    mine: Option<MineWhen>,
+    /// Derive all keys from a number, so that transactions and blocks have the same ids every time;
+    /// implies --mine
+    #[arg(long, value_name = "N", help_heading = "Blocks on demand")]
+    seed: Option<u64>,
+    /// With --mine: the first node's API port; the other nodes take the following ports
+    /// [default: random]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(help_heading = "Blocks on demand")]
+    api_port: Option<u16>,
+    /// Start from a copy of another devnet with --mine, or of its snapshot, on other ports
+    #[arg(long, alias = "from", value_name = "FOLDER")]
+    #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
+    #[arg(help_heading = "Blocks on demand")]
+    pub(super) copy_of: Option<PathBuf>,
+    /// The number of light clients, which store headers only and fetch blocks from others; needs
+    /// --dht [default: 0]
+    #[arg(long, aliases = ["light", "light-peers"], value_name = "N")]
+    #[arg(help_heading = "Networking and overlays")]
+    light_clients: Option<usize>,
+    /// The transport protocol; link faults need tcp [default: tcp]
+    #[arg(long, value_parser = choices::transport())]
+    #[arg(help_heading = "Networking and overlays")]
+    transport: Option<Transport>,
+    /// The gossip protocol for blocks and transactions [default: gossipsub]
+    #[arg(long, value_parser = choices::gossip())]
+    #[arg(help_heading = "Networking and overlays")]
+    gossip: Option<Gossip>,
+    /// The dissemination of transactions: how they reach the nodes that make blocks [default:
+    /// batches]
+    #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
+    #[arg(help_heading = "Networking and overlays")]
+    payments: Option<PaymentRoute>,
+    /// The distributed hash tables (DHTs): a list of chord, kademlia (libp2p's) and kademlia-lab
+    /// (synod's), or all, or none [default: none]
+    #[arg(long, value_name = "LIST", value_parser = dht)]
+    #[arg(help_heading = "Networking and overlays")]
+    dht: Option<KindList<DhtKind>>,
+    /// The number of nodes that store a provider record in chord and kademlia-lab, from 1 to 20
+    /// [default: 5]
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=i64::from(Quorum::REPLICAS_MAX)))]
+    #[arg(help_heading = "Networking and overlays")]
+    replicas: Option<u8>,
+    /// The defences of kademlia-lab against Sybils: a list of detection and regions, or all, or
+    /// none [default: none]
+    #[arg(long, value_name = "LIST", value_parser = defences)]
+    #[arg(help_heading = "Networking and overlays")]
+    defences: Option<KindList<Defence>>,
+    /// The search protocols: a list of flood, superpeer, index and plugins; all, for those three;
+    /// or none [default: none]
+    #[arg(long, value_name = "LIST", value_parser = search)]
+    #[arg(help_heading = "Networking and overlays")]
+    search: Option<KindList<SearchKind>>,
+    /// Emulate the latencies between these AWS regions, which the nodes take in turn; or none
+    /// [default: none]
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    #[arg(help_heading = "Networking and overlays")]
+    regions: Option<Vec<String>>,
+    /// Create the network of a scenario, from a file or `synod sim list`, and leave it running with
+    /// its transactions and its faults on schedule
+    #[arg(long, value_name = "FILE|NAME", conflicts_with_all = [
+        "nodes", "consensus", "light_clients", "prune", "lottery", "no_slasher", "params",
+        "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
+        "copy_of", "transport", "gossip", "payments", "dht", "replicas", "defences", "search",
+        "regions", "config",
+    ])]
+    pub(super) scenario: Option<PathBuf>,
+    /// With --scenario: set one of its fields, such as chain.block-time=2s; can be repeated
+    #[arg(long, value_name = "FIELD=VALUE", requires = "scenario", value_parser = units::assignment)]
+    pub(super) set: Vec<(String, String)>,
+    /// A TOML file with settings; options override it
+    #[arg(long, value_name = "FILE")]
+    pub(super) config: Option<PathBuf>,
+    /// Return when the network is ready and leave it running in the background
+    #[arg(long)]
+    pub(super) detach: bool,
+    /// Open the network's live page in the browser; with --detach, use `synod view`
+    #[arg(long, conflicts_with = "detach")]
+    pub(super) open: bool,
+    /// Stop the network when the parent process ends, even if it is killed
+    #[arg(long, conflicts_with = "detach")]
+    pub(super) with_parent: bool,
+    /// How long to wait for the machines, for all nodes to start and connect, and for a leader
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = units::duration)]
+    pub(super) timeout: Duration,
+    #[command(flatten)]
+    pub(super) machines: PlacementArgs,
+}
+
+/// The parameters of `--param`.
+pub(in crate::cli) fn fields(params: &[(String, String)]) -> EngineFields {
+    let json = |text: &str| {
+        serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
+    };
+    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect_map()
+}
+
+impl UpArgs {
+    /// A warning for each option that does not hold for all nodes, because some were added, removed
+    /// or given a hash rate of their own.
+    pub(super) fn warnings(&self, nodes: &Nodes) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let counts = [
+            ("--nodes", self.nodes.map(usize::from), nodes.count()),
+            ("--light-clients", self.light_clients, nodes.light().len()),
+        ];
+        for (option, given, present) in counts {
+            if let Some(given) = given.filter(|given| *given != present) {
+                warnings.push(format!(
+                    "`{option} {given}`: the network has {present}, because nodes were added or \
+                     removed"
+                ));
+            }
+        }
+        if let Some(rate) = self.hash_rate {
+            let others = nodes
+                .values()
+                .filter(|it| !it.light && it.own_hash_rate.is_some_and(|own| own != rate));
+            let names = Vec::from_iter(others.map(|node| node.name.as_str())).join(", ");
+            if !names.is_empty() {
+                warnings.push(format!(
+                    "`--hash-rate` does not apply to nodes with a rate of their own ({names}); \
+                     `synod node set` changes that"
+                ));
+            }
+        }
+        for (_, node) in nodes.removed() {
+            if self.adversaries.iter().any(|(name, _)| *name == node.name) {
+                warnings.push(format!("`--adversary`: {} was removed", node.name));
+            }
+        }
+        warnings
+    }
+
+    /// Replaces the path of a table of stakes by its list, here and in the settings of `--config`.
+    pub(super) fn read_stakes(
+        &mut self,
+        from_file: Option<&mut Settings>,
+    ) -> Result<(), CommandError> {
+        // A stored network has an engine that is not known yet.
+        let consensus = self.consensus.or(from_file.as_ref().map(|settings| settings.consensus));
+        let weighs_stakes =
+            |it: Consensus| EngineType::named(it.about().name).is_ok_and(EngineType::weighs_stakes);
+        if !consensus.is_none_or(weighs_stakes) {
+            return Ok(());
+        }
+        let read_in = |params: &mut EngineFields, folder: &Path| {
+            let read = |name: &str| input::read_data(&folder.join(name));
+            read_stakes(params, read).map(warn_once).map_err(CommandError::usage)
+        };
+        if let Some((settings, path)) = from_file.zip(self.config.as_deref()) {
+            read_in(&mut settings.params, path.parent().unwrap_or(path))?;
+        }
+        for param in &mut self.params {
+            let mut params = fields(std::slice::from_ref(param));
+            read_in(&mut params, Path::new(""))?;
+            if let Some(list) = params.get("stakes").filter(|stakes| stakes.is_array()) {
+                param.1 = list.to_string();
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn apply(&self, mut settings: Settings) -> Settings {
+        settings.nodes = self.nodes.map_or(settings.nodes, usize::from);
+        settings.consensus = self.consensus.unwrap_or(settings.consensus);
+        settings.params.extend(fields(&self.params));
+        settings.light = self.light_clients.unwrap_or(settings.light);
+        settings.prune = self.prune.unwrap_or(settings.prune);
+        settings.slasher &= !self.no_slasher;
+        settings.lottery = self.lottery.unwrap_or(settings.lottery);
+        settings.validators = self.validators.unwrap_or(settings.validators);
+        settings.hash_rate = self.hash_rate.unwrap_or(settings.hash_rate);
+        settings.block_time = self.block_time.unwrap_or(settings.block_time);
+        if self.mine.is_some() || self.seed.is_some() || self.api_port.is_some() {
+            let play = settings.play.get_or_insert_default();
+            play.mine = self.mine.unwrap_or(play.mine);
+            play.seed = self.seed.or(play.seed);
+            play.api_port = self.api_port.or(play.api_port);
+        }
+        settings.transport = self.transport.unwrap_or(settings.transport);
+        settings.payments = self.payments.or(settings.payments);
+        settings.regions = self.regions.clone().unwrap_or(settings.regions);
+        settings.regions.retain(|region| region != "none");
+        settings.gossip = self.gossip.unwrap_or(settings.gossip);
+        settings.dht = self.dht.clone().map_or(settings.dht, |kinds| kinds.0);
+        // A network that gives up its DHTs has no use for its old number.
+        let kept_replicas =
+            settings.replicas.filter(|_| self.dht.is_none() || settings.overlays().has_own_dht());
+        settings.replicas = self.replicas.or(kept_replicas);
+        settings.defences = self.defences.clone().map_or(settings.defences, |kinds| kinds.0);
+        settings.search = self.search.clone().map_or(settings.search, |kinds| kinds.0);
+        settings.adversaries.extend(self.adversaries.iter().cloned());
+        settings.adversaries.retain(|_, behaviour| behaviour != Behaviour::Honest.name());
+        settings
+    }
+}
+
+/// The values of a comma-separated list.
+#[derive(Clone, Debug)]
+struct KindList<T>(Vec<T>);
+
+fn dht(text: &str) -> Result<KindList<DhtKind>, String> {
+    parse_kinds(text, &DhtKind::ALL, &DhtKind::ALL, DhtKind::name)
+}
+
+fn defences(text: &str) -> Result<KindList<Defence>, String> {
+    parse_kinds(text, &Defence::ALL, &Defence::ALL, Defence::name)
+}
+
+fn search(text: &str) -> Result<KindList<SearchKind>, String> {
+    // What `all` starts must not change when a program adds an overlay.
+    parse_kinds(text, &SearchKind::all(), &SearchKind::ALL, SearchKind::name)
+}
+
+/// Parses a list of `known` kinds, in which the word `all` stands for `all`.
+fn parse_kinds<T: Copy + Ord>(
+    text: &str,
+    known: &[T],
+    all: &[T],
+    name: fn(T) -> &'static str,
+) -> Result<KindList<T>, String> {
+    let mut kinds = Vec::new();
+    for word in text.split(',').filter(|_| text != "none") {
+        match known.iter().find(|kind| name(**kind) == word) {
+            Some(kind) => kinds.push(*kind),
+            None if word == "all" => kinds.extend(all),
+            None => {
+                let names: Vec<&str> = known.iter().map(|kind| name(*kind)).collect();
+                return Err(format!("expected all, none, or a list of: {}", names.join(", ")));
+            }
+        }
+    }
+    kinds.shared_sort();
+    kinds.dedup();
+    Ok(KindList(kinds))
+}
+
+/// Parses `NODE=BEHAVIOUR`. The node's name is checked later, when the settings are complete.
+fn adversary(text: &str) -> Result<(String, String), String> {
+    let (peer, behaviour) =
+        text.split_once('=').ok_or("expected NODE=BEHAVIOUR, such as peer3=equivocator")?;
+    let known: std::collections::BTreeSet<&str> = adversaries().collect();
+    if !known.contains(behaviour) {
+        let known = Vec::from_iter(known);
+        return Err(format!(
+            "unknown behaviour {behaviour}; expected one of: {}",
+            known.join(", ")
+        ));
+    }
+    Ok((peer.to_owned(), behaviour.to_owned()))
+}

@@ -1,0 +1,252 @@
+//! Turns an episode into the scenario that repeats it in either backend.
+//!
+//! The scenario has every node that the network ever had, under its index. What it cannot say
+//! becomes a caveat.
+
+mod makers;
+#[cfg(test)]
+mod tests;
+mod timeline;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use synod_collections::{Collect, SharedSort};
+use synod_node::config::SearchKind;
+use synod_scenario::Scenario;
+use synod_scenario::config::Action;
+use synod_scenario::real::{PEERS_MAX, START_SPREAD};
+use synod_sim::model::Span;
+use synod_text::escape;
+
+use self::timeline::Timeline;
+use super::roster::Roster;
+use super::{Entry, Traces, changes, description, now_unix_ms, read_lines};
+use crate::control::faults::{indices_in, selection};
+use crate::description::peer_name;
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+
+/// How long a scenario goes on after its last action.
+const AFTERMATH: Span = Span::from_millis(30_000);
+
+/// An episode as a scenario.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Export {
+    /// The scenario.
+    pub scenario: Scenario,
+    /// Each way in which it differs from what has happened.
+    pub caveats: Vec<String>,
+}
+
+/// What the journal and the nodes' files say about an episode.
+struct History {
+    /// When the nodes were connected.
+    origin_unix_ms: Option<u64>,
+    first: Roster,
+    /// Those of the first nodes that did not start with the others.
+    never_started: Vec<usize>,
+    /// For an added node, the node whose cuts it has copied.
+    sides: BTreeMap<usize, usize>,
+    /// In the order of their times.
+    events: Vec<(u64, Event)>,
+}
+
+enum Event {
+    Action(Action),
+    Roster(Roster),
+}
+
+impl Export {
+    /// The scenario's file, which begins with the caveats as comments.
+    pub fn to_toml(&self) -> String {
+        let comments = self.caveats.iter().map(|it| format!("# Note: {}.\n", escape::line(it)));
+        comments.chain([self.scenario.to_toml()]).collect()
+    }
+}
+
+impl Network {
+    /// A scenario of this network with all faults and all changes of its nodes since it was last
+    /// started, at their times. Under proof of stake, it asks a running node for the stakes.
+    pub async fn export(&self) -> Result<Export, LocalnetError> {
+        let history = self.history()?;
+        let rosters = history.rosters();
+        let mut export = description::of(self, &rosters)?;
+        let pausing = makers::set_hash_rates(&mut export, self, &rosters)?;
+        makers::set_stakes(&mut export, self, &rosters).await?;
+        self.set_index_server(&mut export, &rosters);
+        history.set_actions(&mut export, pausing);
+        export.caveats.extend(self.membership_caveats(&rosters));
+        export.scenario.check().map_err(description::undescribed)?;
+        Ok(export)
+    }
+
+    fn history(&self) -> Result<History, LocalnetError> {
+        let present = Roster::of(self.description());
+        let mut first = None;
+        let mut history = History {
+            origin_unix_ms: None,
+            first: present.clone(),
+            never_started: Vec::new(),
+            sides: BTreeMap::new(),
+            events: Vec::new(),
+        };
+        let mut traces = BTreeMap::new();
+        for entry in read_lines(&self.episode_path())? {
+            match entry {
+                Entry::Action { time_unix_ms, action } => {
+                    history.events.push((time_unix_ms, Event::Action(action)));
+                }
+                Entry::Connected { time_unix_ms, absent } => {
+                    history.origin_unix_ms = Some(time_unix_ms);
+                    history.never_started = absent;
+                }
+                Entry::Leaving { traces: kept } => _ = traces.insert(kept.index, kept),
+                Entry::Roster { roster, .. } if first.is_none() => first = Some(roster),
+                Entry::Roster { time_unix_ms, roster } => {
+                    history.events.push((time_unix_ms, Event::Roster(roster)));
+                }
+                Entry::Running { .. } => {}
+                Entry::Side { index, beside } => _ = history.sides.insert(index, beside),
+            }
+        }
+        history.first = first.unwrap_or(history.first);
+        let is_running = self.is_episode_open() || self.running_count() > 0;
+        // A command was killed before its note, or a configuration was edited by hand.
+        if is_running && history.rosters().last() != Some(&&present) {
+            history.events.push((now_unix_ms(), Event::Roster(present)));
+        }
+        traces.extend(self.traces(&self.indices())?.into_iter().map(|it| (it.index, it)));
+        self.add_traces(&mut history, traces.into_values().collect(), is_running);
+        Ok(history)
+    }
+
+    /// Adds the faults that were no actions, and sorts the events.
+    fn add_traces(&self, history: &mut History, traces: Vec<Traces>, is_running: bool) {
+        let events = &mut history.events;
+        let mut signals = Vec::new();
+        for Traces { index, changes, signal, has_shut_down } in traces {
+            // To stop the whole network is no fault.
+            let signal = signal.filter(|_| is_running || !has_shut_down);
+            let ours = |time: u64| time.saturating_add_signed(-self.clock_ahead_ms(index) as i64);
+            for change in changes {
+                let actions = changes::actions(self.nodes(), index, &change).into_iter();
+                events.extend(actions.map(|it| (ours(change.time_unix_ms), Event::Action(it))));
+            }
+            signals.extend(signal.map(|(time, it)| (index, (ours(time), Event::Action(it)))));
+        }
+        events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+        let explained = halted_by(events, &history.never_started);
+        for (index, (time_unix_ms, signal)) in signals {
+            // A node that has never run was last written to before it was added.
+            let adds_it = |event: &Event| matches!(event, Event::Roster(it) if it.has(index));
+            let added = events.iter().find(|(_, it)| !history.first.has(index) && adds_it(it));
+            let time_unix_ms = added.map_or(0, |(time, _)| *time).max(time_unix_ms);
+            if !explained.contains(&index) {
+                events.push((time_unix_ms, signal));
+            }
+        }
+        events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+    }
+
+    fn set_index_server(&self, export: &mut Export, rosters: &[&Roster]) {
+        let has_index = self.description().overlays.search.contains(&SearchKind::Index);
+        let Some(overlays) = export.scenario.overlays.as_mut().filter(|_| has_index) else {
+            return;
+        };
+        let first = rosters[0].index_server;
+        let last = rosters[rosters.len() - 1].index_server;
+        overlays.servers = selection(&[last]);
+        if first != last {
+            let [first, last] = [first, last].map(peer_name);
+            export.caveats.push(format!(
+                "the index server has moved from {first} to {last}; in the scenario it is always \
+                 {last}"
+            ));
+        }
+    }
+
+    fn membership_caveats(&self, rosters: &[&Roster]) -> Vec<String> {
+        let mut caveats = Vec::new();
+        if rosters.last() != Some(&&Roster::of(self.description())) {
+            caveats.push(
+                "nodes were changed while the network was stopped; the scenario repeats its last \
+                 run, without those changes"
+                    .to_owned(),
+            );
+        }
+        let peers = self.nodes().index_end();
+        let unused = (0..peers).filter(|index| rosters.iter().all(|it| !it.has(*index)));
+        let unused = Vec::from_iter(unused.map(peer_name)).join(", ");
+        if !unused.is_empty() {
+            caveats.push(format!(
+                "the network has run without {unused}; the scenario has them as nodes that never \
+                 start, which figures about a share of all nodes still count"
+            ));
+        }
+        if peers > PEERS_MAX {
+            caveats.push(format!(
+                "with the removed nodes, the scenario has {peers}; only the simulator runs more \
+                 than {PEERS_MAX}"
+            ));
+        }
+        caveats
+    }
+}
+
+impl History {
+    /// All rosters in their order; at least one.
+    fn rosters(&self) -> Vec<&Roster> {
+        let later = self.events.iter().filter_map(|(_, event)| match event {
+            Event::Action(_) => None,
+            Event::Roster(roster) => Some(roster),
+        });
+        [&self.first].into_iter().chain(later).collect()
+    }
+
+    /// Gives the scenario its absent nodes, its actions and its end. `pausing` are the miners
+    /// whose hash rate is zero at times.
+    fn set_actions(&self, export: &mut Export, pausing: Vec<usize>) {
+        let is_absent =
+            |index: &usize| !self.first.has(*index) || self.never_started.contains(index);
+        let absent = Vec::from_iter((0..export.scenario.peers as usize).filter(is_absent));
+        if self.origin_unix_ms.is_some() || !absent.is_empty() {
+            export.scenario.absent = selection(&absent);
+        }
+        let first_time = self.events.first().map(|(time, _)| *time);
+        let origin = self.origin_unix_ms.or(first_time).unwrap_or_default();
+        let spread_ms = START_SPREAD.as_millis() as u64;
+        let mut timeline = Timeline::new(export, &self.first, pausing);
+        for (time_unix_ms, event) in &self.events {
+            let at = Span::from_millis((time_unix_ms + spread_ms).saturating_sub(origin));
+            match event {
+                Event::Action(action) => timeline.on_action(action.clone().with_time(at)),
+                Event::Roster(roster) => timeline.on_roster(at, roster, &self.sides),
+            }
+        }
+        let scenario = &mut export.scenario;
+        let last = scenario.actions.last().map_or(Span::ZERO, Action::at);
+        let load_from = scenario.load.as_ref().map_or(Span::ZERO, |load| load.from);
+        scenario.stop.time = Span::from_nanos(last.max(load_from).nanos() + AFTERMATH.nanos());
+        scenario.stop.blocks = None;
+    }
+}
+
+/// The nodes that are dead or paused after these events, if the `absent` ones were before.
+fn halted_by(events: &[(u64, Event)], absent: &[usize]) -> BTreeSet<usize> {
+    let mut halted = absent.iter().copied().collect_set();
+    for (_, event) in events {
+        let Event::Action(action) = event else { continue };
+        match action {
+            Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
+                halted.extend(indices_in(action));
+            }
+            Action::Heal { .. } => halted.clear(),
+            Action::Resume { .. } | Action::Start { .. } => {
+                indices_in(action).iter().for_each(|index| _ = halted.remove(index));
+            }
+            _ => {}
+        }
+    }
+    halted
+}

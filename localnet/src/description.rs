@@ -1,0 +1,152 @@
+//! The one description of a network of real nodes, which all commands read.
+//!
+//! It is made from [settings](crate::setup::settings) or from a scenario file, and stored in the
+//! [manifest](crate::setup::manifest). Each node's configuration follows from it alone.
+
+mod chain;
+mod check;
+mod from_scenario;
+mod node_config;
+mod nodes;
+#[cfg(test)]
+mod tests;
+mod to_scenario;
+mod validators;
+
+use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
+use synod_node::net::Multiaddr;
+use synod_sim::model::Links;
+
+pub use self::chain::ChainDescription;
+pub(crate) use self::check::check_counts;
+pub(crate) use self::nodes::MINER_PREFIX;
+pub use self::nodes::{Node, Nodes, Place, is_peer_name, miner_wallet, peer_name};
+pub use self::validators::Validators;
+use crate::setup::settings::{Gossip, PlaySettings, Transport};
+
+/// A network of real nodes.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Description {
+    /// Its chain.
+    pub chain: ChainDescription,
+    /// The overlays that all nodes join.
+    pub overlays: Overlays,
+    /// How its nodes run and connect.
+    pub deployment: Deployment,
+    /// Its nodes.
+    pub nodes: Nodes,
+    /// Which nodes are the chain's validators.
+    pub validators: Validators,
+    /// Whether it was made from a scenario file, which its directory then has.
+    pub has_scenario: bool,
+}
+
+/// The overlays of a network.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Overlays {
+    /// The distributed hash tables.
+    pub dht: Vec<DhtKind>,
+    /// The number of nodes that store a provider record, unless it is the default.
+    pub replicas: Option<u8>,
+    /// The defences of `kademlia-lab` against Sybils.
+    pub defences: Vec<Defence>,
+    /// The search protocols.
+    pub search: Vec<SearchKind>,
+    /// The name of the node that serves the central index. By default, it is the first node.
+    pub index_server: Option<String>,
+    /// The interval of their maintenance, if a scenario sets it.
+    pub round_ms: Option<u64>,
+}
+
+/// How the nodes of a network run and connect. The machines that they run on are a
+/// [`Placement`](crate::machines::Placement), which may be another at each start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Deployment {
+    /// The transport of connections.
+    pub transport: Transport,
+    /// The gossip protocol for blocks and transactions.
+    pub gossip: Gossip,
+    /// Regions of Amazon Web Services, which the nodes take in turn.
+    pub regions: Vec<String>,
+    /// Whether the full nodes delete old blocks.
+    pub prune: bool,
+    /// The hashes per second of each full node that has no rate of its own.
+    pub hash_rate: u64,
+    /// What a devnet with blocks on demand needs.
+    pub play: Option<PlaySettings>,
+}
+
+impl Description {
+    /// The hashes per second with which a node mines under proof of work.
+    pub fn hash_rate(&self, index: usize) -> u64 {
+        let node = &self.nodes[index];
+        if node.light { 0 } else { node.own_hash_rate.unwrap_or(self.deployment.hash_rate) }
+    }
+
+    /// The hashes per second of all nodes together.
+    pub fn total_hash_rate(&self) -> u64 {
+        self.nodes.iter().map(|(index, _)| self.hash_rate(index)).fold(0, u64::saturating_add)
+    }
+
+    /// The nodes that may make blocks: the validators, or else all full nodes.
+    pub fn makers(&self) -> Vec<usize> {
+        if self.validators.is_empty() { self.nodes.full() } else { self.validators.nodes() }
+    }
+
+    /// The node that serves the central index, if the network has that overlay.
+    pub fn index_server(&self) -> usize {
+        let named = self.overlays.index_server.as_ref().and_then(|name| self.nodes.find(name));
+        named.unwrap_or_else(|| self.nodes.first())
+    }
+
+    /// Whether it is a devnet with blocks on demand, or with a block for each transaction.
+    pub const fn is_play(&self) -> bool {
+        self.deployment.play.is_some()
+    }
+
+    /// Whether transactions stay pending until somebody asks for a block.
+    pub fn mines_on_demand(&self) -> bool {
+        self.deployment.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
+    }
+
+    /// The addresses at which other nodes connect to a node, with its peer id.
+    pub fn addresses(&self, index: usize) -> Vec<Multiaddr> {
+        self.nodes[index].addresses(self.deployment.transport)
+    }
+
+    /// The links between the regions of the nodes' machines, or between those of the deployment.
+    pub(crate) fn links(&self) -> Option<Links> {
+        // Locations go by index, so a removed node needs one, too.
+        let region = |index| {
+            let node = self.nodes.get(index).or_else(|| self.nodes.values().next())?;
+            node.place.as_ref()?.region.clone()
+        };
+        let of_machines: Option<_> = (0..self.nodes.index_end()).map(region).collect();
+        links_between(of_machines.unwrap_or_else(|| self.deployment.regions.clone()))
+    }
+}
+
+impl Overlays {
+    /// Whether the nodes join one of synod's own DHTs.
+    pub fn has_own_dht(&self) -> bool {
+        self.dht.iter().any(|kind| *kind != DhtKind::Kademlia)
+    }
+}
+
+impl Deployment {
+    /// The seed of all keys. Without it, they are random.
+    pub(crate) fn key_seed(&self) -> Option<u64> {
+        self.play.as_ref()?.seed
+    }
+
+    /// The port of the API of the node with this index, unless the system chooses it.
+    pub(crate) fn api_port(&self, index: usize) -> Option<u16> {
+        self.play.as_ref()?.api_port?.checked_add(index.try_into().ok()?)
+    }
+}
+
+/// The links between nodes that take these regions in turn, if there are any.
+fn links_between(locations: Vec<String>) -> Option<Links> {
+    let regions = Some("aws".to_owned());
+    (!locations.is_empty()).then(|| Links { regions, locations, ..Links::default() })
+}

@@ -1,0 +1,81 @@
+//! The chain of a network: its engine, its ledger and its first wallets.
+
+use std::time::Duration;
+
+use synod_collections::Collect;
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::EngineError;
+use synod_experiment::protocols::Fingerprint;
+use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX};
+
+use crate::setup::settings::{Consensus, LedgerSettings, WalletSettings};
+
+/// The chain of a network. The genesis fixes all of it but the route of transactions.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChainDescription {
+    /// The chain's id. It is empty until the genesis is made.
+    pub id: String,
+    /// How often the network was reset before this chain began.
+    pub resets: u32,
+    /// The engine's code, if `--protocol` has loaded it.
+    pub protocol: Option<Fingerprint>,
+    /// The network's name.
+    pub name: String,
+    /// The engine.
+    pub consensus: Consensus,
+    /// The parameters of the engine that were set.
+    pub params: EngineFields,
+    /// The number of validators that was asked for; 0 for as many as possible.
+    pub validators_wanted: usize,
+    /// The target time between blocks.
+    pub block_time: Duration,
+    /// Whether a staker that signs two blocks at the same height loses its stake.
+    pub slasher: bool,
+    /// From which seed stakes draw.
+    pub lottery: Lottery,
+    /// Each node's stake in the genesis.
+    pub stake: Amount,
+    /// The number of blocks that the difficulty adjustment considers; 0 disables it.
+    pub retarget_window: u32,
+    /// How transactions reach those who make blocks. `None` leaves it to the engine.
+    pub payments: Option<PaymentRoute>,
+    /// The parameters of the ledger.
+    pub ledger: LedgerSettings,
+    /// The wallets with UTXOs in the genesis.
+    pub wallets: Vec<WalletSettings>,
+}
+
+impl ChainDescription {
+    /// The number of validators in a new genesis for this many full nodes.
+    pub(crate) fn validators_among(&self, full: usize) -> usize {
+        match (self.consensus.has_validators(), self.validators_wanted) {
+            (false, _) => 0,
+            (true, 0) => full.min(VALIDATORS_MAX),
+            (true, count) => count,
+        }
+    }
+
+    /// The parameters of the engine: those that are set, and the defaults of the others.
+    pub fn all_params(&self) -> Result<EngineFields, EngineError> {
+        self.consensus.about().complete_params(&self.chosen_params())
+    }
+
+    /// The parameters that are set, or for which real nodes have another default than the engine.
+    pub(super) fn chosen_params(&self) -> EngineFields {
+        let defaults: &[(&str, u64)] = match (self.consensus, self.lottery) {
+            // Processes that share a few cores need longer to fill a batch. The other two are the
+            // example in Castro and Liskov 1999, section 4.3.
+            (Consensus::Pbft, _) => {
+                &[("batch_delay_ms", 10), ("checkpoint_interval", 100), ("watermark_window", 200)]
+            }
+            // Three epochs of 64 blocks. Of the 64 bits of a seed, honest stakers with a majority
+            // give more than 32. The other values are those of a genesis file.
+            (Consensus::Pos, Lottery::Epoch) => &[("stake_depth", 192), ("unbonding", 256)],
+            (Consensus::Pos, Lottery::Parent) => &[("stake_depth", 32), ("unbonding", 256)],
+            (Consensus::Other(_) | Consensus::Pow, _) => &[],
+        };
+        let defaults = defaults.iter().map(|&(name, value)| (name.to_owned(), value.into()));
+        let set = self.params.iter().map(|(name, value)| (name.replace('-', "_"), value.clone()));
+        defaults.chain(set).collect_map()
+    }
+}

@@ -1,0 +1,247 @@
+//! Checks that real nodes can run a network.
+
+use std::time::Duration;
+
+use synod_collections::SharedSort;
+use synod_consensus::engine::Makers;
+use synod_dht::overlay::Quorum;
+use synod_ledger::{STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN};
+use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
+
+use super::{Description, links_between};
+use crate::error::LocalnetError;
+use crate::setup::settings::{Consensus, NODES_MAX, Transport};
+
+impl Description {
+    /// Says so if all full nodes would have been validators by default, but there were too many.
+    pub fn validators_warning(&self) -> Option<String> {
+        let is_default = self.chain.consensus.has_validators() && self.chain.validators_wanted == 0;
+        let founders = self.nodes.values().filter(|node| !node.light && !node.is_added);
+        synod_scenario::config::validator_limit_warning(founders.count(), "--validators")
+            .filter(|_| is_default)
+    }
+
+    /// Checks a new or changed network. Errors name the settings that are wrong.
+    pub fn check(&self) -> Result<(), LocalnetError> {
+        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        check_counts(self.nodes.count(), self.nodes.light().len())?;
+        if self.chain.block_time < Duration::from_millis(100)
+            || self.chain.block_time > Duration::from_secs(86_400)
+        {
+            return setting("block_time", "it must be from 100ms to 24h");
+        }
+        self.check_engine()?;
+        self.check_adversaries()?;
+        self.check_play()?;
+        self.check_regions()?;
+        self.check_dht()?;
+        let mut names: Vec<&str> =
+            self.chain.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
+        names.shared_sort();
+        if names.windows(2).any(|pair| pair[0] == pair[1]) {
+            return setting("wallets", "two wallets have the same name; rename one");
+        }
+        names.into_iter().try_for_each(crate::pay::wallets::check_name)
+    }
+
+    fn check_dht(&self) -> Result<(), LocalnetError> {
+        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        if self.overlays.replicas.is_some_and(|count| !(1..=Quorum::REPLICAS_MAX).contains(&count))
+        {
+            return setting("replicas", "it must be from 1 to 20");
+        }
+        if self.overlays.replicas.is_some() && !self.overlays.has_own_dht() {
+            return setting(
+                "replicas",
+                "it applies to chord and kademlia-lab; add one of them with `--dht`",
+            );
+        }
+        if !self.overlays.defences.is_empty() && !self.overlays.dht.contains(&DhtKind::KademliaLab)
+        {
+            return setting(
+                "defences",
+                "only kademlia-lab has them; add it with `--dht`, or use `--defences none`",
+            );
+        }
+        Ok(())
+    }
+
+    /// Checks that the engine can run this network.
+    fn check_engine(&self) -> Result<(), LocalnetError> {
+        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        let validators = self.validators.count();
+        let has_room = validators <= self.nodes.full().len().min(VALIDATORS_MAX)
+            && self.validators.nodes().iter().all(|index| !self.nodes[*index].light);
+        match self.chain.consensus {
+            Consensus::Other(_) if !has_room => setting(
+                "validators",
+                "there can be at most 128 validators, and each must be a full node; change \
+                 `--validators` or `--nodes`",
+            ),
+            Consensus::Other(engine)
+                if self.deployment.play.is_some() && !engine.about().is_final() =>
+            {
+                setting(
+                    "consensus",
+                    "this engine's validators make blocks by the clock, so it cannot make them on \
+                     demand (`--mine`, `--seed` or `--api-port`); use pow, pos, or an engine whose \
+                     blocks are final at once",
+                )
+            }
+            Consensus::Other(engine) => engine
+                .check(&self.chain.params, validators)
+                .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
+            Consensus::Pbft if !has_room || validators < VALIDATORS_MIN => setting(
+                "validators",
+                "pbft needs from 4 to 128 validators, and each must be a full node; change \
+                 `--validators` or `--nodes`",
+            ),
+            Consensus::Pos if !self.nodes.light().is_empty() => setting(
+                "light",
+                "light clients do not work with proof of stake, because they cannot verify a \
+                 header without the stakes; use another engine",
+            ),
+            Consensus::Pos
+                if self.chain.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS) =>
+            {
+                setting(
+                    "block_time",
+                    "proof of stake needs 2s or more, because stakers have one attempt per second",
+                )
+            }
+            Consensus::Pbft | Consensus::Pos | Consensus::Pow => self.chain_config().map(drop),
+        }
+    }
+
+    fn check_regions(&self) -> Result<(), LocalnetError> {
+        let Some(links) = links_between(self.deployment.regions.clone()) else { return Ok(()) };
+        if self.deployment.transport != Transport::Tcp {
+            return Err(LocalnetError::Setting {
+                name: "regions",
+                expected: "only links over TCP have latencies; use `--transport tcp`",
+            });
+        }
+        match links.compile(0, |_| unreachable!("the regions are built in")) {
+            Ok(_) => Ok(()),
+            Err(error) => Err(LocalnetError::InvalidRequest {
+                message: format!(
+                    "`regions`: {error}; for a file with latencies, use `--scenario` with \
+                     `links.regions`"
+                ),
+            }),
+        }
+    }
+
+    fn check_play(&self) -> Result<(), LocalnetError> {
+        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        let Some(play) = &self.deployment.play else {
+            return match self.chain.wallets.iter().any(|wallet| wallet.key.is_some()) {
+                true => setting(
+                    "wallets.key",
+                    "only a devnet with blocks on demand accepts a given key; remove the key, or \
+                     add a section [play]",
+                ),
+                false => Ok(()),
+            };
+        };
+        if !self.nodes.light().is_empty() {
+            return setting(
+                "light",
+                "a devnet with blocks on demand cannot have light clients; set it to 0",
+            );
+        }
+        if self.deployment.prune {
+            return setting(
+                "prune",
+                "a devnet with blocks on demand keeps all blocks, so that it can return to any of \
+                 them; turn pruning off",
+            );
+        }
+        if self.nodes.values().any(|node| node.adversary.is_some()) {
+            return setting(
+                "adversaries",
+                "a devnet with blocks on demand cannot have adversaries; remove them",
+            );
+        }
+        if play.seed.is_some_and(|seed| i64::try_from(seed).is_err()) {
+            return setting("play.seed", "it must be from 0 to 9223372036854775807");
+        }
+        match play.api_port {
+            Some(port)
+                if usize::from(port) + self.nodes.index_end() > usize::from(u16::MAX) + 1
+                    || port == 0 =>
+            {
+                setting(
+                    "play.api_port",
+                    "the nodes take consecutive ports from this one, and all must be from 1 to \
+                     65535",
+                )
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn check_adversaries(&self) -> Result<(), LocalnetError> {
+        for node in self.nodes.values() {
+            if let Some(behaviour) = &node.adversary {
+                self.check_adversary(&node.name, behaviour)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that there is a node with this name, and that it can have this behaviour.
+    pub(crate) fn check_adversary(&self, name: &str, behaviour: &str) -> Result<(), LocalnetError> {
+        let index = self.nodes.find(name);
+        if behaviour == SABOTEUR && index.is_some() {
+            if self.overlays.dht.is_empty() && self.overlays.search.is_empty() {
+                return Err(LocalnetError::Setting {
+                    name: "dht",
+                    expected: "a saboteur needs an overlay to attack; add `--dht` or `--search`",
+                });
+            }
+            return Ok(());
+        }
+        let about = self.chain.consensus.about();
+        let makers = self.makers();
+        if !index.is_some_and(|index| makers.contains(&index)) {
+            let expected = format!("the {} {}", about.makers().name(), self.names_of(&makers));
+            return Err(LocalnetError::Adversary { expected, got: name.to_owned() });
+        }
+        let behaviours: &[&str] = match about.makers() {
+            Makers::Miners => &[SELFISH_MINER],
+            Makers::Stakers => &[GRINDER, MULTI_MINTER],
+            _ => about.adversaries(),
+        };
+        if !behaviours.contains(&behaviour) {
+            let expected = behaviours.join(", ");
+            return Err(LocalnetError::Adversary { expected, got: behaviour.to_owned() });
+        }
+        Ok(())
+    }
+
+    /// The names of these nodes, such as `peer2 to peer4, peer6`.
+    fn names_of(&self, indices: &[usize]) -> String {
+        let name = |index: usize| &self.nodes[index].name;
+        let ranges = indices.chunk_by(|one, next| one + 1 == *next).map(|range| match *range {
+            [first, .., last] => format!("{} to {}", name(first), name(last)),
+            _ => name(range[0]).clone(),
+        });
+        Vec::from_iter(ranges).join(", ")
+    }
+}
+
+/// Checks the number of nodes, and how many of them are light clients.
+pub(crate) fn check_counts(nodes: usize, light: usize) -> Result<(), LocalnetError> {
+    let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+    if nodes == 0 || nodes > NODES_MAX {
+        return setting("nodes", "a network must have from 1 to 500 nodes");
+    }
+    if light >= nodes {
+        return setting(
+            "light",
+            "at least one node must store the blocks; use fewer light clients than `nodes`",
+        );
+    }
+    Ok(())
+}

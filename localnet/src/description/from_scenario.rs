@@ -1,0 +1,123 @@
+//! Describes the network that runs a scenario file.
+
+use synod_consensus::engine::params_of;
+use synod_ledger::EngineFields;
+use synod_machine::PeerId;
+use synod_node::config::{Defence, DhtKind, SearchKind};
+use synod_scenario::config::{OverlaysConfig, Retarget};
+use synod_scenario::overlay::Overlay;
+use synod_scenario::payer::PEOPLE;
+use synod_scenario::{Scenario, ScenarioPlan};
+
+use super::{
+    ChainDescription, Deployment, Description, Node, Nodes, Overlays, Validators, peer_name,
+};
+use crate::scenario::wallet_name;
+use crate::setup::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
+
+/// The mean hashes per second of a node. A hundred such nodes use a sixth of a core.
+const HASH_RATE: u64 = 20_000;
+
+impl Description {
+    /// The network of a scenario with its plan. Real nodes add a wallet for each of its users, and
+    /// real hashing. The genesis is made from the scenario's own chain, which can say more.
+    pub(crate) fn from_scenario(scenario: &Scenario, plan: &ScenarioPlan, gossip: Gossip) -> Self {
+        let chain = chain(scenario, plan);
+        let nodes = nodes(scenario, plan);
+        Self {
+            validators: Validators::first(chain.validators_wanted, &nodes),
+            chain,
+            overlays: overlays(scenario, plan),
+            deployment: Deployment {
+                transport: Transport::Tcp,
+                gossip,
+                regions: Vec::new(),
+                prune: false,
+                hash_rate: HASH_RATE,
+                play: None,
+            },
+            nodes,
+            has_scenario: true,
+        }
+    }
+}
+
+impl Overlays {
+    /// Lets all nodes join an overlay of the simulator. Kademlia is synod's own.
+    pub(crate) fn join(&mut self, overlay: Overlay) {
+        match overlay {
+            Overlay::Chord => self.dht.push(DhtKind::Chord),
+            Overlay::Flood => self.search.push(SearchKind::Flood),
+            Overlay::Index => self.search.push(SearchKind::Index),
+            Overlay::Kademlia => self.dht.push(DhtKind::KademliaLab),
+            Overlay::Other(name) => self.search.push(SearchKind::Other(name)),
+            Overlay::Superpeer => self.search.push(SearchKind::Superpeer),
+        }
+    }
+}
+
+fn chain(scenario: &Scenario, plan: &ScenarioPlan) -> ChainDescription {
+    let chain = &scenario.chain;
+    let wallet = |user| WalletSettings {
+        name: wallet_name(user),
+        amount: chain.balance.0,
+        coins: chain.coins,
+        key: None,
+    };
+    ChainDescription {
+        name: scenario.name.clone(),
+        validators_wanted: chain.engine.validator_count(scenario.peers) as usize,
+        consensus: Consensus::named(plan.chain.about().name).expect("the chain has this engine"),
+        params: match chain.engine.added_params() {
+            Some(_) => params_of(plan.chain.genesis()),
+            // The genesis has those of a built-in engine, as in earlier releases.
+            None => EngineFields::new(),
+        },
+        block_time: chain.block_time.duration(),
+        lottery: chain.lottery.into(),
+        retarget_window: match chain.retarget {
+            Retarget::Lwma { window } => window,
+            Retarget::Off => 0,
+        },
+        payments: chain.payments.map(Into::into),
+        ledger: LedgerSettings {
+            subsidy: chain.subsidy.0,
+            halving_interval: chain.halving_interval,
+            maturity: chain.maturity,
+            block_bytes_max: chain.block_bytes_max,
+            fee_min: chain.fee_min.0,
+        },
+        wallets: (0..PEOPLE).map(wallet).collect(),
+        ..ChainDescription::default()
+    }
+}
+
+fn nodes(scenario: &Scenario, plan: &ScenarioPlan) -> Nodes {
+    // The miners divide it among themselves, so light clients count too.
+    let hash_rate = (HASH_RATE * u64::from(scenario.peers)) as f64 * plan.hash_rate;
+    let per_power = hash_rate / plan.power.iter().sum::<u64>().max(1) as f64;
+    let node = |peer: u32| Node {
+        light: !plan.is_full(PeerId(peer)),
+        own_hash_rate: Some((per_power * plan.power[peer as usize] as f64).ceil() as u64),
+        adversary: plan.adversaries.get(&PeerId(peer)).map(|it| it.name().to_owned()),
+        neighbours: Some(plan.graph.neighbours(peer).iter().map(|it| *it as usize).collect()),
+        ..Node::new(peer as usize)
+    };
+    (0..scenario.peers).map(node).collect()
+}
+
+fn overlays(scenario: &Scenario, plan: &ScenarioPlan) -> Overlays {
+    let mut overlays = Overlays::default();
+    let Some(config) = &scenario.overlays else { return overlays };
+    for overlay in plan.overlays().iter().flat_map(|it| it.modes()) {
+        overlays.join(*overlay);
+    }
+    let is_set = config.replicas != OverlaysConfig::default().replicas;
+    overlays.replicas = (is_set && overlays.has_own_dht()).then_some(config.replicas);
+    overlays.defences.extend(config.detection.then_some(Defence::Detection));
+    overlays.defences.extend(config.regions.then_some(Defence::Regions));
+    let server = config.servers.listed().find(|server| *server != PeerId(0));
+    overlays.index_server = server.map(|server| peer_name(server.0 as usize));
+    overlays.round_ms = Some(config.round.duration().as_millis() as u64);
+    overlays
+}

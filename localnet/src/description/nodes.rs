@@ -1,0 +1,254 @@
+//! The nodes of a network.
+//!
+//! A node keeps its name and its index for life, and no other node ever gets them. A removed node
+//! therefore leaves a gap, and what has recorded an index stays right.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::ops::{Index, IndexMut};
+
+use serde::{Deserialize, Serialize};
+use synod_ledger::Address;
+use synod_machine::Bytes;
+use synod_node::net::Multiaddr;
+
+use crate::setup::create::{LOOPBACK, listen_addresses};
+use crate::setup::settings::Transport;
+
+/// The nodes of a network. Methods leave out those that were removed, unless they say otherwise.
+/// Indexing finds those, too.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Nodes {
+    ever: Vec<Node>,
+    removed: BTreeSet<usize>,
+}
+
+/// A node of a network.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    /// Its name, which is also the name of its directory.
+    pub name: String,
+    /// Its libp2p peer id.
+    pub peer_id: String,
+    /// The address that receives its block rewards.
+    pub miner: Address,
+    /// The wallet with that address, unless it is the node's own.
+    pub miner_wallet: Option<String>,
+    /// The port that it listens on for its peers: TCP, UDP for QUIC, or both.
+    pub port: u16,
+    /// The port of its HTTP API.
+    pub api_port: u16,
+    /// Where it runs, if the network spans machines.
+    pub place: Option<Place>,
+    /// Whether it is a light client, which stores only headers.
+    pub light: bool,
+    /// Its hashes per second, unless it has the network's rate.
+    pub own_hash_rate: Option<u64>,
+    /// Its behaviour, if it is Byzantine.
+    pub adversary: Option<String>,
+    /// The indices of its neighbours, if a scenario fixes them. Some may have been removed.
+    pub neighbours: Option<Vec<usize>>,
+    /// Whether it was added after the network was created.
+    pub is_added: bool,
+}
+
+/// The machine of a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Place {
+    /// The machine's name.
+    pub machine: String,
+    /// The address at which the node listens.
+    pub ip: IpAddr,
+    /// The region whose latencies the machine's links get.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
+}
+
+impl Nodes {
+    /// The nodes with their indices.
+    pub fn iter(&self) -> impl Iterator<Item = (usize, &Node)> + Clone {
+        self.ever().filter(|(index, _)| !self.removed.contains(index))
+    }
+
+    /// Like [`iter`](Self::iter), to change them.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (usize, &mut Node)> {
+        self.ever.iter_mut().enumerate().filter(|(index, _)| !self.removed.contains(index))
+    }
+
+    /// The nodes without their indices.
+    pub fn values(&self) -> impl Iterator<Item = &Node> + Clone {
+        self.iter().map(|(_, node)| node)
+    }
+
+    /// Like [`values`](Self::values), to change them.
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut Node> {
+        self.iter_mut().map(|(_, node)| node)
+    }
+
+    /// The nodes that were removed, with their indices.
+    pub fn removed(&self) -> impl Iterator<Item = (usize, &Node)> {
+        self.removed.iter().map(|index| (*index, &self.ever[*index]))
+    }
+
+    /// The present and the removed nodes, with their indices.
+    pub fn ever(&self) -> impl Iterator<Item = (usize, &Node)> + Clone {
+        self.ever.iter().enumerate()
+    }
+
+    /// The indices of the nodes, in ascending order.
+    pub fn indices(&self) -> Vec<usize> {
+        self.iter().map(|(index, _)| index).collect()
+    }
+
+    /// The indices of the full nodes.
+    pub fn full(&self) -> Vec<usize> {
+        self.iter().filter(|(_, node)| !node.light).map(|(index, _)| index).collect()
+    }
+
+    /// The indices of the light clients.
+    pub fn light(&self) -> Vec<usize> {
+        self.iter().filter(|(_, node)| node.light).map(|(index, _)| index).collect()
+    }
+
+    /// The index of the first node.
+    pub fn first(&self) -> usize {
+        self.iter().next().map_or(0, |(index, _)| index)
+    }
+
+    /// The number of nodes.
+    pub fn count(&self) -> usize {
+        self.ever.len() - self.removed.len()
+    }
+
+    /// The number of nodes that the network was created with. They have the first indices.
+    pub fn founder_count(&self) -> usize {
+        self.ever.iter().take_while(|node| !node.is_added).count()
+    }
+
+    /// The index that the next node gets. All others, present or removed, are below it.
+    pub const fn index_end(&self) -> usize {
+        self.ever.len()
+    }
+
+    /// The node with this index.
+    pub fn get(&self, index: usize) -> Option<&Node> {
+        self.ever.get(index).filter(|_| !self.removed.contains(&index))
+    }
+
+    /// Whether a node has this index.
+    pub fn contains(&self, index: usize) -> bool {
+        self.get(index).is_some()
+    }
+
+    /// The index of the node with this name.
+    pub fn find(&self, name: &str) -> Option<usize> {
+        self.iter().find(|(_, node)| node.name == name).map(|(index, _)| index)
+    }
+
+    /// The index of the node with this peer id.
+    pub fn find_id(&self, peer_id: &str) -> Option<usize> {
+        self.iter().find(|(_, node)| node.peer_id == peer_id).map(|(index, _)| index)
+    }
+
+    /// All ports of the nodes, whether they run or not.
+    pub fn ports(&self) -> impl Iterator<Item = u16> {
+        self.values().flat_map(|node| [node.port, node.api_port])
+    }
+
+    /// Adds a [new](Node::new) node, and returns its index.
+    pub fn add(&mut self) -> usize {
+        let index = self.index_end();
+        self.ever.push(Node { is_added: true, ..Node::new(index) });
+        index
+    }
+
+    /// Removes a node.
+    pub fn remove(&mut self, index: usize) {
+        assert!(index < self.index_end(), "no node has ever had the index {index}");
+        self.removed.insert(index);
+    }
+}
+
+impl FromIterator<Node> for Nodes {
+    fn from_iter<I: IntoIterator<Item = Node>>(nodes: I) -> Self {
+        Self { ever: Vec::from_iter(nodes), removed: BTreeSet::new() }
+    }
+}
+
+impl Index<usize> for Nodes {
+    type Output = Node;
+
+    fn index(&self, index: usize) -> &Node {
+        &self.ever[index]
+    }
+}
+
+impl IndexMut<usize> for Nodes {
+    fn index_mut(&mut self, index: usize) -> &mut Node {
+        &mut self.ever[index]
+    }
+}
+
+impl Node {
+    /// An honest full node for this index. It gets its key and ports when its files are made.
+    pub fn new(index: usize) -> Self {
+        Self {
+            name: peer_name(index),
+            peer_id: String::new(),
+            miner: Address(Bytes::ZERO),
+            miner_wallet: None,
+            port: 0,
+            api_port: 0,
+            place: None,
+            light: false,
+            own_hash_rate: None,
+            adversary: None,
+            neighbours: None,
+            is_added: false,
+        }
+    }
+
+    /// The name of the wallet that receives its block rewards.
+    pub fn wallet(&self) -> String {
+        self.miner_wallet.clone().unwrap_or_else(|| miner_wallet(&self.name))
+    }
+
+    /// The address at which it listens.
+    pub fn ip(&self) -> IpAddr {
+        self.place.as_ref().map_or(LOOPBACK, |place| place.ip)
+    }
+
+    /// The addresses that other nodes connect to, with the peer id.
+    pub fn addresses(&self, transport: Transport) -> Vec<Multiaddr> {
+        let with_id = |address| {
+            format!("{address}/p2p/{}", self.peer_id).parse().expect("the manifest has valid ids")
+        };
+        listen_addresses(transport, self.ip(), self.port).into_iter().map(with_id).collect()
+    }
+
+    /// The address of the node's HTTP API.
+    pub fn api_address(&self) -> String {
+        SocketAddr::new(self.ip(), self.api_port).to_string()
+    }
+}
+
+/// The name that a new node with this index gets.
+pub fn peer_name(index: usize) -> String {
+    format!("peer{}", index + 1)
+}
+
+/// Whether [`peer_name`] gives some node this name.
+pub fn is_peer_name(name: &str) -> bool {
+    let index = || name.strip_prefix("peer")?.parse::<usize>().ok()?.checked_sub(1);
+    index().is_some_and(|index| peer_name(index) == name)
+}
+
+/// The name of the wallet that has a node's own key.
+pub fn miner_wallet(peer: &str) -> String {
+    format!("{MINER_PREFIX}{peer}")
+}
+
+/// How the names of the wallets begin that have the nodes' stakes and block rewards.
+pub(crate) const MINER_PREFIX: &str = "miner-";

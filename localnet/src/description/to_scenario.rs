@@ -1,0 +1,216 @@
+//! Converts a network to a scenario, from which its genesis and its exports are made.
+
+use synod_consensus::PaymentRoute as Route;
+use synod_consensus::engine::EngineError;
+use synod_ledger::{EngineFields, Lottery as Draw};
+use synod_node::config::{
+    Defence, DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER, SearchKind,
+};
+use synod_scenario::config::{
+    Action, AdversaryConfig, ChainConfig, Coins, EngineConfig, GossipConfig, LoadConfig, Lottery,
+    MeshConfig, OtherEngine, OverlaysConfig, PaymentRoute, PeerBehaviour, Retarget,
+    ValidatorBehaviour,
+};
+use synod_scenario::{Scenario, real};
+use synod_sim::model::{Distribution, Links, Span, Topology};
+
+use super::{Description, Overlays};
+use crate::control::faults::selection;
+use crate::error::LocalnetError;
+use crate::setup::settings::{Consensus, Gossip};
+
+/// The delay of links without regions.
+const DELAY: Span = Span::from_millis(1);
+/// How long the scenario runs.
+const DURATION: Span = Span::from_millis(60_000);
+/// The transactions per second for validators that would make no blocks without a load.
+const LOAD_RATE: f64 = 5.0;
+/// Up to this many nodes all find each other.
+const COMPLETE_MAX: usize = 12;
+/// The usual number of neighbours in larger networks.
+const DEGREE: u32 = 6;
+
+impl Description {
+    /// The network as a scenario, in which each node has its index.
+    pub(crate) fn scenario(&self) -> Result<Scenario, LocalnetError> {
+        let peers = self.nodes.index_end();
+        let topology = self.topology(self.nodes.count());
+        let nearby =
+            Links { delay: Some(Distribution::Constant { value: DELAY }), ..Links::default() };
+        let links = self.links().unwrap_or(nearby);
+        let mut scenario =
+            Scenario::minimal(self.chain.name.clone(), peers as u32, topology, links, DURATION);
+        let light = self.nodes.ever().filter(|(_, node)| node.light);
+        scenario.light = selection(&Vec::from_iter(light.map(|(index, _)| index)));
+        scenario.chain = self.chain_config()?;
+        if self.total_hash_rate() == 0 {
+            scenario.mining.hash_rate = 0.0;
+        }
+        scenario.gossip = match self.deployment.gossip {
+            Gossip::Gossipsub | Gossip::Mesh => {
+                GossipConfig::Mesh(MeshConfig { flood_publish: false, ..MeshConfig::default() })
+            }
+            other => GossipConfig::named(other.name()).unwrap_or_default(),
+        };
+        scenario.overlays = overlays(&self.overlays, self.overlay_round_ms());
+        if self.chain.consensus.about().is_final() {
+            scenario.load = Some(LoadConfig { rate: Some(LOAD_RATE), ..LoadConfig::default() });
+        }
+        for (index, node) in self.nodes.ever() {
+            if let Some(adversary) = &node.adversary {
+                add_adversary(&mut scenario, index, adversary);
+            }
+        }
+        Ok(scenario)
+    }
+
+    /// The links between all nodes that the network ever had, such that each has its usual
+    /// neighbours while only `present` of them run.
+    pub(crate) fn topology(&self, present: usize) -> Topology {
+        if present <= COMPLETE_MAX || !self.validators.is_empty() {
+            return Topology::Complete {};
+        }
+        let degree = (DEGREE * self.nodes.index_end() as u32).div_ceil(present as u32);
+        Topology::RandomRegular { degree: degree.next_multiple_of(2) }
+    }
+
+    /// The chain as a scenario has it.
+    pub(crate) fn chain_config(&self) -> Result<ChainConfig, LocalnetError> {
+        self.chain.all_params().map_err(LocalnetError::Parameter)?;
+        let has_retarget = !self.is_play() && !self.chain.consensus.has_validators();
+        let chain = ChainConfig {
+            engine: self.engine(),
+            params: self.chain.chosen_params(),
+            block_time: Span::from_millis(self.chain.block_time.as_millis() as u64),
+            block_bytes_max: self.chain.ledger.block_bytes_max,
+            payments: self.chain.payments.map(|route| match route {
+                Route::Batches => PaymentRoute::Batches,
+                Route::Leader => PaymentRoute::Leader,
+                _ => PaymentRoute::Gossip,
+            }),
+            retarget: match self.chain.retarget_window {
+                window if window > 0 && has_retarget => Retarget::Lwma { window },
+                _ => Retarget::Off,
+            },
+            lottery: match self.chain.lottery {
+                Draw::Epoch => Lottery::Epoch,
+                Draw::Parent => Lottery::Parent,
+            },
+            subsidy: Coins(self.chain.ledger.subsidy),
+            halving_interval: self.chain.ledger.halving_interval,
+            maturity: self.chain.ledger.maturity,
+            fee_min: Coins(self.chain.ledger.fee_min),
+            ..ChainConfig::default()
+        };
+        chain.with_params_in_place().map_err(|error| {
+            let engine = self.chain.consensus.about().name;
+            LocalnetError::Parameter(EngineError::Params { engine, reason: error.to_string() })
+        })
+    }
+
+    /// The engine, with its own defaults.
+    fn engine(&self) -> EngineConfig {
+        let validators = self.validators.count() as u32;
+        match self.chain.consensus {
+            Consensus::Other(engine) => {
+                let params = engine.complete(&EngineFields::new()).unwrap_or_default();
+                let validators = Some(validators);
+                EngineConfig::Other(OtherEngine { engine, validators, params })
+            }
+            Consensus::Pbft => EngineConfig::pbft(validators),
+            Consensus::Pos => {
+                let minters = self.nodes.founder_count() as u32;
+                EngineConfig::pos(minters, Coins(self.chain.stake), self.chain.slasher)
+            }
+            Consensus::Pow => EngineConfig::Pow,
+        }
+    }
+}
+
+fn add_adversary(scenario: &mut Scenario, index: usize, adversary: &str) {
+    let peers = selection(&[index]);
+    let behaviour = match adversary {
+        GRINDER => PeerBehaviour::Grind,
+        MULTI_MINTER => PeerBehaviour::MultiMint,
+        SABOTEUR => PeerBehaviour::Sabotage,
+        SELFISH_MINER => PeerBehaviour::Selfish,
+        _ => {
+            if let Ok(behaviour) = ValidatorBehaviour::named(adversary) {
+                scenario.adversaries.push(AdversaryConfig { peers, behaviour });
+            }
+            return;
+        }
+    };
+    scenario.actions.push(Action::Turn { at: Span::ZERO, peers, behaviour });
+}
+
+/// The simulator has synod's own Kademlia in place of libp2p's.
+fn overlays(real: &Overlays, round_ms: u64) -> Option<OverlaysConfig> {
+    let table = |kind: &DhtKind| if *kind == DhtKind::Chord { "chord" } else { "kademlia" };
+    let searches = real.search.iter().copied().map(SearchKind::name);
+    let mut kinds: Vec<String> =
+        real.dht.iter().map(table).chain(searches).map(str::to_owned).collect();
+    kinds.dedup();
+    let mut overlays = OverlaysConfig::default();
+    overlays.kinds = kinds;
+    overlays.round = Span::from_millis(round_ms);
+    overlays.replicas = real.replicas.unwrap_or(overlays.replicas);
+    overlays.successors = real::successors(overlays.replicas);
+    overlays.detection = real.defences.contains(&Defence::Detection);
+    overlays.regions = real.defences.contains(&Defence::Regions);
+    Some(overlays).filter(|overlays| !overlays.kinds.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+    use synod_consensus::engine::params_of;
+    use synod_scenario::config::Founders;
+
+    use super::*;
+    use crate::setup::settings::Settings;
+
+    fn settings(consensus: Consensus, name: &str, value: impl Into<Value>) -> Settings {
+        let params = [(name.to_owned(), value.into())].into();
+        Settings { consensus, params, ..Settings::default() }
+    }
+
+    fn all(settings: &Settings) -> EngineFields {
+        let chain = settings.describe().and_then(|it| it.chain_config()).expect("valid parameters");
+        let genesis = chain.genesis(5, &Founders::simulated(&chain, 0)).expect("valid parameters");
+        params_of(&genesis)
+    }
+
+    #[test]
+    fn each_parameter_of_a_built_in_engine_changes_itself_and_no_other() {
+        let mut tried = 0;
+        for consensus in [Consensus::Pbft, Consensus::Pos, Consensus::Pow] {
+            let usual = Settings { consensus, ..Settings::default() };
+            for (name, default) in usual.chain().all_params().expect("the defaults are valid") {
+                let changed = settings(consensus, &name.replace('_', "-"), 77);
+                let mut expected = all(&usual);
+                expected.insert(name.clone(), 77.into());
+                assert_eq!(all(&changed), expected);
+                assert!(usual.check_change(&changed).is_err(), "{name} is fixed by the genesis");
+                let same = usual.check_change(&settings(consensus, &name, default));
+                assert!(same.is_ok(), "the default of {name} is no other value");
+                tried += 1;
+            }
+        }
+        assert!(tried >= 8, "only {tried} parameters");
+    }
+
+    #[test]
+    fn a_wrong_parameter_is_named() {
+        let table = [
+            (settings(Consensus::Pow, "target", 1), "unknown parameter `target`; it has none"),
+            (settings(Consensus::Pbft, "validators", 4), "it has batch_delay_ms, batch_max, "),
+            (settings(Consensus::Pbft, "batch_max", "many"), "`batch_max`: invalid type"),
+            (settings(Consensus::Pos, "finder_share", 256), "`finder_share`: invalid value"),
+        ];
+        for (settings, expected) in table {
+            let error = settings.describe().expect_err(expected).to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! The nodes that a load sends to. An added node joins them when it has caught up, so that its
+//! download is not measured as latency.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use synod_ledger::Height;
+use synod_load::Endpoint;
+use synod_node::api::client::Client;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::machines::Site;
+use crate::error::LocalnetError;
+use crate::machines::Machines;
+use crate::nodes::network::{ChangeWatch, Network};
+use crate::nodes::reach::ReachablePeer;
+use crate::nodes::witness::{self, Candidate};
+
+/// The nodes that a load sends to.
+#[derive(Clone, Debug)]
+pub struct Targets {
+    pub(super) present: Vec<Target>,
+    /// Added nodes that are catching up.
+    joining: Vec<Target>,
+    /// The index from which on nodes join. `None` if the user has named the node.
+    pub(super) added_from: Option<usize>,
+    /// `None` for a node that is known only by its address.
+    changes: Option<ChangeWatch>,
+}
+
+/// One of the [`Targets`].
+#[derive(Clone, Debug)]
+pub(super) struct Target {
+    pub(super) name: String,
+    pub(super) client: Client,
+    pub(super) site: Option<Site>,
+    /// See [`Candidate::weight`].
+    weight: u64,
+    /// Whether it runs on the machine that sends.
+    is_near: bool,
+}
+
+impl Targets {
+    /// The node whose API listens at `address`.
+    pub fn at(name: &str, address: &str) -> Self {
+        let client = Client::with_timeout(address, REQUEST_TIMEOUT);
+        let target = Target { name: name.to_owned(), client, site: None, weight: 0, is_near: true };
+        Self { present: vec![target], joining: Vec::new(), added_from: None, changes: None }
+    }
+
+    /// The node at `index`. If it is removed, all others take its place.
+    pub fn one(network: &Network, index: usize) -> Self {
+        Self::of(network, &[index], None)
+    }
+
+    /// All full nodes of a network, but for those on failed machines. Light clients have no UTXO
+    /// set and only relay transactions.
+    pub fn all(network: &Network) -> Self {
+        let nodes = network.nodes();
+        Self::of(network, &network.within_reach(&nodes.full()), Some(nodes.index_end()))
+    }
+
+    pub(super) fn of(network: &Network, indices: &[usize], added_from: Option<usize>) -> Self {
+        let present = indices.iter().map(|index| Target::of(network, *index)).collect();
+        Self { present, joining: Vec::new(), added_from, changes: Some(network.watch()) }
+    }
+
+    /// The targets after the changes so far. Fails if the network was reset.
+    pub(super) fn now(&self) -> Result<Self, LocalnetError> {
+        let mut now = self.clone();
+        now.update().map(|_| now)
+    }
+
+    /// The target whose chain the load follows at first.
+    pub(super) async fn witness(&self) -> Result<ReachablePeer, LocalnetError> {
+        let Self { present, added_from, changes, .. } = self.now()?;
+        let candidate = |Target { name, client, weight, .. }| Candidate { name, client, weight };
+        let peer = witness::choose(present.into_iter().map(candidate).collect()).await?;
+        Ok(ReachablePeer { choice: peer.choice.filter(|_| added_from.is_some()), changes, ..peer })
+    }
+
+    pub(super) fn endpoints(&self) -> Vec<Endpoint> {
+        let endpoint =
+            |Target { name, client, is_near, .. }| Endpoint { name, client, is_preferred: is_near };
+        self.present.iter().cloned().map(endpoint).collect()
+    }
+
+    /// Keeps `endpoints` up to date until the network is reset.
+    pub(super) async fn follow(mut self, endpoints: watch::Sender<Vec<Endpoint>>) {
+        while let Ok(has_changed) = self.update() {
+            if (has_changed || self.admit().await) && !self.present.is_empty() {
+                endpoints.send_replace(self.endpoints());
+            }
+            sleep(ChangeWatch::INTERVAL).await;
+        }
+    }
+
+    /// Takes in the network's changes, and returns whether there were any.
+    fn update(&mut self) -> Result<bool, LocalnetError> {
+        let Some(changes) = &mut self.changes else { return Ok(false) };
+        let Some(network) = changes.poll()? else { return Ok(false) };
+        let nodes = network.nodes();
+        for list in [&mut self.present, &mut self.joining] {
+            list.retain(|target| nodes.find(&target.name).is_some());
+        }
+        if self.present.is_empty() {
+            *self = Self::all(&network);
+        } else if let Some(from) = &mut self.added_from {
+            let added = nodes.full().into_iter().filter(|index| *index >= *from);
+            self.joining.extend(added.map(|index| Target::of(&network, index)));
+            *from = nodes.index_end();
+        }
+        Ok(true)
+    }
+
+    /// Takes in the joining nodes that are no further behind than a present one. Returns whether
+    /// there were any.
+    async fn admit(&mut self) -> bool {
+        if self.joining.is_empty() {
+            return false;
+        }
+        let known = join_all(self.present.iter().take(COMPARED_MAX).map(Target::height)).await;
+        let bar = known.into_iter().flatten().min();
+        let heights = join_all(self.joining.iter().map(Target::height)).await;
+        let count = self.present.len();
+        for (target, height) in std::mem::take(&mut self.joining).into_iter().zip(heights) {
+            if height.is_some() && height >= bar {
+                self.present.push(target);
+            } else {
+                self.joining.push(target);
+            }
+        }
+        self.present.len() > count
+    }
+}
+
+impl Target {
+    fn of(network: &Network, index: usize) -> Self {
+        let site = network.machine_of(index).map(|machine| Site {
+            machines: Arc::new(Machines::of(network.dir())),
+            machine: machine.to_owned(),
+            peer: index,
+        });
+        let machine = network.nodes()[index].place.as_ref().map(|place| &place.machine);
+        let Candidate { name, weight, .. } = network.candidate(index);
+        let client = network.client_with_timeout(index, REQUEST_TIMEOUT);
+        Self { name, client, site, weight, is_near: machine == network.share_of.as_ref() }
+    }
+
+    /// The height of its chain, if it answers and has a peer.
+    async fn height(&self) -> Option<Height> {
+        let status = timeout(HEIGHT_TIMEOUT, self.client.status()).await.ok()?.ok()?;
+        (status.settled && status.peers > 0).then_some(status.height)
+    }
+}
+
+/// The time limit of a request. A node that exceeds it counts as unreachable.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The number of nodes with whose heights that of a joining one is compared.
+const COMPARED_MAX: usize = 4;
+/// A paused node delays the next look at the network by this time.
+const HEIGHT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -1,0 +1,8 @@
+//! Adds nodes to a network, changes them and removes them, whether the network runs or not.
+//!
+//! Each operation holds [`Network::lock_changes`](crate::nodes::network::Network::lock_changes),
+//! checks all that it can, and then commits a new description.
+
+pub mod add;
+pub mod remove;
+pub mod set;

@@ -1,0 +1,226 @@
+//! Adds nodes to a network. Under an engine with validators, they follow the chain and do not vote.
+
+mod catch_up;
+mod side;
+
+use std::path::Path;
+use std::time::Duration;
+
+use synod_ledger::Height;
+use synod_node::config::stake_key::HEIGHT_FILE;
+
+pub use self::catch_up::CatchUp;
+use super::set::NodeChange;
+use crate::description::{Description, miner_wallet};
+use crate::error::LocalnetError;
+use crate::nodes::lifecycle::check_open_files;
+use crate::nodes::network::{ChangeLock, Network, StaleNode};
+use crate::nodes::process;
+use crate::pay::wallets::Wallets;
+use crate::setup::create::{CONFIG, DATA, LOOPBACK, make_key, save_config};
+use crate::setup::miner::Miner;
+use crate::setup::settings::{NODES_MAX, Transport};
+use crate::setup::{files, ports};
+
+/// The nodes to add.
+#[derive(Clone, Debug)]
+pub struct NewNodes {
+    /// Their number.
+    pub count: usize,
+    /// Whether they are light clients.
+    pub light: bool,
+    /// Their hash rate and miner. By default, each has the network's rate and a new wallet.
+    pub mining: NodeChange,
+    /// The node whose side of a partition they join. By default, it is the witness.
+    pub beside: Option<String>,
+    /// The machine that runs them. By default, each goes to the one with the fewest nodes.
+    pub machine: Option<String>,
+}
+
+impl Default for NewNodes {
+    fn default() -> Self {
+        Self { count: 1, light: false, mining: NodeChange::default(), beside: None, machine: None }
+    }
+}
+
+/// The result of [`Network::add_nodes`].
+#[derive(Debug)]
+pub struct Addition {
+    /// The new nodes.
+    pub indices: Vec<usize>,
+    /// The earlier nodes on their side, if faults cut them off from others.
+    pub side: Option<Vec<usize>>,
+    /// The running nodes that have not heard of the change.
+    pub stale: Vec<StaleNode>,
+    /// `None` if the network does not run.
+    goal: Option<Goal>,
+}
+
+impl Addition {
+    /// Whether the nodes were started. They are not if no other node runs.
+    pub const fn is_running(&self) -> bool {
+        self.goal.is_some()
+    }
+}
+
+/// The chain with which new nodes catch up.
+#[derive(Clone, Copy, Debug)]
+struct Goal {
+    /// The node with the best chain of their side.
+    node: usize,
+    /// Its height when they were added.
+    height: Height,
+}
+
+impl Network {
+    /// Adds nodes, all or none. If the network runs, starts them and waits for their APIs, at most
+    /// for `limit`; [`wait_caught_up`](Self::wait_caught_up) then waits for their chains.
+    pub async fn add_nodes(
+        &mut self,
+        request: &NewNodes,
+        limit: Duration,
+    ) -> Result<Addition, LocalnetError> {
+        let lock = self.lock_changes().await?;
+        self.check_files(&self.indices())?;
+        let (mut new, indices) = self.describe_added(request)?;
+        // No partition may begin or end between the choice of the side and the start.
+        let faults_lock = self.lock_faults().await?;
+        let side = self.choose_side(request).await?;
+        self.stage_nodes(&lock, &mut new, &indices, &side.contacts)?;
+        for &index in &indices {
+            let data = lock.staging()?.join(&new.nodes[index].name).join(DATA);
+            self.stage_faults(&side, &data)?;
+            if let Some(miner) = request.mining.miner.as_ref().filter(|miner| miner.mints()) {
+                miner.install(&data)?;
+                files::write(&data.join(HEIGHT_FILE), self.stake_height_file().await.as_bytes())?;
+            }
+        }
+        let stale = self.commit(&lock, new).await?;
+        for &index in &indices {
+            self.note_side(index, side.beside)?;
+            self.cut_far_ends(&side, index).await?;
+        }
+        if side.goal.is_some() {
+            if let Some(unsent) = stale.iter().find(|node| indices.contains(&node.index)) {
+                return Err(LocalnetError::Check { what: unsent.to_string() });
+            }
+            self.start_each(&indices, self.is_attached).await?;
+            drop(faults_lock);
+            self.wait_ready(&indices, limit, |_| {}).await?;
+        }
+        let members = side.is_apart().then_some(side.members);
+        Ok(Addition { indices, side: members, stale, goal: side.goal })
+    }
+
+    /// The description with the new nodes, which have no keys yet, and their indices.
+    pub(crate) fn describe_added(
+        &self,
+        request: &NewNodes,
+    ) -> Result<(Description, Vec<usize>), LocalnetError> {
+        self.check_addition(request)?;
+        let mut new = self.description().clone();
+        let mut indices = Vec::new();
+        for site in self.find_sites(request.count, request.machine.as_deref())? {
+            let index = new.nodes.add();
+            let api_port = fixed_api_port(&new, index)?;
+            let node = &mut new.nodes[index];
+            check_name_is_free(self.dir(), &node.name)?;
+            node.light = request.light;
+            node.place = site.place;
+            node.port = site.port;
+            node.api_port = api_port.unwrap_or(site.api_port);
+            request.mining.apply(node);
+            indices.push(index);
+        }
+        new.check()?;
+        Ok((new, indices))
+    }
+
+    /// Stages the keys, wallets and configurations of new nodes. They dial `contacts` first,
+    /// because their usual bootstrap nodes may be down or cut off, or may have pruned their blocks.
+    pub(crate) fn stage_nodes(
+        &self,
+        lock: &ChangeLock,
+        new: &mut Description,
+        indices: &[usize],
+        contacts: &[usize],
+    ) -> Result<(), LocalnetError> {
+        let staging = lock.staging()?;
+        copy_passphrase(self.dir(), &staging)?;
+        for &index in indices {
+            make_key(&staging, &mut new.nodes[index], new.deployment.key_seed())?;
+        }
+        let first = Vec::from_iter(contacts.iter().flat_map(|index| new.addresses(*index)));
+        for &index in indices {
+            let mut config = new.node_config(index);
+            config.bootstrap.retain(|address| !first.contains(address));
+            config.bootstrap.splice(..0, first.clone());
+            save_config(&staging.join(&new.nodes[index].name).join(CONFIG), &config)?;
+        }
+        Ok(())
+    }
+
+    fn check_addition(&self, request: &NewNodes) -> Result<(), LocalnetError> {
+        let NewNodes { count, light, mining, .. } = request;
+        let refuse = |message| Err(LocalnetError::InvalidRequest { message });
+        let present = self.nodes().count();
+        if present.saturating_add(*count) > NODES_MAX {
+            return refuse(format!(
+                "a network has at most {NODES_MAX} nodes, and this one has {present}; add fewer, \
+                 or remove some first"
+            ));
+        }
+        if *light && self.description().is_play() {
+            return refuse(
+                "`--light`: a devnet with blocks on demand cannot have light clients; add a full \
+                 node"
+                    .to_owned(),
+            );
+        }
+        if *count > 1 && mining.miner.as_ref().is_some_and(Miner::mints) {
+            return refuse(
+                "`--miner`: only one node can mint with a stake; leave out `--count`".to_owned(),
+            );
+        }
+        mining.check(self, None)?;
+        check_open_files(present + count, process::raise_open_files())
+    }
+}
+
+/// The port of a new node's API, if the network was created with `--api-port`.
+fn fixed_api_port(new: &Description, index: usize) -> Result<Option<u16>, LocalnetError> {
+    let Some(port) = new.deployment.api_port(index) else { return Ok(None) };
+    let in_use = |cause: String| {
+        let reason = format!("{cause}; `--api-port` gives it to {}", new.nodes[index].name);
+        LocalnetError::PortInUse { port, reason }
+    };
+    if new.nodes.ports().any(|taken| taken == port) {
+        return Err(in_use("another node has it in net.toml".to_owned()));
+    }
+    ports::check_free(LOOPBACK, port, Transport::Tcp).map_err(|it| in_use(it.to_string()))?;
+    Ok(Some(port))
+}
+
+/// Checks that no file or wallet of the user's is in the way of a new node.
+fn check_name_is_free(dir: &Path, name: &str) -> Result<(), LocalnetError> {
+    for path in [dir.join(name), Wallets::of(dir).path(&miner_wallet(name))] {
+        if path.symlink_metadata().is_ok() {
+            let message = format!(
+                "the next node is {name}, but {} exists already; move it elsewhere",
+                path.display()
+            );
+            return Err(LocalnetError::InvalidRequest { message });
+        }
+    }
+    Ok(())
+}
+
+/// Gives the test wallets that are made in `staging` the passphrase of those in `dir`.
+fn copy_passphrase(dir: &Path, staging: &Path) -> Result<(), LocalnetError> {
+    let [from, to] = [dir, staging].map(|it| Wallets::of(it).passphrase_path());
+    if !from.exists() {
+        return Ok(());
+    }
+    files::create_dir(synod_files::folder_of(&to))?;
+    files::write_secret(&to, files::read(&from)?.as_bytes())
+}

@@ -1,0 +1,184 @@
+//! Chooses the side of a partition that new nodes join, and checks that it has all blocks.
+//!
+//! A new node gets the cuts of one node of that side, so it connects nobody whom that node does not
+//! connect. It has them before its first dial, and one end of a link is enough to cut it.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use futures::future::join_all;
+use synod_collections::{Collect, SharedSort};
+use synod_ledger::Height;
+use synod_load::ChainRank;
+use synod_node::api::client::ClientError;
+use synod_node::api::types::{BlockRef, Faults};
+use synod_node::fault_files;
+use synod_scenario::config::Action;
+use synod_sim::model::Span;
+
+use super::{Goal, NewNodes};
+use crate::control::faults::{self, selection};
+use crate::error::LocalnetError;
+use crate::nodes::connectivity::CONNECTIONS_MIN;
+use crate::nodes::network::{Network, PeerState};
+use crate::nodes::reach::ReachablePeer;
+
+/// Where new nodes join.
+pub(super) struct JoinedSide {
+    /// The node whose cuts they get.
+    pub(super) beside: usize,
+    /// The nodes from which they are not cut off, running or not.
+    pub(super) members: Vec<usize>,
+    /// Some members that answer. The first has all blocks.
+    pub(super) contacts: Vec<usize>,
+    /// `None` if the network does not run.
+    pub(super) goal: Option<Goal>,
+    faults: Faults,
+}
+
+impl JoinedSide {
+    /// Whether the new nodes are cut off from any other.
+    pub(super) fn is_apart(&self) -> bool {
+        self.faults != Faults::default()
+    }
+}
+
+impl Network {
+    /// The side that new nodes join. It is an error if they could not catch up there.
+    pub(super) async fn choose_side(
+        &self,
+        request: &NewNodes,
+    ) -> Result<JoinedSide, LocalnetError> {
+        let is_running = self.running_count() > 0;
+        let beside = match &request.beside {
+            Some(name) => self.find(name)?,
+            None if is_running => self.find(&self.witness().await?.name)?,
+            None => self.nodes().first(),
+        };
+        let faults = self.cuts_of(beside).await;
+        let lists = [&faults.cut, &faults.lost_to, &faults.lost_from];
+        let mut members = self.indices();
+        members.retain(|index| !lists.iter().any(|it| it.contains(&self.nodes()[*index].peer_id)));
+        let mut side = JoinedSide { beside, members, contacts: vec![beside], goal: None, faults };
+        if is_running {
+            self.find_contacts(&mut side, request.light).await?;
+        } else if !request.light && self.configs()?.values().all(|it| it.prune || it.light) {
+            let message = "all nodes prune their blocks, and only a running node can tell whether \
+                           it still has them all; run `synod up` first";
+            return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
+        }
+        Ok(side)
+    }
+
+    /// Writes the faults with which a new node starts to its data folder.
+    pub(super) fn stage_faults(&self, side: &JoinedSide, data: &Path) -> Result<(), LocalnetError> {
+        if !side.is_apart() {
+            return Ok(());
+        }
+        // The faults of a snapshot are in another file, which outlasts `synod up`.
+        let path = data.join(self.faults_path(side.beside).file_name().unwrap_or_default());
+        fault_files::write(&path, &side.faults).map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    /// Has the other sides cut their links to a new node, as they have to all nodes of its side.
+    pub(super) async fn cut_far_ends(
+        &mut self,
+        side: &JoinedSide,
+        index: usize,
+    ) -> Result<(), LocalnetError> {
+        for id in &side.faults.cut {
+            let Some(other) = self.nodes().find_id(id) else { continue };
+            let peers = selection(&[other, index]);
+            let cut =
+                Action::Link { at: Span::ZERO, peers, cut: true, delay: Span::ZERO, loss: 0.0 };
+            self.apply_everywhere(&cut).await?;
+        }
+        Ok(())
+    }
+
+    /// The links of a node that either end has cut, as faults of that node alone.
+    async fn cuts_of(&self, index: usize) -> Faults {
+        let all = self.indices().into_iter().map(async |it| (it, self.last_faults(it).await));
+        let all: BTreeMap<usize, Faults> = join_all(all).await.collect_map();
+        let id = &self.nodes()[index].peer_id;
+        let merged = |own: &[String], far_end: fn(&Faults) -> &Vec<String>| {
+            let mut ids: BTreeSet<String> = own.iter().cloned().collect_set();
+            let others = all.iter().filter(|(_, faults)| far_end(faults).contains(id));
+            ids.extend(others.map(|(other, _)| self.nodes()[*other].peer_id.clone()));
+            for (_, removed) in self.nodes().removed() {
+                ids.remove(&removed.peer_id);
+            }
+            Vec::from_iter(ids)
+        };
+        let own = &all[&index];
+        Faults {
+            cut: merged(&own.cut, |far| &far.cut),
+            lost_to: merged(&own.lost_to, |far| &far.lost_from),
+            lost_from: merged(&own.lost_from, |far| &far.lost_to),
+            ..Faults::default()
+        }
+    }
+
+    /// The faults that a node has, or with which it will go on.
+    async fn last_faults(&self, index: usize) -> Faults {
+        if matches!(self.state(index), PeerState::Ready(_))
+            && let Ok(faults) = self.client(index).faults().await
+        {
+            return faults;
+        }
+        // A node whose file is damaged starts without faults.
+        faults::read(&self.faults_path(index)).unwrap_or_default()
+    }
+
+    /// Sets the contacts and the goal. A light client needs only headers, which nobody prunes.
+    async fn find_contacts(&self, side: &mut JoinedSide, light: bool) -> Result<(), LocalnetError> {
+        let refuse = |message| Err(LocalnetError::InvalidRequest { message });
+        let name = &self.nodes()[side.beside].name;
+        // A node that is down may be the only link between two sides.
+        if self.reach(side.beside).await.is_err() {
+            return refuse(format!("{name} does not answer; name a running node with `--beside`"));
+        }
+        let asked = side.members.iter().map(async |&it| Some((it, self.reach(it).await.ok()?)));
+        let mut full = Vec::from_iter(join_all(asked).await.into_iter().flatten());
+        full.retain(|(_, peer)| !peer.status.light);
+        full.shared_sort_by_key(|(_, peer)| Reverse(ChainRank::of(&peer.status)));
+        let place = if side.is_apart() { format!(" on the side of {name}") } else { String::new() };
+        let Some((node, best)) = full.first() else {
+            return refuse(format!(
+                "no full node{place} is running, so a new node could not catch up; run `synod \
+                 fault heal` first"
+            ));
+        };
+        side.goal = Some(Goal { node: *node, height: best.status.height });
+        for (source, peer) in &full {
+            if light || has_all_blocks(peer, best).await? {
+                let others = full.iter().map(|(index, _)| *index).filter(|it| it != source);
+                side.contacts = [*source].into_iter().chain(others).take(CONNECTIONS_MIN).collect();
+                return Ok(());
+            }
+        }
+        refuse(format!(
+            "no running node{place} has all blocks, so a new node could not catch up; bring back \
+             one that does not prune with `synod fault heal`, or begin a new chain with `synod \
+             reset`"
+        ))
+    }
+}
+
+/// Whether `peer` has the blocks up to its tip, and `best` the rest. Blocks are pruned in order.
+async fn has_all_blocks(peer: &ReachablePeer, best: &ReachablePeer) -> Result<bool, LocalnetError> {
+    Ok(has_blocks_above(peer, Height::GENESIS).await?
+        && has_blocks_above(best, peer.status.height).await?)
+}
+
+async fn has_blocks_above(peer: &ReachablePeer, height: Height) -> Result<bool, LocalnetError> {
+    if peer.status.height <= height {
+        return Ok(true);
+    }
+    match peer.client.block_ids(BlockRef::Height(height.next())).await {
+        Ok(_) => Ok(true),
+        Err(ClientError::Api(_)) => Ok(false),
+        Err(error) => Err(peer.error(error)),
+    }
+}

@@ -1,0 +1,209 @@
+//! Removes nodes from a network, once others have what only they had.
+//!
+//! [`Network::hand_over`] drains the nodes and copies their data. It can be given up at any point.
+//! [`Handover::complete`] stops them, and only then commits the change: a drain ends with its
+//! command, so a removed node that still ran could acknowledge transactions again.
+
+mod awake;
+mod checks;
+mod ledger;
+mod refusal;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::Serialize;
+use synod_node::api::client::Drain;
+use synod_node::config::SearchKind;
+
+use self::awake::Awake;
+pub use self::checks::IdleStake;
+pub use self::refusal::Refusal;
+use crate::error::LocalnetError;
+use crate::nodes::network::{ChangeLock, Network, STOP_GRACE, StaleNode};
+use crate::search::handover::HandedFile;
+
+/// Which nodes to remove, and how.
+#[derive(Clone, Debug)]
+pub struct RemoveRequest {
+    /// A list such as `peer1,peer3`.
+    pub nodes: String,
+    /// Whether to give up what cannot be handed on.
+    pub force: bool,
+    /// The time limit for each step.
+    pub limit: Duration,
+}
+
+/// The result of a removal.
+#[derive(Debug, Default, Serialize)]
+pub struct Removal {
+    /// The nodes.
+    pub removed: Vec<RemovedNode>,
+    /// The node that has taken over the central index, if its server was removed.
+    pub index_server: Option<String>,
+    /// Whether the network runs.
+    pub running: bool,
+    /// The stakes with which these nodes have minted.
+    pub idle_stakes: Vec<IdleStake>,
+    /// The running nodes that have missed the change.
+    #[serde(skip)]
+    pub stale: Vec<StaleNode>,
+}
+
+/// A removed node, and what it has handed on.
+#[derive(Debug, Default, Serialize)]
+pub struct RemovedNode {
+    /// Its name.
+    pub name: String,
+    /// The wallet of its block rewards, which stays.
+    pub wallet: String,
+    /// How many of its transactions each node has taken.
+    pub transactions: BTreeMap<String, usize>,
+    /// The files that only it had.
+    pub files: Vec<HandedFile>,
+    /// The refusals that [`RemoveRequest::force`] has overruled.
+    pub lost: Vec<String>,
+}
+
+/// Nodes that are ready to leave. If this is dropped, they stay in the network as they were.
+pub struct Handover<'a> {
+    // The fields are dropped in this order.
+    drains: BTreeMap<usize, Drain>,
+    awake: Awake<'a>,
+    lock: ChangeLock,
+    plan: Plan,
+    removal: Removal,
+}
+
+/// A request with its names resolved.
+struct Plan {
+    leaving: Vec<usize>,
+    staying: Vec<usize>,
+    force: bool,
+    limit: Duration,
+}
+
+impl Network {
+    /// Checks that nodes can leave, drains them, and hands their data on. `on_step` gets a text for
+    /// each step.
+    pub async fn hand_over(
+        &mut self,
+        request: &RemoveRequest,
+        on_step: &dyn Fn(String),
+    ) -> Result<Handover<'_>, LocalnetError> {
+        let lock = self.lock_changes().await?;
+        let leaving = self.parse_peers(&request.nodes)?;
+        let mut staying = self.indices();
+        staying.retain(|index| !leaving.contains(index));
+        let plan = Plan { leaving, staying, force: request.force, limit: request.limit };
+        checks::check_roles(self.description(), &plan)?;
+        self.check_files(&plan.staying)?;
+
+        let mut removal = Removal { running: self.running_count() > 0, ..Removal::default() };
+        for &index in &plan.leaving {
+            let node = &self.nodes()[index];
+            let name = node.name.clone();
+            removal.removed.push(RemovedNode { name, wallet: node.wallet(), ..Default::default() });
+        }
+        let mut awake = Awake::new(self);
+        if !removal.running {
+            on_step("starting the nodes for the handover".to_owned());
+            awake.start_network(&plan.staying, plan.limit).await?;
+        }
+        let mut handover = Handover { drains: BTreeMap::new(), awake, lock, plan, removal };
+        handover.drain(on_step).await?;
+        checks::check_miners(handover.awake.network, &handover.plan)?;
+        let stakes = checks::check_stakes(handover.awake.network, &handover.plan);
+        handover.removal.idle_stakes = stakes.await?;
+        handover.copy(on_step).await?;
+        Ok(handover)
+    }
+}
+
+impl Handover<'_> {
+    /// Stops the nodes and deletes their folders. If this is interrupted before its commit, they
+    /// stay in the network as stopped nodes.
+    pub async fn complete(mut self) -> Result<Removal, LocalnetError> {
+        let Plan { leaving, staying, .. } = &self.plan;
+        let network = &mut *self.awake.network;
+        let mut new = network.description().clone();
+        let server = new.index_server();
+        for &index in leaving {
+            new.nodes.remove(index);
+        }
+        if leaving.contains(&server) {
+            new.overlays.index_server = None;
+            if new.overlays.search.contains(&SearchKind::Index) {
+                let heir = network.index_heir(server, staying).await.unwrap_or(staying[0]);
+                new.overlays.index_server = Some(new.nodes[heir].name.clone());
+                self.removal.index_server = new.overlays.index_server.clone();
+            }
+        }
+        new.check()?;
+
+        // From here on, no other command starts these nodes.
+        let _faults = network.lock_faults().await?;
+        let _folders: Vec<_> = leaving.iter().flat_map(|index| network.lock_node(*index)).collect();
+        for &index in self.drains.keys() {
+            let status = network.client(index).status().await;
+            if !status.is_ok_and(|status| status.drained) {
+                return Err(Refusal::Disturbed { node: network.nodes()[index].name.clone() }.into());
+            }
+        }
+        network.stop(leaving, STOP_GRACE).await?;
+        network.forget_links(staying, leaving).await;
+        self.awake.undo();
+        self.removal.stale = self.awake.network.commit(&self.lock, new).await?;
+        Ok(self.removal)
+    }
+
+    async fn drain(&mut self, on_step: &dyn Fn(String)) -> Result<(), LocalnetError> {
+        for (&index, report) in self.plan.leaving.iter().zip(&mut self.removal.removed) {
+            on_step(format!("draining {}", report.name));
+            let drain = async {
+                self.awake.wake(index, self.plan.limit).await?;
+                let drain = self.awake.network.client(index).drain().await;
+                drain.map_err(|error| LocalnetError::api(&report.name, error))
+            };
+            match drain.await {
+                Ok(drain) => _ = self.drains.insert(index, drain),
+                Err(error) => {
+                    self.plan.give_up(Refusal::unreadable(&report.name, &error), report)?
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy(&mut self, on_step: &dyn Fn(String)) -> Result<(), LocalnetError> {
+        let network = &*self.awake.network;
+        let plan = &self.plan;
+        for (&index, report) in plan.leaving.iter().zip(&mut self.removal.removed) {
+            if !self.drains.contains_key(&index) {
+                continue;
+            }
+            on_step(format!("handing on the blocks and transactions of {}", report.name));
+            ledger::hand_on(network, plan, index, report).await?;
+            on_step(format!("handing on the files of {}", report.name));
+            let files = network.hand_on_items(index, &plan.staying).await;
+            for file in files.unwrap_or_else(|error| vec![Err(error)]) {
+                match file.map_err(|error| Refusal::Files { reason: error.to_string() }) {
+                    Ok(file) => report.files.push(file),
+                    Err(refusal) => plan.give_up(refusal, report)?,
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// Refuses the removal, or notes the loss if the user has allowed it.
+    fn give_up(&self, refusal: Refusal, report: &mut RemovedNode) -> Result<(), Refusal> {
+        if !self.force {
+            return Err(refusal);
+        }
+        report.lost.push(refusal.to_string());
+        Ok(())
+    }
+}

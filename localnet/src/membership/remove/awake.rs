@@ -1,0 +1,122 @@
+//! Runs nodes that are stopped or paused, for as long as a handover needs their APIs.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use synod_node::fault_files::{FAULTS_FILE, RESTORED_FILE};
+
+use crate::error::LocalnetError;
+use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::setup::create;
+use crate::setup::lock::NetworkLock;
+
+/// A network whose nodes return to their earlier states when this is dropped.
+pub(super) struct Awake<'a> {
+    pub(super) network: &'a mut Network,
+    resumed: Vec<usize>,
+    started: Vec<Started>,
+    /// The lock of a network that was stopped. If this process is killed, it tells the next `synod
+    /// up` to stop the nodes that are left.
+    lock: Option<NetworkLock>,
+}
+
+struct Started {
+    index: usize,
+    had_crashed: bool,
+    /// Whether its next start was to take the faults of a snapshot.
+    was_reverted: bool,
+}
+
+impl<'a> Awake<'a> {
+    pub(super) const fn new(network: &'a mut Network) -> Self {
+        Self { network, resumed: Vec::new(), started: Vec::new(), lock: None }
+    }
+
+    /// Starts these nodes of a stopped network. Only `synod up` starts other machines.
+    pub(super) async fn start_network(
+        &mut self,
+        indices: &[usize],
+        limit: Duration,
+    ) -> Result<(), LocalnetError> {
+        if self.network.spans_machines() {
+            return Ok(());
+        }
+        // A `synod up` whose nodes have all crashed may still hold it.
+        self.lock = self.network.lock().ok();
+        if let Some(lock) = &mut self.lock {
+            lock.note_start(false).map_err(|error| LocalnetError::io(self.network.dir(), error))?;
+        }
+        self.network.follow_ports()?;
+        self.network.wait_for_ports(&self.network.indices()).await;
+        self.network.replace_used_ports()?;
+        for &index in indices {
+            self.start(index).await?;
+        }
+        for &index in indices {
+            // The handover refuses if it needs a node that has failed.
+            let _ = self.network.wait_ready(&[index], limit, |_| {}).await;
+        }
+        Ok(())
+    }
+
+    /// Starts or resumes a node, and waits until it is ready.
+    pub(super) async fn wake(
+        &mut self,
+        index: usize,
+        limit: Duration,
+    ) -> Result<(), LocalnetError> {
+        self.network.check_machine(index)?;
+        match self.network.state(index) {
+            PeerState::Paused { .. } => {
+                self.resumed.push(index);
+                self.network.resume(&[index]).await?;
+            }
+            PeerState::Ready(_) | PeerState::Starting { .. } => {}
+            PeerState::Stopped => {
+                self.network.check_files(&[index])?;
+                self.network.wait_for_ports(&[index]).await;
+                self.start(index).await?;
+            }
+        }
+        self.network.wait_ready(&[index], limit, |_| {}).await
+    }
+
+    /// Pauses and stops the nodes again. Errors are ignored, because a started node also ends with
+    /// this process.
+    pub(super) fn undo(&mut self) {
+        let _ = self.network.signal(&std::mem::take(&mut self.resumed), Signal::SIGSTOP);
+        for node in &self.started {
+            let signal = if node.had_crashed { Signal::SIGKILL } else { Signal::SIGTERM };
+            let _ = self.network.signal(&[node.index], signal);
+        }
+        let deadline = Instant::now() + STOP_GRACE;
+        for node in self.started.drain(..) {
+            while !self.network.has_ended(node.index) && Instant::now() < deadline {
+                std::thread::sleep(POLL);
+            }
+            let _ = self.network.signal(&[node.index], Signal::SIGKILL);
+            let data = self.network.data_path(node.index);
+            if node.was_reverted && !data.join(RESTORED_FILE).exists() {
+                let _ = fs::rename(data.join(FAULTS_FILE), data.join(RESTORED_FILE));
+            }
+        }
+        self.lock = None;
+    }
+
+    async fn start(&mut self, index: usize) -> Result<(), LocalnetError> {
+        let data = self.network.data_path(index);
+        self.started.push(Started {
+            index,
+            had_crashed: create::run_file(&data).is_some(),
+            was_reverted: data.join(RESTORED_FILE).exists(),
+        });
+        self.network.start_each(&[index], true).await
+    }
+}
+
+impl Drop for Awake<'_> {
+    fn drop(&mut self) {
+        self.undo();
+    }
+}

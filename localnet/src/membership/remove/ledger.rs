@@ -1,0 +1,206 @@
+//! Hands on the blocks and transactions of a drained node.
+//!
+//! Each transaction that it has acknowledged is either in a block of its chain or pending. An heir
+//! must have followed that chain, because a node stores the transactions of every block that it
+//! disconnects. The pending ones are submitted to an heir, which acknowledges them as its own.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use synod_collections::SharedSort;
+use synod_ledger::{BlockId, Height, Tx};
+use synod_load::ChainRank;
+use synod_node::api::client::{ClientError, ErrorCode};
+use synod_node::api::submit::decode;
+use synod_node::api::types::{BlockRef, DrainQuery};
+use synod_node::config::Config;
+
+use super::{Plan, Refusal, RemovedNode};
+use crate::error::LocalnetError;
+use crate::nodes::connectivity::POLL_PER_PEER;
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::nodes::witness::connected_groups;
+use crate::pay::resubmit::{branch_payments, submit};
+
+/// Tries until the time limit, or until it is clear that waiting does not help.
+pub(super) async fn hand_on(
+    network: &Network,
+    plan: &Plan,
+    index: usize,
+    report: &mut RemovedNode,
+) -> Result<(), Refusal> {
+    let deadline = Instant::now() + plan.limit;
+    loop {
+        let heirs = Heirs::find(network, plan, index).await;
+        let is_overdue = Instant::now() >= deadline;
+        let is_last = heirs.are_cut_off || is_overdue;
+        let is_forced = plan.force && is_last;
+        let attempt = Attempt { network, heirs: &heirs.nodes, is_forced, is_overdue };
+        let refusals = match attempt.run(index, &mut report.transactions).await {
+            Ok(refusals) => Some(refusals),
+            // An error may pass, even in a partition.
+            Err(error) => is_overdue.then(|| vec![Refusal::unreadable(&report.name, &error)]),
+        };
+        if let Some(refusals) = refusals
+            && (is_last || refusals.iter().all(|it| matches!(it, Refusal::History { .. })))
+        {
+            return refusals.into_iter().try_for_each(|refusal| plan.give_up(refusal, report));
+        }
+        tokio::time::sleep(RETRY_INTERVAL.max(POLL_PER_PEER * plan.staying.len() as u32)).await;
+    }
+}
+
+/// The time between two attempts, in a small network.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The honest full nodes that answer and stay.
+struct Heirs {
+    /// Those on the leaving node's side of a partition come first, and then the larger sides.
+    nodes: Vec<ReachablePeer>,
+    /// Whether none is on its side, or is about to be.
+    are_cut_off: bool,
+}
+
+impl Heirs {
+    async fn find(network: &Network, plan: &Plan, leaver: usize) -> Self {
+        let mut active = network.indices();
+        active.retain(|index| network.state(*index).is_active());
+        let candidates = Vec::from_iter(active.iter().map(|index| network.candidate(*index)));
+        let mut sides = connected_groups(&candidates).await;
+        let has_leaver = |side: &[ReachablePeer]| {
+            side.iter().any(|peer| peer.name == network.nodes()[leaver].name)
+        };
+        sides.shared_sort_by_key(|side| (!has_leaver(side), Reverse(side.len())));
+        let is_heir = |peer: &ReachablePeer| {
+            let rank = ChainRank::of(&peer.status);
+            let stays = network.find(&peer.name).is_ok_and(|index| plan.staying.contains(&index));
+            stays && rank.is_full && rank.is_honest
+        };
+        let all_answer = sides.iter().flatten().count() == active.len();
+        let is_beside = sides.iter().any(|side| has_leaver(side) && side.iter().any(is_heir));
+        let nodes = sides.into_iter().flatten().filter(is_heir).collect();
+        Self { nodes, are_cut_off: all_answer && !is_beside }
+    }
+}
+
+struct Attempt<'a> {
+    network: &'a Network,
+    heirs: &'a [ReachablePeer],
+    /// Whether it saves the transactions of blocks that no heir has.
+    is_forced: bool,
+    /// Whether no attempt follows an error, so that this one must save what it can.
+    is_overdue: bool,
+}
+
+impl Attempt<'_> {
+    /// Returns what was not handed on, and counts the transactions of each heir in `taken`.
+    async fn run(
+        &self,
+        index: usize,
+        taken: &mut BTreeMap<String, usize>,
+    ) -> Result<Vec<Refusal>, LocalnetError> {
+        let leaver = self.network.reach(index).await?;
+        let node = || leaver.name.clone();
+        let Some(first_heir) = self.heirs.first() else {
+            return Ok(vec![Refusal::NoHeir { node: node() }]);
+        };
+        let info = leaver.client.drain_info(DrainQuery { transactions: true }).await;
+        let info = info.map_err(|error| leaver.error(error))?;
+        let mut refusals = Vec::new();
+        let mut txs = Vec::new();
+        if !self.is_followed(info.tip).await {
+            let is_on_demand = self.network.description().is_play();
+            refusals.push(Refusal::Blocks { node: node(), height: info.height, is_on_demand });
+            if !self.is_forced {
+                return Ok(refusals);
+            }
+            match branch_payments(&leaver, first_heir, &mut BTreeSet::new()).await {
+                Ok(payments) => txs = payments,
+                Err(error) if self.is_overdue => {
+                    refusals.push(Refusal::unreadable(&leaver.name, &error))
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if self.is_last_archive(&leaver).await {
+            refusals.push(Refusal::History { node: node() });
+        }
+        for text in &info.transactions {
+            let invalid =
+                |_| LocalnetError::Check { what: "it lists an invalid transaction".into() };
+            txs.push(decode(text).map_err(invalid)?);
+        }
+        refusals.extend(self.submit(&leaver.name, txs, taken).await?);
+        Ok(refusals)
+    }
+
+    /// Whether an heir has this block on its main chain, and on its disk.
+    async fn is_followed(&self, block: BlockId) -> bool {
+        for heir in self.heirs {
+            if !heir.has_followed(block).await.unwrap_or(false) {
+                continue;
+            }
+            // This answer comes once the heir's tip is stored, and so all blocks below it.
+            match heir.client.drain_info(DrainQuery::default()).await {
+                Ok(_) => return true,
+                // A node of an earlier release cannot tell. It is writing the block, if not done.
+                Err(ClientError::Api(error)) if error.status == 404 => return true,
+                Err(_) => {}
+            }
+        }
+        false
+    }
+
+    async fn is_last_archive(&self, leaver: &ReachablePeer) -> bool {
+        for heir in self.heirs {
+            if self.is_archive(heir).await {
+                return false;
+            }
+        }
+        self.is_archive(leaver).await
+    }
+
+    /// Whether a node has pruned no block, and will not.
+    async fn is_archive(&self, peer: &ReachablePeer) -> bool {
+        let path = self.network.find(&peer.name).map(|index| self.network.config_path(index));
+        let prunes = path.is_ok_and(|path| Config::load(&path).is_ok_and(|config| config.prune));
+        if prunes || peer.status.light {
+            return false;
+        }
+        let first = peer.client.block_ids(BlockRef::Height(Height(1))).await;
+        !matches!(first, Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned))
+    }
+
+    /// Offers each heir the transactions that those before it have refused.
+    async fn submit(
+        &self,
+        leaver: &str,
+        mut txs: Vec<Tx>,
+        taken: &mut BTreeMap<String, usize>,
+    ) -> Result<Option<Refusal>, LocalnetError> {
+        taken.clear();
+        let mut failure = None;
+        let mut reason = String::new();
+        for heir in self.heirs {
+            match submit(heir, txs.clone()).await {
+                Ok(refused) => {
+                    if refused.len() < txs.len() {
+                        taken.insert(heir.name.clone(), txs.len() - refused.len());
+                    }
+                    if let Some((_, error)) = refused.first() {
+                        reason = error.to_string();
+                    }
+                    txs = refused.into_iter().map(|(tx, _)| tx).collect();
+                }
+                Err(error) if self.is_overdue => reason = error.to_string(),
+                Err(error) => failure = Some(error),
+            }
+        }
+        let Some(id) = txs.first().map(Tx::id) else { return Ok(None) };
+        let refusal =
+            Refusal::Transactions { node: leaver.to_owned(), count: txs.len(), id, reason };
+        failure.map_or(Ok(Some(refusal)), Err)
+    }
+}

@@ -1,0 +1,158 @@
+//! Changes how nodes mine: their hash rate, and the wallet for which they mine or mint.
+
+use std::path::Path;
+use std::time::Duration;
+
+use synod_consensus::engine::Makers;
+use synod_node::config::stake_key::HEIGHT_FILE;
+
+use crate::description::{Description, Node};
+use crate::error::LocalnetError;
+use crate::nodes::network::{Network, PeerState, STOP_GRACE, StaleNode};
+use crate::setup::create::{CONFIG, read_config, save_config};
+use crate::setup::files;
+use crate::setup::miner::{Miner, remove_other_keys};
+
+/// What to set. `None` leaves a value as it is.
+#[derive(Clone, Debug, Default)]
+pub struct NodeChange {
+    /// The hashes per second, under proof of work. With 0, the node does not mine.
+    pub hash_rate: Option<u64>,
+    /// Who gets the block rewards. Under proof of stake, the node mints with this stake.
+    pub miner: Option<Miner>,
+}
+
+/// The result of [`Network::set_nodes`].
+#[derive(Debug)]
+pub struct ChangedNodes {
+    /// The nodes that were changed.
+    pub indices: Vec<usize>,
+    /// Those that were restarted, to mint with another key.
+    pub restarted: Vec<usize>,
+    /// The running nodes that have not heard of the change.
+    pub stale: Vec<StaleNode>,
+}
+
+impl Network {
+    /// Changes the full nodes in a list, such as `peer1,peer3` or `all`. `limit` applies to a
+    /// restart.
+    pub async fn set_nodes(
+        &mut self,
+        names: &str,
+        change: &NodeChange,
+        limit: Duration,
+    ) -> Result<ChangedNodes, LocalnetError> {
+        let lock = self.lock_changes().await?;
+        self.check_files(&self.indices())?;
+        let indices = self.full_nodes_in(names)?;
+        let minter = change.miner.as_ref().filter(|miner| miner.mints());
+        if minter.is_some() && indices.len() > 1 {
+            let message = "`--miner`: only one node can mint with a stake; name one".to_owned();
+            return Err(LocalnetError::InvalidRequest { message });
+        }
+        let is_running = self.running_count() > 0;
+        let mut new = self.description().clone();
+        let mut restarted = Vec::new();
+        for &index in &indices {
+            change.check(self, Some(index))?;
+            if is_running {
+                self.check_machine(index)?;
+            }
+            if minter.is_some() && self.state(index) != PeerState::Stopped {
+                self.check_not_paused(index)?;
+                restarted.push(index);
+            }
+            change.apply(&mut new.nodes[index]);
+        }
+        new.check()?;
+        for &index in &indices {
+            self.stage_mining(&lock.staging()?, &new, index, change)?;
+            // The key has no effect until the configuration names its address.
+            if let Some((name, key)) = minter.and_then(Miner::key_file) {
+                self.write_data_file(index, &name, &key)?;
+                self.write_data_file(index, HEIGHT_FILE, &self.stake_height_file().await)?;
+            }
+        }
+        // If this command is killed, no process may mint with a stake that counts as free.
+        self.note_restart_begun(&restarted)?;
+        self.stop(&restarted, STOP_GRACE).await?;
+        let mut stale = self.commit(&lock, new).await?;
+        stale.retain(|node| indices.contains(&node.index));
+        if let Some(minter) = minter {
+            remove_other_keys(&self.data_path(indices[0]), &minter.address());
+        }
+        if !restarted.is_empty() {
+            self.restart(&restarted, limit).await?;
+        }
+        Ok(ChangedNodes { indices, restarted, stale })
+    }
+
+    /// The full nodes in a list, at least one. Only a group, such as `all`, may have light clients.
+    fn full_nodes_in(&self, names: &str) -> Result<Vec<usize>, LocalnetError> {
+        let (light, full): (Vec<usize>, Vec<usize>) =
+            self.parse_peers(names)?.into_iter().partition(|index| self.nodes()[*index].light);
+        for index in light {
+            let name = &self.nodes()[index].name;
+            if full.is_empty() || names.split(',').any(|word| word.trim() == name) {
+                let message =
+                    format!("{name} is a light client, which makes no blocks; name a full node");
+                return Err(LocalnetError::InvalidRequest { message });
+            }
+        }
+        Ok(full)
+    }
+
+    /// Stages a node's configuration with the new values, so that they also replace those that
+    /// were edited by hand.
+    fn stage_mining(
+        &self,
+        staging: &Path,
+        new: &Description,
+        index: usize,
+        change: &NodeChange,
+    ) -> Result<(), LocalnetError> {
+        let mut config = read_config(&self.config_path(index))?;
+        config.mining = config.mining.or(new.node_config(index).mining);
+        if let Some(mining) = &mut config.mining {
+            mining.hash_rate = change.hash_rate.unwrap_or(mining.hash_rate);
+            mining.address = change.miner.as_ref().map_or(mining.address, Miner::address);
+        }
+        let folder = staging.join(&new.nodes[index].name);
+        files::create_dir(&folder)?;
+        save_config(&folder.join(CONFIG), &config)
+    }
+}
+
+impl NodeChange {
+    /// Checks that the values have an effect on a node of this network, or on a new one.
+    pub(super) fn check(
+        &self,
+        network: &Network,
+        node: Option<usize>,
+    ) -> Result<(), LocalnetError> {
+        let consensus = network.description().chain.consensus;
+        if self.hash_rate.is_some() && consensus.makers() != Makers::Miners {
+            let message = format!(
+                "`--hash-rate`: only proof of work has hash rates, and this network runs {}",
+                consensus.about().name
+            );
+            return Err(LocalnetError::InvalidRequest { message });
+        }
+        if self.hash_rate.is_some() && network.description().is_play() {
+            let message = "`--hash-rate` has no effect on blocks that are made on demand; leave \
+                           it out";
+            return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
+        }
+        self.miner.as_ref().map_or(Ok(()), |miner| miner.check(network, node))
+    }
+
+    /// Sets the values in a node.
+    pub(super) fn apply(&self, node: &mut Node) {
+        node.own_hash_rate = self.hash_rate.or(node.own_hash_rate);
+        if let Some(miner) = &self.miner {
+            node.miner = miner.address();
+            let wallet = miner.wallet().map(str::to_owned);
+            node.miner_wallet = Some(wallet.unwrap_or_else(|| node.miner.to_string()));
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! The one way to change a stored network: its settings, its nodes or its chain.
+//!
+//! A change touches many files, which cannot be replaced at once. It takes these steps:
+//!
+//! 1. New files are written to [`STAGING`], where nothing reads them.
+//! 2. The new manifest is written to [`PENDING`]. This is the commit point.
+//! 3. The staged files move to their places, and the nodes' folders follow the new manifest.
+//! 4. The new manifest replaces `net.toml`.
+//! 5. Machines and running nodes are told, and [`STAGING`] is removed.
+//!
+//! The steps after the commit point can be repeated. The next command that changes or starts nodes
+//! completes an interrupted change if it was committed, and discards it otherwise. It also repeats
+//! step 5 if a machine that has missed it answers.
+
+mod lock;
+#[cfg(test)]
+mod tests;
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::time::Instant;
+
+use nix::sys::signal::Signal;
+use synod_files::Durability;
+
+pub(crate) use self::lock::ATTACK_LOCK;
+pub use self::lock::ChangeLock;
+use super::{KILL_TIMEOUT, Network, POLL, StaleNode};
+use crate::description::Description;
+use crate::error::LocalnetError;
+use crate::setup::files::remove;
+use crate::setup::manifest::MANIFEST;
+
+/// The manifest of a change that is committed, but not complete yet.
+pub(crate) const PENDING: &str = "net.toml.new";
+/// The folder with the new files of a change. It exists until all nodes have been told.
+const STAGING: &str = ".change";
+
+impl Network {
+    /// Waits until no other command changes or starts the network, and keeps them out until the
+    /// lock is dropped. Then reads the description again, and completes what an interrupted command
+    /// has left. It is an error if an attack is running.
+    ///
+    /// The lock includes [`lock_play`](Self::lock_play).
+    pub async fn lock_changes(&mut self) -> Result<ChangeLock, LocalnetError> {
+        self.check_original()?;
+        let mut lock = ChangeLock::for_change(&self.dir).await?;
+        if self.description.is_play() {
+            lock.include(self.lock_play().await?);
+        }
+        self.recover().await?;
+        self.complete_return()?;
+        Ok(lock)
+    }
+
+    /// Whether a change is committed, but not complete yet.
+    pub fn has_pending_change(&self) -> bool {
+        self.dir.join(PENDING).exists()
+    }
+
+    /// Gives the network the description `new`, and the files in [`ChangeLock::staging`]. The
+    /// folders of removed nodes are deleted. Returns the running nodes that have missed the change.
+    pub(crate) async fn commit(
+        &mut self,
+        lock: &ChangeLock,
+        new: Description,
+    ) -> Result<Vec<StaleNode>, LocalnetError> {
+        // With a file that cannot be read, the change could not be completed.
+        self.updated_configs(&new)?;
+        self.note_nodes()?;
+        let mut leaving = self.indices();
+        leaving.retain(|index| !new.nodes.contains(*index));
+        self.note_leaving(&leaving)?;
+        let staging = lock.staging()?;
+        sync_tree(&staging).map_err(|error| LocalnetError::io(&staging, error))?;
+        new.save(&self.dir.join(PENDING))?;
+        self.apply_change(new)?;
+        self.announce_change().await
+    }
+
+    /// Like [`commit`](Self::commit), but without new files, and for nodes that will be started.
+    pub(crate) fn change(&mut self, new: Description) -> Result<(), LocalnetError> {
+        if new == self.description {
+            return Ok(());
+        }
+        remove(&self.dir.join(STAGING))?;
+        new.save(&self.dir.join(PENDING))?;
+        self.apply_change(new)
+    }
+
+    /// Completes the files of an interrupted change. No node may be running.
+    pub(crate) fn complete_change(&mut self) -> Result<(), LocalnetError> {
+        self.apply_pending()?;
+        remove(&self.dir.join(STAGING))
+    }
+
+    /// Completes or discards a change whose command has ended. It waits for no lock.
+    pub(crate) async fn complete_abandoned_change(&mut self) -> Result<(), LocalnetError> {
+        if self.has_unfinished_change()
+            && !self.is_changed_for_now
+            && let Some(_lock) = ChangeLock::if_free(&self.dir)?
+        {
+            self.recover().await?;
+        }
+        Ok(())
+    }
+
+    fn has_unfinished_change(&self) -> bool {
+        self.has_pending_change() || self.dir.join(STAGING).exists() || self.has_machine_to_tell()
+    }
+
+    /// Reads the description, and finishes an interrupted change. The caller holds the lock.
+    async fn recover(&mut self) -> Result<(), LocalnetError> {
+        self.reload()?;
+        if self.has_unfinished_change() {
+            self.apply_pending()?;
+            self.announce_change().await?;
+        }
+        self.follow_nodes();
+        Ok(())
+    }
+
+    fn apply_pending(&mut self) -> Result<(), LocalnetError> {
+        match Description::load_file(&self.dir.join(PENDING))? {
+            Some(pending) => self.apply_change(pending),
+            None => Ok(()),
+        }
+    }
+
+    /// Steps 3 and 4, for the description in [`PENDING`].
+    fn apply_change(&mut self, new: Description) -> Result<(), LocalnetError> {
+        self.sync_dir()?;
+        let staging = self.dir.join(STAGING);
+        if staging.exists() {
+            move_into(&staging, &self.dir).map_err(|error| LocalnetError::io(&staging, error))?;
+        }
+        if new.chain.resets != self.description.chain.resets {
+            self.discard_chain(&new.chain.id)?;
+        }
+        self.update_configs(&new)?;
+        for index in self.indices() {
+            if !new.nodes.contains(index) {
+                self.delete_node(index)?;
+            }
+        }
+        let path = self.dir.join(MANIFEST);
+        fs::rename(self.dir.join(PENDING), &path)
+            .map_err(|error| LocalnetError::io(&path, error))?;
+        self.description = new;
+        self.is_changed_for_now = false;
+        self.sync_dir()
+    }
+
+    /// Step 5.
+    async fn announce_change(&self) -> Result<Vec<StaleNode>, LocalnetError> {
+        self.note_nodes()?;
+        let untold = self.update_machines()?;
+        let mut stale = self.reload_nodes().await;
+        stale.retain(|node| untold.iter().all(|other| other.index != node.index));
+        stale.extend(untold);
+        remove(&self.dir.join(STAGING))?;
+        Ok(stale)
+    }
+
+    /// Deletes the folder of a removed node. It was stopped, but another command may have started
+    /// it again.
+    fn delete_node(&mut self, index: usize) -> Result<(), LocalnetError> {
+        self.kill_own(index)?;
+        remove(&self.peer_dir(index))
+    }
+
+    /// Kills a node if it runs on this machine, and blocks until it has ended.
+    pub(crate) fn kill_own(&mut self, index: usize) -> Result<(), LocalnetError> {
+        for own in self.own(&[index]) {
+            self.signal(&[own], Signal::SIGKILL)?;
+            let deadline = Instant::now() + KILL_TIMEOUT;
+            while !self.has_ended(own) && Instant::now() < deadline {
+                std::thread::sleep(POLL);
+            }
+        }
+        Ok(())
+    }
+
+    fn sync_dir(&self) -> Result<(), LocalnetError> {
+        synod_files::sync(&self.dir).map_err(|error| LocalnetError::io(&self.dir, error))
+    }
+}
+
+/// Moves the content of the folder `from` into `to`. Folders merge, and files replace others.
+/// Hidden files stay, because they are locks.
+fn move_into(from: &Path, to: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let name = entry.file_name();
+        let target = to.join(&name);
+        if entry.file_type()?.is_dir() && target.is_dir() {
+            move_into(&entry.path(), &target)?;
+        } else if !name.as_encoded_bytes().starts_with(b".") {
+            match fs::rename(entry.path(), &target) {
+                Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
+                    copy_into_place(&entry.path(), &target)?
+                }
+                moved => moved?,
+            }
+        }
+    }
+    synod_files::sync(to)
+}
+
+/// Copies a file or a folder to where a link leads to another file system, each file atomically.
+fn copy_into_place(from: &Path, to: &Path) -> io::Result<()> {
+    if from.is_dir() {
+        fs::create_dir(to)?;
+        return move_into(from, to);
+    }
+    synod_files::write(to, &fs::read(from)?, fs::metadata(from)?.mode(), Durability::File)
+}
+
+/// Makes a file durable, or a folder with all that it contains.
+fn sync_tree(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        for entry in fs::read_dir(path)? {
+            sync_tree(&entry?.path())?;
+        }
+    }
+    synod_files::sync(path)
+}

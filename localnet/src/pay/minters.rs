@@ -1,0 +1,52 @@
+//! Which nodes mint for which stakes, as the nodes themselves report it.
+
+use synod_ledger::Address;
+
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+
+/// The addresses with whose keys nodes sign their blocks.
+#[derive(Clone, Debug, Default)]
+pub struct Minters {
+    /// Each node that has reported an address, with that address.
+    reported: Vec<(String, Address)>,
+    /// The other nodes, each with the address that it is set up for.
+    silent: Vec<(String, Address)>,
+}
+
+impl Minters {
+    /// Asks `peer`, and the nodes of `network` if that has the same chain.
+    pub async fn ask(peer: &ReachablePeer, network: Option<&Network>) -> Self {
+        let chain = peer.status.chain.id.to_string();
+        let mut minters = Self::default();
+        let mut answers = Vec::new();
+        if let Some(network) = network.filter(|it| it.description().chain.id == chain) {
+            answers.extend(network.reach_all().await.into_iter().flatten().flatten());
+            minters.silent.extend(network.nodes().values().map(|it| (it.name.clone(), it.miner)));
+        }
+        if answers.iter().all(|other| other.status.peer_id != peer.status.peer_id) {
+            answers.push(peer.clone());
+        }
+        for answer in answers {
+            if let Some(address) = answer.status.mints_for {
+                minters.silent.retain(|(name, _)| *name != answer.name);
+                minters.reported.push((answer.name, address));
+            }
+        }
+        minters
+    }
+
+    /// The nodes that say that they mint for an address.
+    pub fn of(&self, address: Address) -> Vec<&str> {
+        names_with(&self.reported, address)
+    }
+
+    /// The nodes that are set up to mint for an address, but have not said that they do.
+    pub fn silent_of(&self, address: Address) -> Vec<&str> {
+        names_with(&self.silent, address)
+    }
+}
+
+fn names_with(nodes: &[(String, Address)], address: Address) -> Vec<&str> {
+    nodes.iter().filter(|(_, own)| *own == address).map(|(name, _)| name.as_str()).collect()
+}

@@ -1,0 +1,56 @@
+//! Sweeps: transactions that take all that a wallet can spend, and what they leave behind.
+
+use serde::Serialize;
+use synod_ledger::{Amount, OutputKind};
+use synod_node::api::types::CoinInfo;
+
+use crate::pay::spending::is_spendable;
+
+/// How much a transaction moves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quantity {
+    /// All that the wallet can move now.
+    All,
+    /// This amount.
+    Exactly(Amount),
+}
+
+/// The coins that stay in a wallet after a sweep, by the reason.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Remainder {
+    /// Block rewards that are too young to be spent.
+    pub immature: Amount,
+    /// UTXOs that another command, such as a load, has reserved.
+    pub reserved: Amount,
+    /// Locked stake, confirmed or pending.
+    pub staked: Amount,
+    /// Stake that is being unlocked.
+    pub unlocking: Amount,
+}
+
+impl Quantity {
+    /// The amount, if there are `available` coins of which `kept` are for fees. It is never zero
+    /// for [`All`](Self::All), so that a wallet with nothing to move lacks funds.
+    pub(crate) fn of(self, available: Amount, kept: Amount) -> Amount {
+        match self {
+            Self::All => Amount(available.0.saturating_sub(kept.0).max(1)),
+            Self::Exactly(amount) => amount,
+        }
+    }
+}
+
+impl Remainder {
+    /// Counts a UTXO that the sweep has not spent.
+    pub(crate) fn count(&mut self, coin: &CoinInfo, is_reserved: bool) {
+        let part = match coin.kind {
+            _ if is_spendable(coin) && is_reserved => &mut self.reserved,
+            // Only a sweep of stake leaves these.
+            _ if is_spendable(coin) => return,
+            OutputKind::Plain => &mut self.immature,
+            OutputKind::Stake => &mut self.staked,
+            OutputKind::Unbonding => &mut self.unlocking,
+        };
+        *part = part.checked_add(coin.amount).unwrap_or(Amount::MAX);
+    }
+}

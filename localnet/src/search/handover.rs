@@ -1,0 +1,157 @@
+//! Hands what a leaving node shares to the nodes that stay, its *heirs*.
+//!
+//! Nothing is taken from the leaver, so a handover that is interrupted can simply be repeated.
+
+use serde::Serialize;
+use synod_collections::SharedSort;
+use synod_dht::content::hash_of;
+use synod_node::api::types::{ItemInfo, NewItem};
+
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::search::content::Holdings;
+use crate::search::overlays::is_saboteur;
+
+/// A file that only the leaver had.
+#[derive(Clone, Debug, Serialize)]
+pub struct HandedFile {
+    /// The file.
+    pub item: ItemInfo,
+    /// The name of the node that now shares it.
+    pub to: String,
+}
+
+impl Network {
+    /// Copies the files that only `leaver` has to nodes among `staying`, and lets these share its
+    /// blocks and transactions. Returns an error for each file that would be lost, or its name or a
+    /// keyword. Copies on nodes that are down or beyond a partition do not count, because searches
+    /// do not find them.
+    pub async fn hand_on_items(
+        &self,
+        leaver: usize,
+        staying: &[usize],
+    ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
+        if !self.has_overlays() {
+            return Ok(Vec::new());
+        }
+        let leaving = Holdings::of(&self.reach(leaver).await?).await?;
+        let mut heirs = Vec::new();
+        for peer in self.overlay_heirs(leaver, staying).await {
+            heirs.extend(Holdings::of(&peer).await.ok());
+        }
+        let mut handed = Vec::new();
+        for file in &leaving.files {
+            if !heirs.iter().filter_map(|heir| heir.file(&file.hash)).any(|it| replaces(it, file)) {
+                let to = hand_on_file(&leaving.peer, file, &mut heirs).await;
+                handed.push(to.map(|to| HandedFile { item: file.clone(), to }));
+            }
+        }
+        hand_on_ledger(leaving.ledger, heirs).await;
+        Ok(handed)
+    }
+
+    /// The node among `staying` that should serve the index in place of `leaver`.
+    pub async fn index_heir(&self, leaver: usize, staying: &[usize]) -> Option<usize> {
+        let heirs = self.overlay_heirs(leaver, staying).await;
+        let running = heirs.iter().find_map(|peer| self.nodes().find(&peer.name));
+        let is_adversary = |index: &usize| self.nodes()[*index].adversary.is_some();
+        running.or_else(|| staying.iter().copied().min_by_key(is_adversary))
+    }
+
+    /// The nodes among `staying` that answer and are no saboteurs, on the leaver's side of a
+    /// partition. If it has none, they are those of the largest side.
+    async fn overlay_heirs(&self, leaver: usize, staying: &[usize]) -> Vec<ReachablePeer> {
+        let is_leaver = |peer: &ReachablePeer| peer.name == self.nodes()[leaver].name;
+        let mut sides = self.overlay_sides(&[staying, &[leaver]].concat()).await;
+        sides.shared_sort_by_key(|side| (side.iter().any(is_leaver), side.len()));
+        let mut heirs = Vec::new();
+        while heirs.is_empty()
+            && let Some(side) = sides.pop()
+        {
+            for peer in side {
+                if !is_leaver(&peer) && !is_saboteur(&peer).await {
+                    heirs.push(peer);
+                }
+            }
+        }
+        heirs
+    }
+}
+
+/// Whether each search that finds `file` also finds `copy`.
+fn replaces(copy: &ItemInfo, file: &ItemInfo) -> bool {
+    let has_word = |word| copy.keywords.split_whitespace().any(|other| other == word);
+    copy.hash == file.hash
+        && copy.name == file.name
+        && file.keywords.split_whitespace().all(has_word)
+}
+
+/// Gives a file to the heir with the fewest files that takes it, and returns its name.
+async fn hand_on_file(
+    leaver: &ReachablePeer,
+    file: &ItemInfo,
+    heirs: &mut [Holdings],
+) -> Result<String, LocalnetError> {
+    let content = leaver.client.item(&file.hash).await.map_err(|error| leaver.error(error))?;
+    heirs.shared_sort_by_key(|heir| (heir.peer.status.light, heir.files.len()));
+    let mut reason = "none is running that is not a saboteur".to_owned();
+    for heir in heirs {
+        match store_copy(heir, file, &content).await {
+            Ok(()) => return Ok(heir.peer.name.clone()),
+            Err(error) => reason = error.to_string(),
+        }
+    }
+    let ItemInfo { name, hash, .. } = file;
+    let message = format!(
+        "only {} shares the file {name:?}, and no other node takes it: {reason}; add a node with \
+         `synod node add`, or delete this content from all nodes with `synod put --remove {hash}`",
+        leaver.name
+    );
+    Err(LocalnetError::InvalidRequest { message })
+}
+
+/// Stores a file on an heir's disk, and reads it back.
+async fn store_copy(
+    heir: &mut Holdings,
+    file: &ItemInfo,
+    content: &[u8],
+) -> Result<(), LocalnetError> {
+    let peer = &heir.peer;
+    let keywords = match heir.file(&file.hash) {
+        None => file.keywords.clone(),
+        Some(own) if own.name == file.name => format!("{} {}", own.keywords, file.keywords),
+        Some(own) => {
+            let what = format!("{} shares the same content as {:?}", peer.name, own.name);
+            return Err(LocalnetError::Check { what });
+        }
+    };
+    let new = NewItem { name: file.name.clone(), keywords };
+    let copy = peer.client.add_item(&new, content.to_vec()).await.map_err(|it| peer.error(it))?;
+    let stored = peer.client.item(&file.hash).await.map_err(|error| peer.error(error))?;
+    if !replaces(&copy, file) || hash_of(&stored) != file.hash {
+        return Err(LocalnetError::Check { what: format!("the copy on {} differs", peer.name) });
+    }
+    match heir.files.binary_search_by_key(&copy.hash, |own| own.hash) {
+        Ok(position) => heir.files[position] = copy,
+        Err(position) => heir.files.insert(position, copy),
+    }
+    Ok(())
+}
+
+/// Lets heirs share the blocks and transactions that would have too few holders. One that no heir
+/// has in its ledger is on an abandoned branch or pruned, and is left out.
+async fn hand_on_ledger(mut items: Vec<ItemInfo>, mut heirs: Vec<Holdings>) {
+    let holds = |heir: &Holdings, item: &ItemInfo| heir.ledger.binary_search(item).is_ok();
+    heirs.retain(|heir| !heir.peer.status.light);
+    heirs.shared_sort_by_key(|heir| heir.ledger.len());
+    items.retain(|item| heirs.iter().filter(|heir| holds(heir, item)).count() < LEDGER_HOLDERS_MIN);
+    for heir in &heirs {
+        let offered = Vec::from_iter(items.iter().filter(|item| !holds(heir, item)).cloned());
+        let taken = heir.peer.client.publish(&offered).await.unwrap_or_default();
+        items.retain(|item| !taken.contains(item));
+    }
+}
+
+/// With two holders, light clients can still read a block after a crash.
+const LEDGER_HOLDERS_MIN: usize = 2;

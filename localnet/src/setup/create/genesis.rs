@@ -1,0 +1,59 @@
+//! Makes the genesis of a new network.
+
+use synod_consensus::{Chain, PaymentRoute};
+use synod_ledger::{Balance, PublicKey, Validator, VersionedGenesis};
+use synod_machine::Bytes;
+use synod_node::net::public_key_of;
+use synod_scenario::config::{ChainConfig, Founders};
+
+use crate::control::episode::now_unix_ms;
+use crate::description::{Description, MINER_PREFIX, Node};
+use crate::error::LocalnetError;
+
+/// The genesis of a new network whose nodes have their keys.
+pub(crate) fn make_genesis(
+    description: &Description,
+    chain: &ChainConfig,
+    wallets: Vec<Balance>,
+) -> Result<VersionedGenesis, LocalnetError> {
+    let count = description.nodes.count();
+    let time_unix_ms = if description.is_play() { PLAY_START_UNIX_MS } else { now_unix_ms() };
+    let mut founders = Founders::simulated(chain, time_unix_ms);
+    founders.name.clone_from(&description.chain.name);
+    founders.hash_rate = Some(if description.has_scenario {
+        // A scenario's miners may have more or less than the rate that its target is made for.
+        description.deployment.hash_rate * count as u64
+    } else {
+        description.total_hash_rate()
+    });
+    founders.wallets = wallets;
+    founders.nodes = description.nodes.values().map(founder).collect();
+    founders.stake_prefix = MINER_PREFIX;
+    founders.is_devnet = description.is_play();
+    let genesis = chain.genesis(count as u32, &founders);
+    let genesis = genesis.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    check_route(&genesis, description.chain.payments)?;
+    Ok(genesis)
+}
+
+/// Checks that transactions can take a route on the chain of this genesis.
+pub(crate) fn check_route(
+    genesis: &VersionedGenesis,
+    route: Option<PaymentRoute>,
+) -> Result<(), LocalnetError> {
+    let chain = Chain::real(genesis.clone())
+        .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    let routed = chain.with_payment_route(route);
+    routed.map(drop).map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
+}
+
+fn founder(node: &Node) -> Validator {
+    let key = node.peer_id.parse().ok().and_then(|id| public_key_of(&id));
+    let key = PublicKey(Bytes(key.expect("a node's peer id contains its key")));
+    Validator { name: node.name.clone(), key }
+}
+
+/// The time at which all devnets begin: 1 January 2026, since 1970. Their time moves by
+/// their blocks.
+pub(crate) const PLAY_START_UNIX_MS: u64 = 1_767_225_600_000;

@@ -1,0 +1,123 @@
+//! The nodes of a real network as the records list them, while some are added and removed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use synod_localnet::nodes::network::Network;
+use synod_node::api::client::Client;
+
+use super::follow::STATE_INTERVAL;
+use super::{RealNetwork, lock};
+use crate::record::{NodeFacts, Note};
+
+/// Maps a node's index in the network to its number in the records. The attacker's node follows
+/// those that the first header has, so nodes that are added later are one further.
+#[derive(Clone, Copy)]
+pub(super) struct Numbering {
+    pub(super) attacker: usize,
+}
+
+impl Numbering {
+    pub(super) fn number(self, index: usize) -> usize {
+        index + usize::from(index >= self.attacker)
+    }
+
+    pub(super) fn index(self, number: usize) -> Option<usize> {
+        (number != self.attacker).then(|| number - usize::from(number > self.attacker))
+    }
+
+    /// The numbers of a network's nodes by their peer ids.
+    pub(super) fn by_peer_id(self, network: &Network) -> impl Iterator<Item = (String, usize)> {
+        network.nodes().ever().map(move |(index, it)| (it.peer_id.clone(), self.number(index)))
+    }
+
+    /// All nodes in the order of their numbers.
+    pub(super) fn facts(self, network: &Network) -> Vec<NodeFacts> {
+        let mut all = Vec::new();
+        for (index, node) in network.nodes().ever() {
+            let role = if !network.nodes().contains(index) {
+                Some("removed")
+            } else if network.validators().contains(index) {
+                Some("validator")
+            } else {
+                node.light.then_some("light")
+            };
+            let share = if role.is_none() { share(network, index) } else { None };
+            all.push(NodeFacts { name: node.name.clone(), address: Some(node.miner), share, role });
+        }
+        // A smaller network may have taken the directory.
+        let gap = || NodeFacts { role: Some("removed"), ..NodeFacts::default() };
+        all.resize_with(all.len().max(self.attacker), gap);
+        let name = "attacker".to_owned();
+        all.insert(self.attacker, NodeFacts { name, role: Some("attacker"), ..gap() });
+        all
+    }
+}
+
+impl RealNetwork {
+    /// The network as it is now. A change is recorded before any record can name a new node.
+    pub(super) fn network(&self) -> Arc<Network> {
+        let mut network = lock(&self.network);
+        if let Some(new) = network.refreshed() {
+            lock(&self.numbers).extend(self.numbering.by_peer_id(&new));
+            let nodes = self.numbering.facts(&new);
+            if nodes != self.numbering.facts(&network) {
+                self.note(&Note::Nodes { nodes });
+            }
+            *network = Arc::new(new);
+        }
+        Arc::clone(&network)
+    }
+
+    /// The number of the node with a peer id. A guest has none.
+    pub(super) fn number_of(&self, peer_id: &str) -> Option<usize> {
+        let known = || lock(&self.numbers).get(peer_id).copied();
+        known().or_else(|| {
+            // It may just have been added.
+            self.network();
+            known()
+        })
+    }
+
+    /// A client of a node's API, unless the node was removed.
+    pub(super) fn client(&self, index: usize) -> Option<Client> {
+        let network = self.network();
+        network.nodes().contains(index).then(|| network.client(index))
+    }
+
+    /// Runs `work` with the index of each node, also of those that are added later.
+    pub(super) async fn for_each_node<'a>(
+        &self,
+        work: &(dyn Fn(usize) -> BoxFuture<'a, ()> + Sync),
+    ) {
+        let mut started = BTreeSet::new();
+        let mut running = FuturesUnordered::new();
+        loop {
+            for index in self.network().indices() {
+                if started.insert(index) {
+                    running.push(work(index));
+                }
+            }
+            tokio::select! {
+                Some(()) = running.next() => {}
+                () = tokio::time::sleep(STATE_INTERVAL) => {}
+            }
+        }
+    }
+}
+
+/// A full node's share of the hash rate or of the first stakes, if the description tells it.
+fn share(network: &Network, index: usize) -> Option<f64> {
+    let description = network.description();
+    let nodes = network.nodes();
+    if description.chain.consensus.has_miners() {
+        let total = description.total_hash_rate();
+        return (total > 0).then(|| description.hash_rate(index) as f64 / total as f64);
+    }
+    let has_first_stakes = network.validators().is_empty()
+        && nodes.values().all(|node| !node.is_added && node.miner_wallet.is_none());
+    has_first_stakes.then(|| 1.0 / nodes.count() as f64)
+}
