@@ -228,6 +228,7 @@ export function network(page) {
     const { moment, choice } = page;
     ({ clientWidth: width, clientHeight: height } = part("stage"));
     isLarge = moment.present.length > NODES_MAX;
+    if (!isLarge || group * GROUP >= moment.present.length) group = -1;
     const layouts = offered();
     const [name] = layouts.find(([name]) => name === choice.layout) ?? layouts[0];
     fill("layouts", [layouts, name], () =>

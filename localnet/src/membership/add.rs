@@ -92,7 +92,7 @@ impl Network {
             self.stage_faults(&side, &data)?;
             if let Some(miner) = request.mining.miner.as_ref().filter(|miner| miner.mints()) {
                 miner.install(&data)?;
-                files::write(&data.join(HEIGHT_FILE), self.stake_height_file().await.as_bytes())?;
+                files::write(&data.join(HEIGHT_FILE), self.stake_height_file().await?.as_bytes())?;
             }
         }
         let stale = self.commit(&lock, new).await?;

@@ -69,8 +69,8 @@ impl Network {
             self.stage_mining(&lock.staging()?, &new, index, change)?;
             // The key has no effect until the configuration names its address.
             if let Some((name, key)) = minter.and_then(Miner::key_file) {
+                self.write_data_file(index, HEIGHT_FILE, &self.stake_height_file().await?)?;
                 self.write_data_file(index, &name, &key)?;
-                self.write_data_file(index, HEIGHT_FILE, &self.stake_height_file().await)?;
             }
         }
         // If this command is killed, no process may mint with a stake that counts as free.
@@ -80,6 +80,10 @@ impl Network {
         stale.retain(|node| indices.contains(&node.index));
         if let Some(minter) = minter {
             remove_other_keys(&self.data_path(indices[0]), &minter.address());
+        }
+        // With its old files, a node would mint with the old stake.
+        if let Some(unsent) = stale.iter().find(|node| restarted.contains(&node.index)) {
+            return Err(LocalnetError::Check { what: unsent.to_string() });
         }
         if !restarted.is_empty() {
             self.restart(&restarted, limit).await?;

@@ -166,12 +166,24 @@ pub fn guest_key(dir: &Path, chain_id: &str, address: Address) -> Option<PathBuf
 impl Network {
     /// The content of [`stake_key::HEIGHT_FILE`] for a node that gets a key now. All nodes count,
     /// because the key may have signed on any side of a partition.
-    pub(crate) async fn stake_height_file(&self) -> String {
-        let answers = self.reach_all().await.into_iter().flatten().flatten();
-        let stopped = self.indices().into_iter().filter(|it| self.state(*it).pid().is_none());
-        let stored = stopped.filter_map(|index| self.stored_height(index));
-        let height = answers.map(|peer| peer.status.height).chain(stored).max();
-        stake_key::encode_height(&self.description().chain.id, height.unwrap_or(Height::GENESIS))
+    pub(crate) async fn stake_height_file(&self) -> Result<String, LocalnetError> {
+        let mut highest = Height::GENESIS;
+        for index in self.indices() {
+            self.unpack_returned(index)?;
+            let height = if self.state(index).pid().is_some() || self.holder_of(index).is_some() {
+                let node = self.reach(index).await.map_err(|error| {
+                    refusal(format!(
+                        "`--miner` needs the height of every node, because a stake that signs one \
+                         height twice gets slashed: {error}"
+                    ))
+                })?;
+                node.status.height
+            } else {
+                self.stored_height(index).unwrap_or(Height::GENESIS)
+            };
+            highest = highest.max(height);
+        }
+        Ok(stake_key::encode_height(&self.description().chain.id, highest))
     }
 
     /// Gives these nodes the keys of the test wallets for which they mint, if they lack them. The

@@ -58,6 +58,12 @@ impl Driver {
         if replica.is_settled()
             && hold.is_over(replica.state().height(), claimed, self.parts.is_first, Instant::now())
         {
+            if let Some(goal) = hold.goal.filter(|goal| replica.state().height() < *goal) {
+                tracing::warn!(
+                    "no peer has sent the blocks up to height {goal}, so minting begins without \
+                     them; if they return, a height that was signed twice can cost the stake"
+                );
+            }
             self.parts.minting_hold = None;
             self.apply_faults(self.parts.info.faults.behaviour);
         }
