@@ -49,6 +49,8 @@ mod conformance;
 mod damage;
 #[path = "system/double_spends.rs"]
 mod double_spends;
+#[path = "system/eras.rs"]
+mod eras;
 #[path = "system/experiments.rs"]
 mod experiments;
 #[path = "system/fairness.rs"]

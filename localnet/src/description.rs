@@ -18,9 +18,10 @@ use synod_node::net::Multiaddr;
 use synod_sim::model::Links;
 
 pub use self::chain::ChainDescription;
-pub(crate) use self::check::check_counts;
+pub(crate) use self::check::{check_block_time, check_counts};
 pub(crate) use self::nodes::MINER_PREFIX;
 pub use self::nodes::{Node, Nodes, Place, is_peer_name, miner_wallet, peer_name};
+pub(crate) use self::to_scenario::scenario_lottery;
 pub use self::validators::Validators;
 use crate::setup::settings::{Gossip, PlaySettings, Transport};
 
@@ -86,6 +87,11 @@ impl Description {
     /// The hashes per second of all nodes together.
     pub fn total_hash_rate(&self) -> u64 {
         self.nodes.iter().map(|(index, _)| self.hash_rate(index)).fold(0, u64::saturating_add)
+    }
+
+    /// The rate for which a scenario's target is made. Its miners may have more or less.
+    pub(crate) fn scenario_hash_rate(&self) -> u64 {
+        self.deployment.hash_rate.saturating_mul(self.nodes.founder_count() as u64)
     }
 
     /// The nodes that may make blocks: the validators, or else all full nodes.

@@ -12,6 +12,7 @@ use synod_text::duration::format_duration;
 
 use crate::control::faults::PeerListError;
 use crate::membership::remove::Refusal;
+use crate::switch::SwitchError;
 
 /// Why an operation on a local network failed.
 #[derive(Debug, thiserror::Error)]
@@ -72,8 +73,13 @@ pub enum LocalnetError {
         id: TxId,
     },
     /// An option contradicts a fixed setting of the network.
-    #[error("this network was created with {option} = {expected}, not {got}")]
+    #[error(
+        "this network {} {option} = {expected}, not {got}",
+        if *is_switched { "has" } else { "was created with" }
+    )]
     Contradiction {
+        /// Whether a switch may have changed the setting.
+        is_switched: bool,
         /// The setting's name.
         option: String,
         /// The network's value.
@@ -317,6 +323,9 @@ pub enum LocalnetError {
     /// Nodes cannot be removed.
     #[error(transparent)]
     Removal(#[from] Refusal),
+    /// A switch was refused, or its nodes do not start.
+    #[error(transparent)]
+    Switch(#[from] SwitchError),
     /// The node is already running.
     #[error("{peer} is already running")]
     Running {
@@ -532,6 +541,7 @@ impl LocalnetError {
             Self::Removal(refusal) => refusal.code(),
             Self::Running { .. } => "running",
             Self::Schema { .. } => "schema",
+            Self::Switch(error) => error.code(),
             Self::Parameter(_) | Self::Setting { .. } => "setting",
             Self::Slurm { .. } => "slurm",
             Self::Stake { .. } => "insufficient_stake",

@@ -26,6 +26,7 @@ pub mod pay;
 pub mod scenario;
 pub mod search;
 pub mod setup;
+pub mod switch;
 #[cfg(test)]
 mod testing;
 

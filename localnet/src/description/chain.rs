@@ -17,6 +17,8 @@ pub struct ChainDescription {
     pub id: String,
     /// How often the network was reset before this chain began.
     pub resets: u32,
+    /// The number of the current era, from 1. The engine and its settings are those of that era.
+    pub era: u32,
     /// The engine's code, if `--protocol` has loaded it.
     pub protocol: Option<Fingerprint>,
     /// The network's name.
@@ -61,7 +63,7 @@ impl ChainDescription {
     }
 
     /// The parameters that are set, or for which real nodes have another default than the engine.
-    pub(super) fn chosen_params(&self) -> EngineFields {
+    pub(crate) fn chosen_params(&self) -> EngineFields {
         let defaults: &[(&str, u64)] = match (self.consensus, self.lottery) {
             // Processes that share a few cores need longer to fill a batch. The other two are the
             // example in Castro and Liskov 1999, section 4.3.

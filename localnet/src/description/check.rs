@@ -25,11 +25,7 @@ impl Description {
     pub fn check(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         check_counts(self.nodes.count(), self.nodes.light().len())?;
-        if self.chain.block_time < Duration::from_millis(100)
-            || self.chain.block_time > Duration::from_secs(86_400)
-        {
-            return setting("block_time", "it must be from 100ms to 24h");
-        }
+        check_block_time(self.chain.block_time)?;
         self.check_engine()?;
         self.check_adversaries()?;
         self.check_play()?;
@@ -70,7 +66,9 @@ impl Description {
     fn check_engine(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         let validators = self.validators.count();
-        let has_room = validators <= self.nodes.full().len().min(VALIDATORS_MAX)
+        // A snapshot can bring back an era with a validator whose node was removed.
+        let has_room = validators <= VALIDATORS_MAX
+            && (validators <= self.nodes.full().len() || !self.chain.id.is_empty())
             && self.validators.nodes().iter().all(|index| !self.nodes[*index].light);
         match self.chain.consensus {
             Consensus::Other(_) if !has_room => setting(
@@ -229,6 +227,14 @@ impl Description {
         });
         Vec::from_iter(ranges).join(", ")
     }
+}
+
+/// Checks the target time between blocks.
+pub(crate) fn check_block_time(time: Duration) -> Result<(), LocalnetError> {
+    if (Duration::from_millis(100)..=Duration::from_secs(86_400)).contains(&time) {
+        return Ok(());
+    }
+    Err(LocalnetError::Setting { name: "block_time", expected: "it must be from 100ms to 24h" })
 }
 
 /// Checks the number of nodes, and how many of them are light clients.

@@ -152,6 +152,11 @@ impl Nodes {
         self.iter().find(|(_, node)| node.peer_id == peer_id).map(|(index, _)| index)
     }
 
+    /// The names of these nodes as commands take them, such as `peer1,peer3`.
+    pub(crate) fn list(&self, indices: &[usize]) -> String {
+        Vec::from_iter(indices.iter().map(|index| self[*index].name.as_str())).join(",")
+    }
+
     /// All ports of the nodes, whether they run or not.
     pub fn ports(&self) -> impl Iterator<Item = u16> {
         self.values().flat_map(|node| [node.port, node.api_port])

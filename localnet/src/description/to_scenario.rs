@@ -92,10 +92,7 @@ impl Description {
                 window if window > 0 && has_retarget => Retarget::Lwma { window },
                 _ => Retarget::Off,
             },
-            lottery: match self.chain.lottery {
-                Draw::Epoch => Lottery::Epoch,
-                Draw::Parent => Lottery::Parent,
-            },
+            lottery: scenario_lottery(self.chain.lottery),
             subsidy: Coins(self.chain.ledger.subsidy),
             halving_interval: self.chain.ledger.halving_interval,
             maturity: self.chain.ledger.maturity,
@@ -124,6 +121,14 @@ impl Description {
             }
             Consensus::Pow => EngineConfig::Pow,
         }
+    }
+}
+
+/// A lottery as scenarios name it.
+pub(crate) const fn scenario_lottery(lottery: Draw) -> Lottery {
+    match lottery {
+        Draw::Epoch => Lottery::Epoch,
+        Draw::Parent => Lottery::Parent,
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! [`Network::hand_over`] drains the nodes and copies their data. It can be given up at any point.
 //! [`Handover::complete`] stops them, and only then commits the change: a drain ends with its
-//! command, so a removed node that still ran could acknowledge transactions again.
+//! command, so a removed node that still ran could acknowledge transactions again. If a validator
+//! leaves, that commit also begins a new era.
 
 mod awake;
 mod checks;
@@ -22,6 +23,7 @@ pub use self::refusal::Refusal;
 use crate::error::LocalnetError;
 use crate::nodes::network::{ChangeLock, Network, STOP_GRACE, StaleNode};
 use crate::search::handover::HandedFile;
+use crate::switch::{SwitchRequest, Switched, ValidatorChange};
 
 /// Which nodes to remove, and how.
 #[derive(Clone, Debug)]
@@ -45,6 +47,9 @@ pub struct Removal {
     pub running: bool,
     /// The stakes with which these nodes have minted.
     pub idle_stakes: Vec<IdleStake>,
+    /// The era that has begun, if a validator was removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switch: Option<Switched>,
     /// The running nodes that have missed the change.
     #[serde(skip)]
     pub stale: Vec<StaleNode>,
@@ -96,6 +101,7 @@ impl Network {
         let mut staying = self.indices();
         staying.retain(|index| !leaving.contains(index));
         let plan = Plan { leaving, staying, force: request.force, limit: request.limit };
+        checks::check_validators(self, &plan).await?;
         checks::check_roles(self.description(), &plan)?;
         self.check_files(&plan.staying)?;
 
@@ -143,12 +149,20 @@ impl Handover<'_> {
 
         // From here on, no other command starts these nodes.
         let _faults = network.lock_faults().await?;
-        let _folders: Vec<_> = leaving.iter().flat_map(|index| network.lock_node(*index)).collect();
+        let folders: Vec<_> = leaving.iter().flat_map(|index| network.lock_node(*index)).collect();
         for &index in self.drains.keys() {
             let status = network.client(index).status().await;
             if !status.is_ok_and(|status| status.drained) {
                 return Err(Refusal::Disturbed { node: network.nodes()[index].name.clone() }.into());
             }
+        }
+        if let Some(request) = self.plan.switch(network) {
+            drop(folders);
+            self.awake.undo();
+            let network = &mut *self.awake.network;
+            let switched = network.switch_from(&self.lock, new, &request, &|_| {}).await?;
+            network.forget_links(staying, leaving).await;
+            return Ok(Removal { switch: Some(switched), ..self.removal });
         }
         network.stop(leaving, STOP_GRACE).await?;
         network.forget_links(staying, leaving).await;
@@ -198,6 +212,18 @@ impl Handover<'_> {
 }
 
 impl Plan {
+    /// The leaving nodes that are validators.
+    fn validators(&self, network: &Network) -> Vec<usize> {
+        self.leaving.iter().copied().filter(|index| network.validators().contains(*index)).collect()
+    }
+
+    /// The switch to an era without the leaving validators, if there are any.
+    fn switch(&self, network: &Network) -> Option<SwitchRequest> {
+        let leaving = Some(self.validators(network)).filter(|nodes| !nodes.is_empty())?;
+        let validators = ValidatorChange::Remove(network.nodes().list(&leaving));
+        Some(SwitchRequest { validators, limit: self.limit, ..SwitchRequest::default() })
+    }
+
     /// Refuses the removal, or notes the loss if the user has allowed it.
     fn give_up(&self, refusal: Refusal, report: &mut RemovedNode) -> Result<(), Refusal> {
         if !self.force {

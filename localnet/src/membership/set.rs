@@ -92,7 +92,7 @@ impl Network {
     }
 
     /// The full nodes in a list, at least one. Only a group, such as `all`, may have light clients.
-    fn full_nodes_in(&self, names: &str) -> Result<Vec<usize>, LocalnetError> {
+    pub(crate) fn full_nodes_in(&self, names: &str) -> Result<Vec<usize>, LocalnetError> {
         let (light, full): (Vec<usize>, Vec<usize>) =
             self.parse_peers(names)?.into_iter().partition(|index| self.nodes()[*index].light);
         for index in light {

@@ -26,8 +26,8 @@ pub struct Connectivity {
 impl Network {
     /// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have
     /// at least three connections (or as many as there are other nodes, or all of a scenario). In a
-    /// devnet, which can start in a partition, this holds for each side. Nodes that
-    /// have started from a snapshot then get its delays, under which they might not have connected.
+    /// partition, this holds for each side. Nodes that have started from a snapshot then get its
+    /// delays, under which they might not have connected.
     pub async fn wait_connected(
         &self,
         indices: &[usize],
@@ -128,13 +128,10 @@ impl Network {
         self.nodes()[one].neighbours.as_ref().is_none_or(|fixed| fixed.contains(&other))
     }
 
-    /// The faults of the nodes at `indices`, if they can have started with cut links. Links that a
-    /// scenario lacks count as cut.
+    /// The faults of the nodes at `indices`. Links that a scenario lacks count as cut.
     async fn cuts(&self, indices: &[usize]) -> BTreeMap<usize, Faults> {
-        let is_play = self.description().is_play();
         let cuts = indices.iter().map(async |&index| {
-            let faults = if is_play { self.client(index).faults().await.ok() } else { None };
-            let mut faults = faults.unwrap_or_default();
+            let mut faults = self.client(index).faults().await.unwrap_or_default();
             let strangers = indices.iter().filter(|other| !self.are_neighbours(index, **other));
             faults.cut.extend(strangers.map(|other| self.nodes()[*other].peer_id.clone()));
             (index, faults)

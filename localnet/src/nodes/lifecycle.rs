@@ -104,7 +104,10 @@ impl Network {
             }
             opened => opened?,
         };
-        choose_checked(&existing)?; // A wrong setting is reported even if the network is running.
+        // A wrong setting is reported even if the network is running.
+        if !existing.has_pending_change() {
+            choose_checked(&existing)?;
+        }
         check_open_files(existing.nodes().count(), process::raise_open_files())?;
         let mut lock = existing.lock_soon().await?;
         let changes = ChangeLock::for_start(existing.dir())?;
@@ -145,6 +148,11 @@ impl Network {
         let description = real_scenario.description();
         description.check()?;
         placement.check(&description)?;
+        if !placement.is_here() {
+            for engine in real_scenario.scenario().engines() {
+                machines::check_engine_travels(engine.name)?;
+            }
+        }
         check_open_files(description.nodes.count(), process::raise_open_files())?;
         let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario)?;
         Self::open_created(dir, program, lock)
@@ -272,7 +280,7 @@ impl Network {
     }
 
     /// Waits until one of these nodes has no process, and returns its index.
-    async fn wait_any_stopped(&self, indices: &[usize]) -> usize {
+    pub(crate) async fn wait_any_stopped(&self, indices: &[usize]) -> usize {
         loop {
             tokio::time::sleep(STOPPED_CHECK_INTERVAL).await;
             if let Some(index) = indices.iter().find(|it| self.state(**it) == PeerState::Stopped) {

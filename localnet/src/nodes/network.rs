@@ -310,6 +310,13 @@ impl Network {
         self.nodes().iter().filter(|(index, _)| self.state(*index) != PeerState::Stopped).count()
     }
 
+    /// Whether a node runs, or a process that watches or starts nodes.
+    pub(crate) fn is_up(&self) -> bool {
+        self.running_count() > 0
+            || lock::supervisor(&self.dir).is_some()
+            || self.scenario_player().is_some()
+    }
+
     /// Whether the network is not over, even if no node runs. A scenario's actions may start nodes
     /// again. In a devnet, `fault restart` and `snapshot revert` bring back those
     /// that were killed.
@@ -337,10 +344,16 @@ impl Network {
     /// process starts.
     pub fn check_files(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         self.description.check_protocol()?;
+        self.check_configs(indices)
+    }
+
+    /// Like [`check_files`](Self::check_files), but the code of a user's protocol may have changed.
+    pub(crate) fn check_configs(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let chain_id = load_genesis(&self.genesis_path())?.chain_id().to_string();
         if chain_id != self.description.chain.id {
             let expected = self.description.chain.id.clone();
             return Err(LocalnetError::Contradiction {
+                is_switched: false,
                 option: FOREIGN_GENESIS.to_owned(),
                 expected,
                 got: chain_id,

@@ -27,7 +27,9 @@ use synod_node::net::Multiaddr;
 use synod_scenario::config::ChainConfig;
 
 pub(crate) use self::draft::create_with;
-pub(crate) use self::genesis::{PLAY_START_UNIX_MS, check_route, make_genesis};
+pub(crate) use self::genesis::{
+    PLAY_START_UNIX_MS, check_route, founder, make_genesis, save_genesis,
+};
 pub use self::keys::load_identity;
 pub(crate) use self::keys::{make_key, mark_key_unused};
 use crate::control::episode::EPISODE;

@@ -15,6 +15,7 @@ use synod_node::config::load_genesis;
 
 use crate::description::{Description, Place};
 use crate::error::LocalnetError;
+use crate::nodes::network::PENDING;
 use crate::setup::create::GENESIS;
 use crate::setup::settings::Settings;
 
@@ -44,7 +45,10 @@ impl Description {
         // `check_files` reports a damaged or foreign genesis before a node starts.
         let is_own = |it: &VersionedGenesis| it.chain_id().to_string() == manifest.chain_id;
         let genesis = load_genesis(&path.with_file_name(GENESIS)).ok().filter(is_own);
-        let warnings = genesis.as_ref().map(|it| manifest.follow_genesis(it)).unwrap_or_default();
+        let warnings = genesis.as_ref().map(|it| manifest.follow_genesis(it));
+        // A change replaces the genesis before the manifest.
+        let warnings = warnings.filter(|_| !path.with_file_name(PENDING).exists());
+        let warnings = warnings.unwrap_or_default();
         match manifest.describe(genesis.as_ref()) {
             Ok(description) => Ok(Some((description, warnings))),
             Err(reason) => {
@@ -75,6 +79,9 @@ pub(super) struct Manifest {
     /// How often the network was reset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     resets: Option<u32>,
+    /// The number of the current era, after the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    era: Option<u32>,
     /// The engine's code, if `--protocol` has loaded it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     protocol: Option<Fingerprint>,

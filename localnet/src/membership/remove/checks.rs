@@ -23,13 +23,26 @@ pub struct IdleStake {
     pub total: Amount,
 }
 
+/// Checks that an era can begin without the leaving validators.
+pub(super) async fn check_validators(network: &Network, plan: &Plan) -> Result<(), LocalnetError> {
+    let Some(request) = plan.switch(network) else { return Ok(()) };
+    let mut rest = network.description().clone();
+    for &index in &plan.leaving {
+        rest.nodes.remove(index);
+    }
+    match network.check_switch(rest, &request).await {
+        Err(LocalnetError::InvalidRequest { message }) => {
+            let node = network.nodes()[plan.validators(network)[0]].name.clone();
+            Err(Refusal::Validator { node, reason: message }.into())
+        }
+        checked => checked,
+    }
+}
+
 /// The checks that need no running node.
 pub(super) fn check_roles(description: &Description, plan: &Plan) -> Result<(), Refusal> {
     let name = |index: usize| description.nodes[index].name.clone();
     let nodes = leaving_names(description, plan);
-    if let Some(&index) = plan.leaving.iter().find(|it| description.validators.contains(**it)) {
-        return Err(Refusal::Validator { node: name(index) });
-    }
     let Some(&full) = plan.staying.iter().find(|index| !description.nodes[**index].light) else {
         return Err(Refusal::LastFullNode { nodes });
     };

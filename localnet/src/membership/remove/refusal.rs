@@ -100,11 +100,13 @@ pub enum Refusal {
         /// The error.
         reason: String,
     },
-    /// The genesis names it as a validator.
-    #[error("{node} is a validator, and the validators of a chain cannot change")]
+    /// The engine does not work with the other validators alone.
+    #[error("{node} is a validator: {reason}")]
     Validator {
         /// The node.
         node: String,
+        /// What the engine needs.
+        reason: String,
     },
 }
 
@@ -167,7 +169,7 @@ impl Refusal {
                 "try again when it runs, after `synod up` or `synod fault restart {node}`; --force \
                  gives its data up"
             ),
-            Self::Validator { node } => format!("`synod fault crash {node}` stops it"),
+            Self::Validator { node, .. } => format!("`synod fault crash {node}` stops it"),
         }
     }
 

@@ -30,7 +30,8 @@ pub use self::lock::ChangeLock;
 use super::{KILL_TIMEOUT, Network, POLL, StaleNode};
 use crate::description::Description;
 use crate::error::LocalnetError;
-use crate::setup::files::remove;
+use crate::setup::create::{CONFIG, GENESIS, save_config};
+use crate::setup::files::{create_dir, remove};
 use crate::setup::manifest::MANIFEST;
 
 /// The manifest of a change that is committed, but not complete yet.
@@ -68,12 +69,20 @@ impl Network {
         new: Description,
     ) -> Result<Vec<StaleNode>, LocalnetError> {
         // With a file that cannot be read, the change could not be completed.
-        self.updated_configs(&new)?;
+        let configs = self.updated_configs(&new)?;
         self.note_nodes()?;
         let mut leaving = self.indices();
         leaving.retain(|index| !new.nodes.contains(*index));
         self.note_leaving(&leaving)?;
         let staging = lock.staging()?;
+        // Once the genesis is replaced, the old manifest no longer tells what the nodes had.
+        if staging.join(GENESIS).exists() {
+            for (index, config) in &configs {
+                let folder = staging.join(&new.nodes[*index].name);
+                create_dir(&folder)?;
+                save_config(&folder.join(CONFIG), config)?;
+            }
+        }
         sync_tree(&staging).map_err(|error| LocalnetError::io(&staging, error))?;
         new.save(&self.dir.join(PENDING))?;
         self.apply_change(new)?;
@@ -123,6 +132,10 @@ impl Network {
     }
 
     fn apply_pending(&mut self) -> Result<(), LocalnetError> {
+        if self.has_pending_change() {
+            // The new manifest is read with the new genesis.
+            self.move_staged()?;
+        }
         match Description::load_file(&self.dir.join(PENDING))? {
             Some(pending) => self.apply_change(pending),
             None => Ok(()),
@@ -131,11 +144,7 @@ impl Network {
 
     /// Steps 3 and 4, for the description in [`PENDING`].
     fn apply_change(&mut self, new: Description) -> Result<(), LocalnetError> {
-        self.sync_dir()?;
-        let staging = self.dir.join(STAGING);
-        if staging.exists() {
-            move_into(&staging, &self.dir).map_err(|error| LocalnetError::io(&staging, error))?;
-        }
+        self.move_staged()?;
         if new.chain.resets != self.description.chain.resets {
             self.discard_chain(&new.chain.id)?;
         }
@@ -151,6 +160,15 @@ impl Network {
         self.description = new;
         self.is_changed_for_now = false;
         self.sync_dir()
+    }
+
+    fn move_staged(&self) -> Result<(), LocalnetError> {
+        self.sync_dir()?;
+        let staging = self.dir.join(STAGING);
+        if staging.exists() {
+            move_into(&staging, &self.dir).map_err(|error| LocalnetError::io(&staging, error))?;
+        }
+        Ok(())
     }
 
     /// Step 5.
@@ -195,9 +213,10 @@ fn move_into(from: &Path, to: &Path) -> io::Result<()> {
         let entry = entry?;
         let name = entry.file_name();
         let target = to.join(&name);
-        if entry.file_type()?.is_dir() && target.is_dir() {
+        let is_dir = entry.file_type()?.is_dir();
+        if is_dir && target.is_dir() {
             move_into(&entry.path(), &target)?;
-        } else if !name.as_encoded_bytes().starts_with(b".") {
+        } else if is_dir || !name.as_encoded_bytes().starts_with(b".") {
             match fs::rename(entry.path(), &target) {
                 Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
                     copy_into_place(&entry.path(), &target)?

@@ -155,6 +155,19 @@ impl Network {
         Ok(())
     }
 
+    /// The configurations that the nodes which stay have after a change to `new`.
+    pub(crate) fn configs_after(
+        &self,
+        new: &Description,
+    ) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+        let mut configs = BTreeMap::new();
+        for index in new.nodes.indices() {
+            configs.insert(index, read_config(&self.config_path(index))?);
+        }
+        configs.extend(self.updated_configs(new)?);
+        Ok(configs)
+    }
+
     /// The configurations that `new` changes, with the indices of their nodes.
     pub(super) fn updated_configs(
         &self,

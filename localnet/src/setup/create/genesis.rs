@@ -1,14 +1,18 @@
 //! Makes the genesis of a new network.
 
+use std::path::Path;
+
 use synod_consensus::{Chain, PaymentRoute};
 use synod_ledger::{Balance, PublicKey, Validator, VersionedGenesis};
 use synod_machine::Bytes;
 use synod_node::net::public_key_of;
 use synod_scenario::config::{ChainConfig, Founders};
 
+use super::GENESIS;
 use crate::control::episode::now_unix_ms;
 use crate::description::{Description, MINER_PREFIX, Node};
 use crate::error::LocalnetError;
+use crate::setup::files;
 
 /// The genesis of a new network whose nodes have their keys.
 pub(crate) fn make_genesis(
@@ -21,8 +25,7 @@ pub(crate) fn make_genesis(
     let mut founders = Founders::simulated(chain, time_unix_ms);
     founders.name.clone_from(&description.chain.name);
     founders.hash_rate = Some(if description.has_scenario {
-        // A scenario's miners may have more or less than the rate that its target is made for.
-        description.deployment.hash_rate * count as u64
+        description.scenario_hash_rate()
     } else {
         description.total_hash_rate()
     });
@@ -37,6 +40,12 @@ pub(crate) fn make_genesis(
     Ok(genesis)
 }
 
+/// Writes the genesis file of a folder.
+pub(crate) fn save_genesis(dir: &Path, genesis: &VersionedGenesis) -> Result<(), LocalnetError> {
+    let text = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
+    files::write(&dir.join(GENESIS), text.as_bytes())
+}
+
 /// Checks that transactions can take a route on the chain of this genesis.
 pub(crate) fn check_route(
     genesis: &VersionedGenesis,
@@ -48,7 +57,8 @@ pub(crate) fn check_route(
     routed.map(drop).map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
 }
 
-fn founder(node: &Node) -> Validator {
+/// A node's name and key, as a genesis has them.
+pub(crate) fn founder(node: &Node) -> Validator {
     let key = node.peer_id.parse().ok().and_then(|id| public_key_of(&id));
     let key = PublicKey(Bytes(key.expect("a node's peer id contains its key")));
     Validator { name: node.name.clone(), key }

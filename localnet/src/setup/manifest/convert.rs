@@ -17,6 +17,7 @@ impl Manifest {
         let mut description = self.settings.describe_with(self.nodes()?);
         description.chain.id = self.chain_id;
         description.chain.resets = self.resets.unwrap_or_default();
+        description.chain.era = genesis.map(VersionedGenesis::era_number).or(self.era).unwrap_or(1);
         description.chain.protocol = self.protocol;
         description.overlays.index_server = self.index_server;
         description.overlays.round_ms = self.layout.as_ref().and_then(|layout| layout.round_ms);
@@ -102,6 +103,7 @@ impl From<&Description> for Manifest {
             schema: SCHEMA,
             chain_id: description.chain.id.clone(),
             resets: Some(description.chain.resets).filter(|resets| *resets > 0),
+            era: Some(description.chain.era).filter(|era| *era > 1),
             protocol: description.chain.protocol.clone(),
             index_server: description.overlays.index_server.clone(),
             layout: description.has_scenario.then(|| layout(description)),

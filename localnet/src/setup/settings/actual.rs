@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use synod_collections::Collect;
 use synod_consensus::engine::params_of;
+use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{
     Amount, Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget,
     RulesVersion, VersionedGenesis,
@@ -16,7 +17,7 @@ use synod_node::config::Config;
 
 use super::change::first_difference;
 use super::{Consensus, LedgerSettings, Settings, Transport, WalletSettings};
-use crate::description::Description;
+use crate::description::{ChainDescription, Description, Validators};
 use crate::setup::manifest::{MANIFEST, Manifest};
 
 impl Manifest {
@@ -43,12 +44,37 @@ impl Manifest {
             actual.stake = stakes.first().map_or(actual.stake, |balance| balance.stake);
         }
         let recorded = std::mem::replace(&mut self.settings, actual);
-        let remedy = "create a network in another --dir";
-        recorded.warnings(&self.settings, "the network was created with", remedy)
+        let source = genesis.era().map_or("the network was created with", |_| "the network has");
+        let remedy = "use `synod switch` if it concerns the engine, or else another --dir";
+        recorded.warnings(&self.settings, source, remedy)
     }
 }
 
 impl Description {
+    /// The same network in the current era of `genesis`, with the code of the engine that this
+    /// process has.
+    pub(crate) fn with_genesis(&self, genesis: &VersionedGenesis) -> Self {
+        let validators = genesis.engine.validators();
+        let mut settings = self.settings();
+        settings.params.clear();
+        settings.follow_engine(genesis);
+        if validators.is_empty() {
+            settings.validators = 0;
+        }
+        settings.slasher = genesis.stake_rules().map_or(settings.slasher, |rules| rules.slasher);
+        let defaults = settings.chain().all_params().unwrap_or_default();
+        settings.params = params_of(genesis);
+        settings.params.retain(|name, value| !value.is_null() && defaults.get(name) != Some(value));
+        let chain = ChainDescription {
+            id: self.chain.id.clone(),
+            resets: self.chain.resets,
+            era: genesis.era_number(),
+            protocol: Fingerprint::of(genesis.engine.as_str()),
+            ..settings.chain()
+        };
+        Self { chain, validators: Validators::by_keys(validators, &self.nodes), ..self.clone() }
+    }
+
     /// Takes the settings that can change from the configurations of all nodes, as far as settings
     /// can express them. Returns a warning for each that differed.
     pub(crate) fn follow_nodes(&mut self, configs: &BTreeMap<usize, Config>) -> Vec<String> {

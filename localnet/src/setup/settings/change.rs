@@ -5,17 +5,29 @@ use std::collections::BTreeMap;
 use synod_text::duration::DurationForm;
 
 use super::{PlaySettings, Settings};
+use crate::description::check_counts;
 use crate::error::LocalnetError;
 
 impl Settings {
     /// Checks that an existing network with these settings can change to the settings `new`.
     /// Settings that determine the genesis or the number of nodes are fixed.
     pub(crate) fn check_change(&self, new: &Self) -> Result<(), LocalnetError> {
-        // Adversaries may be nodes that were added, of which settings know nothing.
-        Self { adversaries: BTreeMap::new(), ..new.clone() }.describe()?;
         let contradiction = |option: &str, expected, got| {
-            Err(LocalnetError::Contradiction { option: option.to_owned(), expected, got })
+            let option = option.to_owned();
+            Err(LocalnetError::Contradiction { is_switched: false, option, expected, got })
         };
+        // The stored settings need not fit another engine, and that would hide the real obstacle.
+        if new.consensus != self.consensus {
+            let [expected, got] = [self, new].map(|it| it.consensus.about().name.to_owned());
+            return contradiction("consensus", expected, got);
+        }
+        // Adversaries may be nodes that were added, of which settings know nothing.
+        let as_new = |it: &Self| Self { adversaries: BTreeMap::new(), ..it.clone() }.describe();
+        check_counts(new.nodes, new.light)?;
+        // So may validators, and then only the description can be checked.
+        if as_new(self).is_ok() {
+            as_new(new)?;
+        }
         if new.nodes != self.nodes {
             return contradiction("nodes", self.nodes.to_string(), new.nodes.to_string());
         }
@@ -25,7 +37,7 @@ impl Settings {
             return contradiction("play", is_play(self), is_play(new));
         }
         // The genesis names the validators.
-        if new.consensus == self.consensus && new.validator_count() != self.validator_count() {
+        if new.validator_count() != self.validator_count() {
             return contradiction(
                 "validators",
                 self.validator_count().to_string(),
@@ -34,9 +46,7 @@ impl Settings {
         }
         // Some defaults follow from other settings, whose changes are reported below.
         let with_new_params = Self { params: new.params.clone(), ..self.clone() };
-        if new.consensus == self.consensus
-            && with_new_params.chain().all_params() != self.chain().all_params()
-        {
+        if with_new_params.chain().all_params() != self.chain().all_params() {
             let show = |settings: &Self| {
                 synod_formats::to_json(&settings.chain().all_params().unwrap_or_default())
                     .expect("they are JSON values")

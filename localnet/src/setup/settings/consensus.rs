@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::{self, About, EngineError, EngineType, Makers};
+use synod_ledger::VALIDATORS_MIN;
 use synod_node::api::types::ChainInfo;
 
 /// The consensus engine. Files have its name.
@@ -52,6 +53,20 @@ impl Consensus {
     /// Whether the genesis names validators.
     pub fn has_validators(self) -> bool {
         self.makers() == Makers::Validators
+    }
+
+    /// The least number of validators.
+    pub(crate) const fn validators_min(self) -> usize {
+        match self {
+            Self::Other(_) => 1,
+            Self::Pbft => VALIDATORS_MIN,
+            Self::Pos | Self::Pow => 0,
+        }
+    }
+
+    /// Whether the genesis has a block time.
+    pub(crate) const fn has_block_time(self) -> bool {
+        !matches!(self, Self::Pbft)
     }
 
     /// Whether hash rates decide who makes the blocks.

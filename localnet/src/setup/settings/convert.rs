@@ -27,6 +27,7 @@ impl Settings {
         ChainDescription {
             id: String::new(),
             resets: 0,
+            era: 1,
             protocol: None,
             validators_wanted: self.validators,
             name: self.name.clone(),
@@ -148,11 +149,16 @@ impl Description {
         if new.nodes == self.nodes.count() {
             new.nodes = old.nodes;
         }
-        old.check_change(&new)?;
+        let mut checked = old.check_change(&new);
+        if let Err(LocalnetError::Contradiction { is_switched, .. }) = &mut checked {
+            *is_switched = self.chain.era > 1;
+        }
+        checked?;
         let mut changed = self.clone();
         changed.chain = ChainDescription {
             id: changed.chain.id,
             resets: changed.chain.resets,
+            era: changed.chain.era,
             protocol: changed.chain.protocol,
             ..new.chain()
         };

@@ -1,0 +1,198 @@
+//! Begins a new era of a network's chain, with another engine, parameters or validators.
+//!
+//! A switch checks the request, stops the nodes, chooses the terminal block from their stores, and
+//! copies the blocks that they lack. None of this harms the old era. The new genesis is then
+//! committed like any other change, and each node enters the era when it starts.
+
+mod blocks;
+mod error;
+mod liveness;
+mod pause;
+mod plan;
+mod request;
+pub(crate) mod stores;
+mod terminal;
+
+use std::time::Instant;
+
+use serde::Serialize;
+use synod_ledger::{Amount, BlockId, Height};
+
+pub use self::error::SwitchError;
+use self::pause::Pause;
+use self::plan::Plan;
+pub(crate) use self::request::STAKES;
+pub use self::request::{SwitchRequest, ValidatorChange};
+use self::terminal::Stores;
+use crate::description::Description;
+use crate::error::LocalnetError;
+use crate::nodes::network::{ChangeLock, Network};
+
+/// The result of a switch.
+#[derive(Clone, Debug, Serialize)]
+pub struct Switched {
+    /// The number of the new era. The genesis begins era 1.
+    pub era: u32,
+    /// Its id, which its headers and votes name.
+    pub era_id: String,
+    /// The engine of the era that has ended.
+    pub previous_engine: String,
+    /// The engine of the new era.
+    pub engine: String,
+    /// The last block of the era that has ended.
+    pub terminal: BlockId,
+    /// Its height.
+    pub terminal_height: Height,
+    /// Its child, with which the new era begins.
+    pub first_block: BlockId,
+    /// The number of blocks that an honest node had on its chain, and that are dropped.
+    pub dropped_blocks: usize,
+    /// How many of these a node held final.
+    pub dropped_final_blocks: usize,
+    /// The new coins that the first block stakes.
+    pub created_stake: Amount,
+    /// The validators of the new era.
+    pub validators: Vec<EraValidator>,
+    /// Whether the network runs.
+    pub running: bool,
+    /// The nodes that run in the new era.
+    pub started: Vec<String>,
+    /// The nodes of a running network that stay down.
+    pub stopped: Vec<String>,
+    /// The nodes that are paused again.
+    pub paused: Vec<String>,
+    /// The time from stopping the nodes until they were connected again.
+    pub pause_ms: Option<u64>,
+    /// What the user may not expect.
+    pub warnings: Vec<String>,
+}
+
+/// A validator of a new era.
+#[derive(Clone, Debug, Serialize)]
+pub struct EraValidator {
+    /// The name of its node.
+    pub name: String,
+    /// The weight of its vote.
+    pub stake: u64,
+}
+
+impl Network {
+    /// Ends the current era and begins the next. `on_step` gets a text for each step.
+    ///
+    /// Nodes keep their states and faults, except that wiped ones start. After a refusal, or if the
+    /// future is dropped, the nodes that ran are started again, in the era that the files have.
+    pub async fn switch(
+        &mut self,
+        request: &SwitchRequest,
+        on_step: &(dyn Fn(String) + Sync),
+    ) -> Result<Switched, LocalnetError> {
+        let lock = self.lock_changes().await?;
+        self.switch_locked(&lock, request, on_step).await
+    }
+
+    /// Like [`switch`](Self::switch), after [`lock_changes`](Self::lock_changes).
+    pub async fn switch_locked(
+        &mut self,
+        lock: &ChangeLock,
+        request: &SwitchRequest,
+        on_step: &(dyn Fn(String) + Sync),
+    ) -> Result<Switched, LocalnetError> {
+        let _faults = self.lock_faults().await?;
+        self.switch_from(lock, self.description().clone(), request, on_step).await
+    }
+
+    /// Makes the checks of [`switch_from`](Self::switch_from) for which no node must stop.
+    pub(crate) async fn check_switch(
+        &self,
+        base: Description,
+        request: &SwitchRequest,
+    ) -> Result<(), LocalnetError> {
+        Plan::new(self, base, request).await.map(drop)
+    }
+
+    /// Switches, and removes the nodes that `base` lacks in the same commit. The caller holds
+    /// [`lock_faults`](Self::lock_faults).
+    pub(crate) async fn switch_from(
+        &mut self,
+        lock: &ChangeLock,
+        base: Description,
+        request: &SwitchRequest,
+        on_step: &(dyn Fn(String) + Sync),
+    ) -> Result<Switched, LocalnetError> {
+        on_step("checking the new era".to_owned());
+        let mut plan = Plan::new(self, base, request).await?;
+        on_step("stopping the nodes".to_owned());
+        let begin = Instant::now();
+        let mut pause = Pause::new(self, &plan.nodes)?;
+        let mut switched = match begin_era(&mut pause, lock, &mut plan, request, on_step).await {
+            Ok(switched) => switched,
+            Err(error) => {
+                on_step("starting the nodes again".to_owned());
+                // The first error is the one to report.
+                let _ = pause.end(request.limit).await;
+                return Err(error);
+            }
+        };
+        if switched.running {
+            on_step(format!("starting the nodes with {}", switched.engine));
+            let entered = pause.enter_era(&plan, switched.terminal_height, request.limit).await;
+            let era = switched.era;
+            let warning = entered.map_err(|it| SwitchError::Start { era, cause: Box::new(it) })?;
+            switched.warnings.extend(warning);
+            switched.pause_ms = Some(begin.elapsed().as_millis() as u64);
+            pause.report_states(&mut switched);
+        }
+        Ok(switched)
+    }
+}
+
+/// The steps from stopping the nodes to the commit.
+async fn begin_era(
+    pause: &mut Pause<'_>,
+    lock: &ChangeLock,
+    plan: &mut Plan,
+    request: &SwitchRequest,
+    on_step: &(dyn Fn(String) + Sync),
+) -> Result<Switched, LocalnetError> {
+    pause.stop().await?;
+    let network = pause.network();
+    on_step("reading the stores".to_owned());
+    let stores = Stores::read(network, plan);
+    let terminal = stores.choose_terminal(network, plan, request.at.as_deref())?;
+    let copies = blocks::find_copies(network, plan, &stores, &terminal)?;
+    // Some nodes may have turned out to be unable to run.
+    let stall = plan.check_liveness()?;
+    let genesis = plan.genesis_after(&terminal)?;
+
+    // The steps above and below block, so a signal is heard only between them.
+    tokio::task::yield_now().await;
+    on_step("copying the blocks that nodes lack".to_owned());
+    copies.make(network).await?;
+    tokio::task::yield_now().await;
+    if request.at.is_some() {
+        network.note_chosen_terminal(genesis.era_id())?;
+    }
+    let stale = pause.commit(lock, plan, &genesis).await?;
+
+    let era = genesis.era().expect("an era was added");
+    let warnings = plan.warnings.iter().cloned().chain(stall);
+    Ok(Switched {
+        era: era.number(),
+        era_id: era.id().to_string(),
+        previous_engine: plan.old.about().name.to_owned(),
+        engine: plan.chain.about().name.to_owned(),
+        terminal: terminal.id,
+        terminal_height: terminal.height,
+        first_block: era.block().id(),
+        dropped_blocks: terminal.dropped.len(),
+        dropped_final_blocks: terminal.dropped_final,
+        created_stake: era.created_stake(),
+        validators: request::validators_of(&genesis),
+        running: plan.is_running,
+        started: Vec::new(),
+        stopped: Vec::new(),
+        paused: Vec::new(),
+        pause_ms: None,
+        warnings: warnings.chain(stale.iter().map(ToString::to_string)).collect(),
+    })
+}

@@ -1,0 +1,174 @@
+//! Makes sure that every node can get to the terminal block.
+//!
+//! That block may be only on a crashed node, or beyond a partition. So nodes get the blocks that
+//! they lack from the others' stores. A long chain is left to the node if it can download that
+//! later, because the whole network would wait for the copy.
+
+use std::collections::BTreeMap;
+
+use synod_consensus::eras::{StoreSummary, Terminal};
+use synod_ledger::BlockId;
+
+use super::SwitchError;
+use super::plan::Plan;
+use super::stores::{StoreAnswer, StoreTask};
+use super::terminal::Stores;
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+
+/// What has to be written to stores before the commit.
+#[derive(Default)]
+pub(super) struct Copies {
+    /// The nodes that need a store.
+    new_stores: Vec<usize>,
+    /// Parts of the chain, lowest first, and the nodes that lack just these.
+    receivers: BTreeMap<Vec<Part>, Vec<usize>>,
+}
+
+/// Consecutive blocks in one node's store.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Part {
+    source: usize,
+    blocks: Vec<BlockId>,
+}
+
+/// Finds a source for each block that a node lacks, and writes nothing. A node that is down and
+/// cannot get its blocks will not start.
+pub(super) fn find_copies(
+    network: &Network,
+    plan: &mut Plan,
+    stores: &Stores,
+    terminal: &Terminal,
+) -> Result<Copies, LocalnetError> {
+    let mut sources = Sources { network, stores, has_body: BTreeMap::new() };
+    let mut copies = Copies::default();
+    let sides = plan.sides();
+    for (index, store) in stores.iter() {
+        let Some(node) = plan.new.nodes.get(index) else { continue };
+        let Some(mut parts) = sources.parts_for(index, store, terminal)? else {
+            let pruned = SwitchError::Pruned { node: node.name.clone() };
+            if !plan.is_running || plan.nodes[&index].has_process() {
+                return Err(pruned.into());
+            }
+            plan.warnings.push(format!("{pruned}; {}", pruned.hint()));
+            plan.starting.remove(&index);
+            continue;
+        };
+        if let [Part { source, blocks }] = &parts[..]
+            && blocks.len() > SHORT_COPY_BLOCKS_MAX
+            && can_download(plan, &sides, index, *source)
+        {
+            parts.clear();
+        }
+        if stores.missing.contains(&index) && (plan.nodes[&index].is_wiped() || !parts.is_empty()) {
+            copies.new_stores.push(index);
+        }
+        copies.receivers.entry(parts).or_default().push(index);
+    }
+    Ok(copies)
+}
+
+/// So many blocks are always copied, so that the era depends on no single disk. It is the depth of
+/// the longest pipeline of an engine.
+const SHORT_COPY_BLOCKS_MAX: usize = 64;
+
+/// Whether `source` will keep its blocks, and serve them to a node when that runs.
+fn can_download(plan: &Plan, sides: &[Vec<usize>], index: usize, source: usize) -> bool {
+    let side_of = |node: usize| sides.iter().find(|side| side.contains(&node));
+    let Some(side) = side_of(source) else { return false };
+    // With fixed neighbours, the way may lead over a node that is down.
+    let is_sound = |node: &usize| {
+        !plan.nodes[node].is_impaired() && plan.new.nodes[*node].neighbours.is_none()
+    };
+    let config = &plan.configs[&source];
+    let is_linked = side_of(index).is_none_or(|own| own == side && side.iter().all(is_sound));
+    is_linked && !config.prune && config.adversary.is_none()
+}
+
+impl Copies {
+    pub(super) async fn make(&self, network: &Network) -> Result<(), LocalnetError> {
+        let on_each = |nodes: &[usize], task: StoreTask| {
+            network.on_stores(nodes, &task).into_iter().try_for_each(|answer| answer.map(drop))
+        };
+        on_each(&self.new_stores, StoreTask::Create)?;
+        for (parts, receivers) in &self.receivers {
+            for Part { source, blocks } in parts {
+                let mut rest = &blocks[..];
+                while !rest.is_empty() {
+                    let wanted = rest.iter().copied().take(BATCH_BLOCKS_MAX).collect();
+                    let batch = match network.on_store(*source, &StoreTask::ReadBlocks(wanted))? {
+                        StoreAnswer::Blocks(batch) if !batch.is_empty() => batch,
+                        _ => {
+                            let node = network.nodes()[receivers[0]].name.clone();
+                            return Err(SwitchError::Pruned { node }.into());
+                        }
+                    };
+                    rest = rest.get(batch.len()..).unwrap_or_default();
+                    on_each(receivers, StoreTask::AddBlocks(batch))?;
+                    tokio::task::yield_now().await;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Bounds a request to another machine.
+const BATCH_BLOCKS_MAX: usize = 8_192;
+
+struct Sources<'a> {
+    network: &'a Network,
+    stores: &'a Stores,
+    /// The answers so far, because each takes opening a store.
+    has_body: BTreeMap<(usize, BlockId), bool>,
+}
+
+impl Sources<'_> {
+    /// Where the blocks are that a node lacks. `None` if one of them was pruned everywhere, or if
+    /// the node has pruned one that it must undo.
+    fn parts_for(
+        &mut self,
+        index: usize,
+        store: &StoreSummary,
+        terminal: &Terminal,
+    ) -> Result<Option<Vec<Part>>, LocalnetError> {
+        if !store.is_light()
+            && let Some(undone) = store.lowest_undone(terminal)
+            && !self.has_body(index, undone)?
+        {
+            return Ok(None);
+        }
+        let missing = store.missing(terminal);
+        let mut rest = &missing[..];
+        let mut parts = Vec::new();
+        while !rest.is_empty() {
+            let Some(part) = self.longest_part(rest)? else { return Ok(None) };
+            rest = &rest[part.blocks.len()..];
+            parts.push(part);
+        }
+        Ok(Some(parts))
+    }
+
+    /// The longest beginning of `blocks` that one store has. Blocks are pruned in order.
+    fn longest_part(&mut self, blocks: &[BlockId]) -> Result<Option<Part>, LocalnetError> {
+        let mut longest: Option<Part> = None;
+        for (source, store) in self.stores.iter().filter(|(_, store)| !store.is_light()) {
+            let count = blocks.iter().take_while(|id| store.has_block(id)).count();
+            let is_longer = count > longest.as_ref().map_or(0, |part| part.blocks.len());
+            if is_longer && self.has_body(source, blocks[0])? {
+                longest = Some(Part { source, blocks: blocks[..count].to_vec() });
+            }
+        }
+        Ok(longest)
+    }
+
+    fn has_body(&mut self, index: usize, block: BlockId) -> Result<bool, LocalnetError> {
+        if let Some(known) = self.has_body.get(&(index, block)) {
+            return Ok(*known);
+        }
+        let answer = self.network.on_store(index, &StoreTask::HasBody(block))?;
+        let has_body = matches!(answer, StoreAnswer::HasBody(true));
+        self.has_body.insert((index, block), has_body);
+        Ok(has_body)
+    }
+}

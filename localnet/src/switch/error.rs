@@ -1,0 +1,114 @@
+//! Why a switch has failed, and what the user can do about it.
+
+use synod_consensus::eras::TerminalError;
+use synod_ledger::{BlockId, Height};
+
+use crate::error::LocalnetError;
+
+/// Why a switch has failed. Except after [`Start`](Self::Start), the old era goes on.
+#[derive(Debug, thiserror::Error)]
+pub enum SwitchError {
+    /// The user has chosen a block that cannot end the era.
+    #[error("`--at`: {reason}")]
+    At {
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// Safety was violated.
+    #[error("two different blocks of height {height} are final, so a side has to be chosen")]
+    Conflict {
+        /// The height of the two blocks.
+        height: Height,
+        /// The tips, each with its height and the nodes that have it.
+        sides: Vec<(BlockId, Height, String)>,
+    },
+    /// Another command has started a node, whose store may have changed.
+    #[error("{node} was started during the switch")]
+    Disturbed {
+        /// The node.
+        node: String,
+    },
+    /// The blocks before the current era are gone.
+    #[error(transparent)]
+    Lost(TerminalError),
+    /// The new era would stand still.
+    #[error("no block could be made in the new era, because {reason}")]
+    NoMaker {
+        /// Who is missing.
+        reason: String,
+        /// What to do.
+        remedy: String,
+    },
+    /// The nodes could not be started again after a refusal.
+    #[error("the protocol `{name}` has changed since the nodes were started")]
+    ProtocolChanged {
+        /// The protocol.
+        name: &'static str,
+    },
+    /// A node could never get to the terminal block.
+    #[error("{node} could not reach the new era, because blocks that it needs were pruned")]
+    Pruned {
+        /// The node.
+        node: String,
+    },
+    /// The switch is committed, but a node does not run.
+    #[error("era {era} has begun, but {cause}")]
+    Start {
+        /// The new era.
+        era: u32,
+        /// What has failed.
+        cause: Box<LocalnetError>,
+    },
+    /// A final block may be missing from the stores that count.
+    #[error("{reason}")]
+    Unsure {
+        /// Why.
+        reason: String,
+        /// The best block that is known.
+        best: BlockId,
+    },
+}
+
+impl SwitchError {
+    /// The error's code for programs.
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::At { .. } => "terminal_invalid",
+            Self::Conflict { .. } | Self::Unsure { .. } => "terminal_unsure",
+            Self::Disturbed { .. } | Self::ProtocolChanged { .. } => "switch_refused",
+            Self::Lost(_) | Self::Pruned { .. } => "blocks_missing",
+            Self::NoMaker { .. } => "no_block_maker",
+            Self::Start { .. } => "era_not_started",
+        }
+    }
+
+    /// What the user can do.
+    pub fn hint(&self) -> String {
+        let at = |block: &BlockId| format!("`--at {:.16} --yes`", block.to_string());
+        match self {
+            Self::At { .. } => {
+                "without `--at`, a switch takes the best block, or lists the choices".to_owned()
+            }
+            Self::Conflict { sides, .. } => {
+                let choices = sides.iter().map(|(tip, height, nodes)| {
+                    format!("{} keeps the chain of {nodes}, of height {height}", at(tip))
+                });
+                format!("with `synod switch`, {}", Vec::from_iter(choices).join("; "))
+            }
+            Self::Disturbed { .. } => "the old era goes on; repeat the command".to_owned(),
+            Self::Lost(_) => "`synod reset` begins a new chain".to_owned(),
+            Self::NoMaker { remedy, .. } => remedy.clone(),
+            Self::ProtocolChanged { .. } => {
+                "run `synod down` first, and `synod up` after the switch".to_owned()
+            }
+            Self::Pruned { node } => format!("`synod node remove {node} --force` gives it up"),
+            Self::Start { .. } => {
+                "`synod fault heal` starts the nodes again, and `synod switch` begins another era"
+                    .to_owned()
+            }
+            Self::Unsure { best, .. } => {
+                format!("with {}, `synod switch` takes the best block that is left", at(best))
+            }
+        }
+    }
+}

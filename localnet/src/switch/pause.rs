@@ -1,0 +1,203 @@
+//! Stops the nodes for a switch, and starts them again however that ends.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::mem;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use synod_ledger::{Height, VersionedGenesis};
+
+use super::plan::Plan;
+use super::stores::NodeState;
+use super::{SwitchError, Switched};
+use crate::error::LocalnetError;
+use crate::nodes::network::{ChangeLock, Network, POLL, PeerState, STOP_GRACE, StaleNode};
+use crate::setup::create::save_genesis;
+use crate::setup::lock::NetworkLock;
+
+/// A network whose nodes are stopped for a while. If this is dropped, they are started.
+pub(super) struct Pause<'a> {
+    network: &'a mut Network,
+    /// The nodes that were told to stop, and may not have ended yet.
+    stopping: Vec<usize>,
+    to_start: Vec<usize>,
+    /// The nodes to start and to pause again.
+    to_pause: Vec<usize>,
+    /// The locks that keep other commands from starting nodes.
+    folders: Vec<File>,
+    /// If this process is killed, tells the next `synod up` to stop the nodes that are left.
+    _start: Option<NetworkLock>,
+}
+
+impl<'a> Pause<'a> {
+    pub(super) fn new(
+        network: &'a mut Network,
+        nodes: &BTreeMap<usize, NodeState>,
+    ) -> Result<Self, LocalnetError> {
+        // A damaged folder has no lock, and its node cannot start.
+        let folders = nodes.keys().flat_map(|index| network.lock_node(*index)).collect();
+        let running = Vec::from_iter(nodes.keys().copied().filter(|it| nodes[it].has_process()));
+        // A `synod up` in the foreground holds this lock, and watches the nodes itself.
+        let mut start = if running.is_empty() { None } else { network.lock().ok() };
+        if let Some(lock) = &mut start {
+            lock.note_start(false).map_err(|error| LocalnetError::io(network.dir(), error))?;
+        }
+        let (to_pause, to_start) = running.iter().partition(|index| nodes[index].is_paused());
+        Ok(Self { network, stopping: running, to_start, to_pause, folders, _start: start })
+    }
+
+    pub(super) const fn network(&self) -> &Network {
+        self.network
+    }
+
+    pub(super) async fn stop(&mut self) -> Result<(), LocalnetError> {
+        self.network.stop(&self.stopping, STOP_GRACE).await?;
+        self.stopping.clear();
+        self.check_stopped()
+    }
+
+    /// Commits the new era. Returns the nodes whose machines have missed it, which stay down.
+    pub(super) async fn commit(
+        &mut self,
+        lock: &ChangeLock,
+        plan: &Plan,
+        genesis: &VersionedGenesis,
+    ) -> Result<Vec<StaleNode>, LocalnetError> {
+        self.check_stopped()?;
+        save_genesis(&lock.staging()?, genesis)?;
+        let committed = self.network.commit(lock, plan.new.clone()).await;
+        let is_new = self.network.description().chain.era == plan.new.chain.era;
+        if is_new || self.network.has_pending_change() {
+            // A node that has not got all new files would go on in the old era.
+            let has_files = |index: &usize| {
+                committed.as_ref().is_ok_and(|stale| stale.iter().all(|it| it.index != *index))
+            };
+            let starting = plan.starting.iter().copied().filter(|_| plan.is_running);
+            (self.to_pause, self.to_start) =
+                starting.filter(has_files).partition(|index| plan.nodes[index].is_paused());
+            let era = plan.new.chain.era;
+            return Ok(committed.map_err(|it| SwitchError::Start { era, cause: Box::new(it) })?);
+        }
+        committed
+    }
+
+    /// Starts the nodes, and waits for their APIs. Returns those that are not paused.
+    pub(super) async fn end(&mut self, limit: Duration) -> Result<Vec<usize>, LocalnetError> {
+        let started = self.to_start.clone();
+        self.network.wait_for_ports(&started).await;
+        self.start()?;
+        self.network.wait_ready(&started, limit, |_| {}).await?;
+        while let Some(index) = self.to_pause.pop() {
+            self.network.start_to_pause(index)?;
+            self.network.wait_ready(&[index], limit, |_| {}).await?;
+            self.network.pause(&[index]).await?;
+        }
+        Ok(started)
+    }
+
+    /// Starts the nodes, and waits until they are connected and above the terminal block. Returns a
+    /// warning if they run, but that takes too long.
+    pub(super) async fn enter_era(
+        &mut self,
+        plan: &Plan,
+        terminal: Height,
+        limit: Duration,
+    ) -> Result<Option<String>, LocalnetError> {
+        let started = self.end(limit).await?;
+        let network = &*self.network;
+        let mut full = started.clone();
+        full.retain(|index| !plan.configs[index].light);
+        let entering = async {
+            wait_above(network, &full, terminal, limit).await?;
+            let states = || started.iter().map(|index| &plan.nodes[index]);
+            if states().any(NodeState::is_impaired) {
+                return Ok(());
+            }
+            // A light client gets no headers from the stores, so it stays behind if it is cut off.
+            let has_cuts = states().any(|node| !node.folder.faults.cut.is_empty());
+            network.wait_connected(if has_cuts { &full } else { &started }, limit, |_| {}).await
+        };
+        tokio::select! {
+            entered = entering => Ok(entered.err().map(|error| error.to_string())),
+            stopped = network.wait_any_stopped(&started) => Err(network.stopped_error(stopped)),
+        }
+    }
+
+    /// Lists the nodes in a report by the states of their processes.
+    pub(super) fn report_states(&self, report: &mut Switched) {
+        for (index, node) in self.network.nodes().iter() {
+            let list = match self.network.state(index) {
+                PeerState::Paused { .. } => &mut report.paused,
+                PeerState::Ready(_) | PeerState::Starting { .. } => &mut report.started,
+                PeerState::Stopped => &mut report.stopped,
+            };
+            list.push(node.name.clone());
+        }
+    }
+
+    fn check_stopped(&self) -> Result<(), LocalnetError> {
+        match self.network.nodes().iter().find(|(it, _)| self.network.state(*it).pid().is_some()) {
+            Some((_, node)) => Err(SwitchError::Disturbed { node: node.name.clone() }.into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Starts the nodes that are not to be paused, even if that fails for one.
+    fn start(&mut self) -> Result<(), LocalnetError> {
+        self.folders.clear();
+        let mut result = Ok(());
+        for index in mem::take(&mut self.to_start) {
+            match self.network.start(index, self.network.is_attached) {
+                // Another command has waited for the lock of its folder.
+                Err(LocalnetError::Running { .. }) => {}
+                started => result = result.and(started),
+            }
+        }
+        result
+    }
+}
+
+impl Drop for Pause<'_> {
+    /// Errors are ignored, because `synod status` shows a node that is down.
+    fn drop(&mut self) {
+        let deadline = Instant::now() + STOP_GRACE;
+        for index in mem::take(&mut self.stopping) {
+            while !self.network.has_ended(index) && Instant::now() < deadline {
+                std::thread::sleep(POLL);
+            }
+            let _ = self.network.kill_own(index);
+        }
+        let _ = self.start();
+        for index in mem::take(&mut self.to_pause) {
+            let _ = self.network.start_to_pause(index);
+            let _ = self.network.signal(&[index], Signal::SIGSTOP);
+        }
+    }
+}
+
+/// Waits until each of these nodes holds a block above `terminal` final, in the new era.
+async fn wait_above(
+    network: &Network,
+    indices: &[usize],
+    terminal: Height,
+    limit: Duration,
+) -> Result<(), LocalnetError> {
+    let deadline = Instant::now() + limit;
+    for &index in indices {
+        let client = network.client(index);
+        while !client
+            .status()
+            .await
+            .is_ok_and(|it| it.last_final.is_some_and(|it| it.height > terminal))
+        {
+            if Instant::now() >= deadline {
+                let name = &network.nodes()[index].name;
+                let what = format!("waiting until {name} has reached the new era");
+                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+    Ok(())
+}

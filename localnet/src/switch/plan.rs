@@ -1,0 +1,296 @@
+//! The next era, as far as it is known while the nodes still run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use synod_consensus::Chain;
+use synod_consensus::adversary::Behaviour;
+use synod_consensus::engine::{Makers, params_of};
+use synod_consensus::eras::Terminal;
+use synod_ledger::{BlockId, EngineFields, Height, VersionedGenesis};
+use synod_machine::{PeerId, Time};
+use synod_node::config::Config;
+use synod_scenario::config::{
+    ChainConfig, Coins, Founders, Retarget, ScenarioError, Switch, SwitchContext,
+    validator_limit_warning,
+};
+use synod_sim::model::Span;
+
+use super::request::invalid;
+use super::stores::NodeState;
+use super::{SwitchError, SwitchRequest, ValidatorChange};
+use crate::control::episode::now_unix_ms;
+use crate::description::{ChainDescription, Description, MINER_PREFIX, scenario_lottery};
+use crate::error::LocalnetError;
+use crate::machines::check_engine_travels;
+use crate::nodes::network::Network;
+use crate::setup::create::{check_route, founder};
+use crate::setup::settings::Consensus;
+
+/// A request that has passed all checks for which no node must stop.
+pub(super) struct Plan {
+    /// The chain in the era that ends.
+    pub(super) old: Arc<Chain>,
+    /// The chain in the new era, with a placeholder for the terminal block.
+    pub(super) chain: Arc<Chain>,
+    /// The network in the new era.
+    pub(super) new: Description,
+    /// The configurations of its nodes, with what people have edited.
+    pub(super) configs: BTreeMap<usize, Config>,
+    /// The nodes before the switch, also those that leave with it.
+    pub(super) nodes: BTreeMap<usize, NodeState>,
+    /// The nodes that will run, at once or after `synod up`. Some may be paused again.
+    pub(super) starting: BTreeSet<usize>,
+    /// The nodes that may make blocks in the new era.
+    pub(super) makers: Vec<usize>,
+    pub(super) is_running: bool,
+    /// Whether a scenario's later actions may start the nodes that the era needs.
+    pub(super) is_scheduled: bool,
+    pub(super) warnings: Vec<String>,
+    action: Switch,
+    context: SwitchContext,
+}
+
+impl Plan {
+    pub(super) async fn new(
+        network: &Network,
+        mut base: Description,
+        request: &SwitchRequest,
+    ) -> Result<Self, LocalnetError> {
+        network.check_machines_answer()?;
+        network.check_configs(&base.nodes.indices())?;
+        let old = network.chain()?;
+        let engine = request.engine(base.chain.consensus)?;
+        if network.spans_machines() {
+            check_engine_travels(engine.about().name)?;
+        }
+        let mut action = request.to_action(network, engine)?;
+        if let Some(rate) = request.hash_rate {
+            set_hash_rate(&mut base, rate);
+        }
+        base.chain.payments = request.payments.or(base.chain.payments);
+        base.chain.lottery = request.lottery.unwrap_or(base.chain.lottery);
+        let is_scheduled = base.has_scenario && request.action.is_some();
+        let context = context(network, &base, engine, is_scheduled)?;
+        let first = old.era_block();
+        let try_out = |action: &Switch| {
+            next_genesis(&old, action, &context, first.id(), first.height(), first.header().time)
+        };
+        action.params.extend(request.stakes_in(network, &try_out(&action)?)?);
+        let genesis = try_out(&action)?;
+        let new = base.with_genesis(&genesis);
+        let chain = Chain::real(genesis.clone())
+            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        check_route(&genesis, new.chain.payments)
+            .map_err(|error| invalid(format!("{error}; add `--payments batches`")))?;
+
+        let nodes = network.node_states();
+        let is_running = nodes.values().any(NodeState::has_process);
+        if is_running && base.check_protocol().is_err() {
+            return Err(SwitchError::ProtocolChanged { name: old.about().name }.into());
+        }
+        let starts = |it: &usize| !is_running || nodes[it].has_process() || nodes[it].is_wiped();
+        let mut plan = Self {
+            starting: new.nodes.indices().into_iter().filter(starts).collect(),
+            configs: BTreeMap::new(),
+            makers: Vec::new(),
+            warnings: Vec::new(),
+            old,
+            chain,
+            new,
+            nodes,
+            is_running,
+            is_scheduled,
+            action,
+            context,
+        };
+        plan.set_adversaries(network, request)?;
+        plan.set_minters()?;
+        plan.new.check()?;
+        plan.configs = network.configs_after(&plan.new)?;
+        plan.makers = plan.find_makers(network).await;
+        plan.check_liveness()?;
+        plan.warn_of_surprises(request);
+        Ok(plan)
+    }
+
+    /// The genesis with the new era.
+    pub(super) fn genesis_after(&self, last: &Terminal) -> Result<VersionedGenesis, LocalnetError> {
+        let genesis = self.old.genesis();
+        let now = Time::from_millis(now_unix_ms().saturating_sub(genesis.time_unix_ms));
+        // No clock enters a devnet with blocks on demand, so a seed still determines all ids.
+        let time = if genesis.is_play() { last.time } else { last.time.max(now) };
+        next_genesis(&self.old, &self.action, &self.context, last.id, last.height, time)
+    }
+
+    /// Gives nodes their new behaviours. Another one that no longer fits ends if its node has lost
+    /// its vote, or if the request is an action, which cannot name behaviours.
+    fn set_adversaries(
+        &mut self,
+        network: &Network,
+        request: &SwitchRequest,
+    ) -> Result<(), LocalnetError> {
+        for (name, behaviour) in &request.adversaries {
+            let index = network.find(name)?;
+            let is_honest = behaviour == Behaviour::Honest.name();
+            if !is_honest {
+                self.new.check_adversary(name, behaviour)?;
+            }
+            self.new.nodes[index].adversary = (!is_honest).then(|| behaviour.clone());
+        }
+        for index in self.new.nodes.indices() {
+            let name = self.new.nodes[index].name.clone();
+            let Some(behaviour) = self.new.nodes[index].adversary.clone() else { continue };
+            if self.new.check_adversary(&name, &behaviour).is_ok() {
+                continue;
+            }
+            if request.action.is_none() && self.new.makers().contains(&index) {
+                return Err(invalid(format!(
+                    "{name} is the adversary `{behaviour}`, which {} does not have; add \
+                     `--adversary {name}=honest`",
+                    self.chain.about().name
+                )));
+            }
+            self.warnings.push(format!("{name} is no longer the adversary `{behaviour}`"));
+            self.new.nodes[index].adversary = None;
+        }
+        Ok(())
+    }
+
+    /// Under proof of stake, a node mints for its own wallet, unless it has the key of another from
+    /// an earlier era. To mine for a wallet it needed no key.
+    fn set_minters(&mut self) -> Result<(), LocalnetError> {
+        if self.chain.about().makers() != Makers::Stakers {
+            return Ok(());
+        }
+        let had_stake = self.old.genesis().stake_rules().is_some();
+        let was_minting = self.old.about().makers() == Makers::Stakers;
+        let created = &self.chain.genesis().era().expect("an era was added").stakes;
+        let all = self.new.nodes.clone();
+        for (index, node) in self.new.nodes.iter_mut() {
+            let own = self.context.founders.nodes[index].key.address();
+            if node.miner == own {
+                continue;
+            }
+            let wallet = node.wallet();
+            // A stake with which two nodes mint gets slashed.
+            let is_shared = all.iter().any(|(other, it)| {
+                let its_own = self.context.founders.nodes[other].key.address();
+                other != index && [it.miner, its_own].contains(&node.miner)
+            });
+            let has_key = had_stake && self.nodes[&index].folder.has_stake_key;
+            if !was_minting && (is_shared || !has_key) {
+                node.miner = own;
+                node.miner_wallet = None;
+                self.warnings.push(format!(
+                    "{} now mints with its own stake, and its rewards no longer go to {wallet}",
+                    node.name
+                ));
+            } else if created.iter().any(|stake| stake.address == own) {
+                return Err(invalid(format!(
+                    "{} mints with the stake of {wallet}; add to that with `synod stake lock`",
+                    node.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn warn_of_surprises(&mut self, request: &SwitchRequest) {
+        let [old, new] = [&self.old, &self.chain].map(|chain| chain.genesis());
+        let is_listed =
+            matches!(request.validators, ValidatorChange::Count(_) | ValidatorChange::List(_));
+        if is_listed && self.new.validators.is_empty() && old.stake_rules().is_some() {
+            self.warnings.push("the stakes of earlier eras stay, and make blocks too".to_owned());
+        }
+        if !is_listed && old.engine.validators().is_empty() && !self.new.validators.is_empty() {
+            self.warnings.extend(validator_limit_warning(self.context.full.len(), "--validators"));
+        }
+        if let Some(rate) = request.hash_rate {
+            let mut others = self.new.nodes.full();
+            others.retain(|index| self.new.hash_rate(*index) != rate);
+            if !others.is_empty() {
+                self.warnings.push(format!(
+                    "`--hash-rate` does not apply to nodes with a rate of their own ({}); `synod \
+                     node set` changes that",
+                    self.new.nodes.list(&others)
+                ));
+            }
+        }
+        // Lists name validators by their places, as planned changes of members do.
+        let [before, after] = [old, new].map(params_of);
+        let has_items = |params: &EngineFields, name: &str| {
+            params.get(name).and_then(|it| it.as_array()).is_some_and(|list| !list.is_empty())
+        };
+        for name in before.keys().filter(|name| !self.action.params.contains_key(*name)) {
+            if has_items(&before, name) && !has_items(&after, name) {
+                self.warnings.push(format!("the parameter `{name}` ends with the old era"));
+            }
+        }
+    }
+}
+
+/// Nodes keep rates of their own, unless nobody would mine then: `synod node set` can change those
+/// only under proof of work.
+fn set_hash_rate(network: &mut Description, rate: u64) {
+    network.deployment.hash_rate = rate;
+    if network.total_hash_rate() == 0 {
+        for node in network.nodes.values_mut() {
+            node.own_hash_rate = None;
+        }
+    }
+}
+
+/// What the genesis does not know of the network, and the defaults of `synod up`.
+fn context(
+    network: &Network,
+    base: &Description,
+    consensus: Consensus,
+    is_scheduled: bool,
+) -> Result<SwitchContext, LocalnetError> {
+    let mut founders = Founders::simulated(&ChainConfig::default(), 0);
+    for (index, node) in base.nodes.ever() {
+        network.public_key(index)?;
+        founders.nodes.push(founder(node));
+    }
+    founders.stake_prefix = MINER_PREFIX;
+    founders.hash_rate =
+        Some(if is_scheduled { base.scenario_hash_rate() } else { base.total_hash_rate() });
+    let chain = ChainDescription { consensus, params: EngineFields::new(), ..base.chain.clone() };
+    Ok(SwitchContext {
+        founders,
+        full: base.nodes.full().into_iter().map(|index| PeerId(index as u32)).collect(),
+        has_light_clients: !base.nodes.light().is_empty(),
+        // The route is no part of the genesis, and has a check that names its option.
+        payments: None,
+        block_time: Span::from_millis(chain.block_time.as_millis() as u64),
+        retarget: match chain.retarget_window {
+            0 => Retarget::Off,
+            window => Retarget::Lwma { window },
+        },
+        stake: Coins(chain.stake),
+        slasher: chain.slasher,
+        lottery: scenario_lottery(chain.lottery),
+        params: chain.chosen_params(),
+    })
+}
+
+fn next_genesis(
+    old: &Chain,
+    action: &Switch,
+    context: &SwitchContext,
+    terminal: BlockId,
+    height: Height,
+    time: Time,
+) -> Result<VersionedGenesis, LocalnetError> {
+    match action.next_era(old.genesis(), context, terminal, height, time) {
+        Ok(next) => Ok(next.genesis),
+        Err(ScenarioError::Field { field, expected, got, .. }) => Err(match field.as_str() {
+            // The ledger or the engine has said what is wrong.
+            "engine" | "params" => invalid(got),
+            "block-time" | "stake" => invalid(format!("`--{field}` must be {expected}, not {got}")),
+            _ => invalid(format!("{field}: expected {expected}, got {got}")),
+        }),
+        Err(error) => Err(invalid(error.to_string())),
+    }
+}

@@ -1,0 +1,277 @@
+//! What a user asks of a switch, and its translation into the action of scenarios.
+
+use std::time::Duration;
+
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::{EngineType, Makers, params_of};
+use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX, VersionedGenesis};
+use synod_scenario::config::{Coins, Switch};
+use synod_sim::model::Span;
+use synod_text::counted;
+
+use super::EraValidator;
+use crate::control::faults::selection;
+use crate::description::{Description, check_block_time, scenario_lottery};
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::setup::settings::Consensus;
+
+/// What changes with a new era. What it leaves out stays as it is.
+#[derive(Clone, Debug)]
+pub struct SwitchRequest {
+    /// The engine.
+    pub consensus: Option<Consensus>,
+    /// Its parameters. The others have their defaults if the engine changes.
+    pub params: EngineFields,
+    /// The validators. Under proof of stake, the nodes that get new stake.
+    pub validators: ValidatorChange,
+    /// The target time between blocks.
+    pub block_time: Option<Duration>,
+    /// The hashes per second of each node without a rate of its own.
+    pub hash_rate: Option<u64>,
+    /// From which seed stakes draw.
+    pub lottery: Option<Lottery>,
+    /// Whether double signing costs the stake.
+    pub slasher: Option<bool>,
+    /// The dissemination of transactions.
+    pub payments: Option<PaymentRoute>,
+    /// Nodes with their new behaviours, which may be `honest`.
+    pub adversaries: Vec<(String, String)>,
+    /// The terminal block: its height, or the beginning of its id.
+    pub at: Option<String>,
+    /// The action of a scenario, which the other fields override.
+    pub action: Option<Switch>,
+    /// The time limit for each step.
+    pub limit: Duration,
+}
+
+/// Who the next validators are. Nodes are given as a list, such as `peer1,peer3`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum ValidatorChange {
+    /// The present ones and these.
+    Add {
+        /// The nodes. With a stake, they may be validators already.
+        nodes: String,
+        /// The weight of each one's vote, or its new coins under proof of stake.
+        stake: Option<u64>,
+    },
+    /// This many of the first full nodes; 0 for as many as possible.
+    Count(usize),
+    /// The present ones, or all full nodes if there are none.
+    #[default]
+    Keep,
+    /// Just these.
+    List(String),
+    /// The present ones without these.
+    Remove(String),
+}
+
+impl Default for SwitchRequest {
+    fn default() -> Self {
+        Self {
+            consensus: None,
+            params: EngineFields::new(),
+            validators: ValidatorChange::Keep,
+            block_time: None,
+            hash_rate: None,
+            lottery: None,
+            slasher: None,
+            payments: None,
+            adversaries: Vec::new(),
+            at: None,
+            action: None,
+            limit: Duration::from_secs(120), // As `synod up` has.
+        }
+    }
+}
+
+impl From<&Switch> for SwitchRequest {
+    fn from(action: &Switch) -> Self {
+        let payments = action.payments.map(Into::into);
+        Self { action: Some(action.clone()), payments, ..Self::default() }
+    }
+}
+
+impl SwitchRequest {
+    /// The engine of the next era.
+    pub(super) fn engine(&self, current: Consensus) -> Result<Consensus, LocalnetError> {
+        let named = self.action.as_ref().and_then(|action| action.engine.as_deref());
+        let named = named.map(Consensus::named).transpose().map_err(LocalnetError::Parameter)?;
+        Ok(self.consensus.or(named).unwrap_or(current))
+    }
+
+    /// The action that asks for the same, but for the stakes of added validators.
+    pub(super) fn to_action(
+        &self,
+        network: &Network,
+        engine: Consensus,
+    ) -> Result<Switch, LocalnetError> {
+        self.check_options(network.description(), engine)?;
+        let mut action = self.action.clone().unwrap_or_default();
+        action.engine = Some(engine.about().name.to_owned());
+        action.params.extend(self.params.clone());
+        if let Some(time) = self.block_time {
+            check_block_time(time)?;
+            action.block_time = Some(Span::from_millis(time.as_millis() as u64));
+        }
+        action.lottery = self.lottery.map(scenario_lottery).or(action.lottery);
+        action.slasher = self.slasher.or(action.slasher);
+        match (engine.makers(), &self.validators) {
+            (_, ValidatorChange::Keep) if self.action.is_some() || !engine.has_validators() => {}
+            (Makers::Miners, _) => {
+                return Err(invalid(
+                    "proof of work has no validators; `synod node set` changes who mines, and \
+                     `synod switch pbft` gives the chain validators",
+                ));
+            }
+            (Makers::Stakers, ValidatorChange::Remove(_)) => {
+                return Err(invalid(
+                    "under proof of stake, a stake is coins of its owner, which no switch takes \
+                     away; use `synod stake unlock`",
+                ));
+            }
+            (Makers::Stakers, change) => {
+                action.minters = Some(selection(&change.named(network)?));
+                if let ValidatorChange::Add { stake: Some(coins), .. } = change {
+                    let units = coins.saturating_mul(Amount::from_coins(1).0);
+                    action.stake = Some(Coins(Amount(units)));
+                }
+            }
+            (_, change) => action.validators = Some(selection(&change.apply(network, engine)?)),
+        }
+        Ok(action)
+    }
+
+    /// The parameter that gives added validators their stake, unless `next` has that already.
+    pub(super) fn stakes_in(
+        &self,
+        network: &Network,
+        next: &VersionedGenesis,
+    ) -> Result<EngineFields, LocalnetError> {
+        let mut params = EngineFields::new();
+        if let ValidatorChange::Add { stake: Some(stake), .. } = self.validators {
+            let added = self.validators.named(network)?;
+            let is_added = |name| network.find(name).is_ok_and(|index| added.contains(&index));
+            let validators = validators_of(next);
+            let stakes =
+                validators.iter().map(|it| if is_added(&it.name) { stake } else { it.stake });
+            if stakes.clone().ne(validators.iter().map(|it| it.stake)) {
+                params.insert(STAKES.to_owned(), stakes.collect());
+            }
+        }
+        Ok(params)
+    }
+
+    fn check_options(&self, network: &Description, engine: Consensus) -> Result<(), LocalnetError> {
+        let name = engine.about().name;
+        let has_stakers = engine.makers() == Makers::Stakers;
+        for (option, is_set, has_effect) in [
+            ("--block-time", self.block_time.is_some(), engine.has_block_time()),
+            ("--hash-rate", self.hash_rate.is_some(), engine.has_miners()),
+            ("--lottery", self.lottery.is_some(), has_stakers),
+            ("--no-slasher", self.slasher.is_some(), has_stakers),
+        ] {
+            if is_set && !has_effect {
+                return Err(invalid(format!("`{option}` has no effect on {name}; leave it out")));
+            }
+        }
+        if self.hash_rate.is_some() && network.is_play() {
+            return Err(invalid(
+                "`--hash-rate` has no effect on blocks that are made on demand; leave it out",
+            ));
+        }
+        let light = network.nodes.light();
+        if has_stakers && !light.is_empty() {
+            return Err(invalid(format!(
+                "light clients do not work with proof of stake, because they cannot verify a \
+                 header without the stakes; first run `synod node remove {}`",
+                network.nodes.list(&light)
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl ValidatorChange {
+    /// The next validators, in ascending order.
+    fn apply(&self, network: &Network, engine: Consensus) -> Result<Vec<usize>, LocalnetError> {
+        let named = self.named(network)?;
+        let is_validator = |index: &usize| network.validators().contains(*index);
+        let mut next = network.indices();
+        match self {
+            Self::Add { stake, .. } => {
+                if let Some(index) = named.iter().find(|it| is_validator(it) && stake.is_none()) {
+                    let name = &network.nodes()[*index].name;
+                    return Err(invalid(format!(
+                        "{name} is a validator already; `--stake` changes its stake"
+                    )));
+                }
+                next.retain(|index| is_validator(index) || named.contains(index));
+            }
+            Self::Count(_) | Self::Keep | Self::List(_) => next.retain(|it| named.contains(it)),
+            Self::Remove(_) => {
+                if let Some(index) = named.iter().find(|index| !is_validator(index)) {
+                    let name = &network.nodes()[*index].name;
+                    return Err(invalid(format!(
+                        "{name} is not a validator; `synod validator list` shows them"
+                    )));
+                }
+                next.retain(|index| is_validator(index) && !named.contains(index));
+            }
+        }
+        let min = engine.validators_min();
+        if next.len() < min {
+            let remedy = match self {
+                Self::Remove(_) => "first add another with `synod validator add`",
+                _ if network.nodes().full().len() < min => "first run `synod node add`",
+                _ => "name more with `--validators`",
+            };
+            return Err(invalid(format!(
+                "{} needs at least {}, and would have {}; {remedy}",
+                engine.about().name,
+                counted(min, "validator"),
+                next.len()
+            )));
+        }
+        Ok(next)
+    }
+
+    /// The full nodes that it names.
+    fn named(&self, network: &Network) -> Result<Vec<usize>, LocalnetError> {
+        let full = network.nodes().full();
+        let present = network.validators().nodes();
+        match self {
+            Self::Keep if !present.is_empty() => Ok(present),
+            Self::Count(0) | Self::Keep => Ok(full.into_iter().take(VALIDATORS_MAX).collect()),
+            Self::Count(count) => full.get(..*count).map(Vec::from).ok_or_else(|| {
+                invalid(format!(
+                    "`--validators {count}`: the network has {}; first run `synod node add`",
+                    counted(full.len(), "full node")
+                ))
+            }),
+            Self::Add { nodes, .. } | Self::List(nodes) | Self::Remove(nodes) => {
+                network.full_nodes_in(nodes)
+            }
+        }
+    }
+}
+
+/// The validators of the current era, with their stakes as the user has written them.
+pub(super) fn validators_of(genesis: &VersionedGenesis) -> Vec<EraValidator> {
+    let is_weighed =
+        EngineType::named(genesis.engine.as_str()).is_ok_and(EngineType::weighs_stakes);
+    let stakes = params_of(genesis).remove(STAKES).filter(|_| is_weighed).unwrap_or_default();
+    let validators = genesis.engine.validators().iter().enumerate();
+    let with_stakes = validators.map(|(id, validator)| EraValidator {
+        name: validator.name.clone(),
+        stake: stakes[id].as_u64().unwrap_or(1),
+    });
+    with_stakes.collect()
+}
+
+/// The parameter with the weights of the validators' votes.
+pub(crate) const STAKES: &str = "stakes";
+
+pub(super) fn invalid(message: impl Into<String>) -> LocalnetError {
+    LocalnetError::InvalidRequest { message: message.into() }
+}
