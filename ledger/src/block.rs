@@ -13,7 +13,7 @@ use synod_machine::{Bytes, Wire, wire};
 use crate::connect_cache::ConnectCache;
 use crate::{
     BlockError, BlockId, Certificate, Coinbase, ConnectedBlock, Evidence, Header, Height, Rules,
-    Seal, SharedHeader, Signatures, State, Tx, digest, merkle,
+    Seal, SharedHeader, Signatures, State, Tx, Undo, VersionedGenesis, digest, merkle,
 };
 
 /// The longest encoding of a block, in bytes. The genesis of a chain can set a lower limit.
@@ -195,6 +195,36 @@ impl Block {
         signatures: Signatures,
         seed: &Bytes<32>,
     ) -> Result<Arc<ConnectedBlock>, BlockError> {
+        self.cached(parent, signatures, || parent.connect_with_seed(rules, self, signatures, seed))
+    }
+
+    /// Connects the block to `parent` like [`connect_with_seed`](Self::connect_with_seed), but in
+    /// any era of `genesis` ([`State::connect_in`]).
+    pub fn connect_in(
+        &self,
+        genesis: &VersionedGenesis,
+        parent: &State,
+        rules: &Rules,
+        signatures: Signatures,
+        seed: &Bytes<32>,
+    ) -> Result<Arc<ConnectedBlock>, BlockError> {
+        let connect = || parent.connect_in(genesis, rules, self, signatures, seed);
+        if parent.next_era(genesis).is_none_or(|era| era.block().id() != self.id()) {
+            return self.cached(parent, signatures, connect);
+        }
+        // All users of a genesis share its era blocks. One that lacks the era may have cached an
+        // error, and a state whose UTXOs are on a disk is of no use with another disk.
+        let (state, undo) = connect()?;
+        let connected = Ok(Arc::new(ConnectedBlock { state, undo }));
+        if parent.snapshot().is_some() { connected } else { self.0.checked.set(connected) }
+    }
+
+    fn cached(
+        &self,
+        parent: &State,
+        signatures: Signatures,
+        connect: impl FnOnce() -> Result<(State, Arc<Undo>), BlockError>,
+    ) -> Result<Arc<ConnectedBlock>, BlockError> {
         // The cache belongs to the block's content and not to its id: another block with the same
         // header can have other transactions. The parent's id determines the parent's state and the
         // seed.
@@ -209,8 +239,7 @@ impl Block {
         if let Some(cached) = self.0.checked.get().or_else(|| cache.get()) {
             return cached;
         }
-        let result = parent.connect_with_seed(rules, self, signatures, seed);
-        cache.set(result.map(|(state, undo)| Arc::new(ConnectedBlock { state, undo })))
+        cache.set(connect().map(|(state, undo)| Arc::new(ConnectedBlock { state, undo })))
     }
 
     /// Returns the cached result of [`connect`](Self::connect) if the block was valid and a caller

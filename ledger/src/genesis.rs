@@ -1,6 +1,7 @@
 //! The genesis: the parameters and initial balances of a chain, and its first block.
 
 mod engine;
+mod era;
 mod other;
 mod version;
 
@@ -16,6 +17,7 @@ pub use self::engine::{
     STAKE_BLOCK_TIME_MIN_MS, STAKE_DEPTH_MAX, VALIDATORS_MAX, VALIDATORS_MIN, Validator,
     faulty_max, quorum,
 };
+pub use self::era::{ERAS_MAX, Era, EraEntry, EraError, EraStake};
 pub use self::other::{EngineFields, FieldValue, OtherParams};
 pub use self::version::{Lottery, RulesVersion, UnknownRules, VersionedGenesis};
 use crate::certificate::CERTIFICATE_BYTES_MAX;
@@ -233,11 +235,16 @@ impl Genesis {
     pub fn check(&self) -> Result<(), GenesisError> {
         check_name(&self.name)?;
         self.engine.check()?;
-        self.check_ledger()?;
+        self.check_ledger(&self.engine)?;
         self.check_balances()?;
-        let balances =
-            self.balances.iter().fold(0_u64, |sum, balance| sum.saturating_add(balance.amount.0));
-        let subsidies = self.rules().issued(Height(u64::MAX));
+        self.check_supply(Amount::ZERO)
+    }
+
+    /// Checks that the balances, the stakes of later eras and all subsidies fit into the supply.
+    fn check_supply(&self, stake_from_eras: Amount) -> Result<(), GenesisError> {
+        let amounts = self.balances.iter().map(|balance| balance.amount.0);
+        let balances = amounts.fold(stake_from_eras.0, u64::saturating_add);
+        let subsidies = self.rules_of(ChainId::default()).issued(Height(u64::MAX));
         if Amount(balances).checked_add(subsidies).is_none() {
             return Err(GenesisError::Money {
                 expected: Amount::MAX,
@@ -298,7 +305,7 @@ impl Genesis {
         )
     }
 
-    fn check_ledger(&self) -> Result<(), GenesisError> {
+    fn check_ledger(&self, engine: &Engine) -> Result<(), GenesisError> {
         if self.ledger.halving_interval == 0 {
             return Err(GenesisError::HalvingInterval);
         }
@@ -311,7 +318,7 @@ impl Genesis {
             });
         }
         let certificate_bytes =
-            if self.engine.validators().is_empty() { 0 } else { CERTIFICATE_BYTES_MAX };
+            if engine.validators().is_empty() { 0 } else { CERTIFICATE_BYTES_MAX };
         if got + certificate_bytes > BLOCK_BYTES_MAX {
             return Err(GenesisError::CertificateBytes {
                 expected: BLOCK_BYTES_MAX,

@@ -16,7 +16,7 @@ use crate::{
 /// The proof that the consensus engine requires in a header.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Seal {
-    /// The genesis block needs no proof.
+    /// The genesis block and [era blocks](crate::Era::block) need no proof.
     Genesis,
     /// Proof of work: the block's id, read as a number, must not exceed the target.
     Work {
@@ -123,7 +123,7 @@ enum SealWithoutNonce<'a> {
 /// A block header.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
-    /// The chain to which the block belongs.
+    /// The id of the block's [era](crate::Era). In the first era, it is the id of the chain.
     pub chain: ChainId,
     /// The id of the parent block; all zeroes in the genesis.
     pub parent: BlockId,

@@ -28,11 +28,12 @@ pub struct LedgerParams {
 /// The rules for connecting blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// The id of the chain.
+    /// The id of the chain, which transactions and coinbases carry. Headers and votes carry that of
+    /// their [era](crate::Era).
     pub chain: ChainId,
     /// The ledger parameters.
     pub params: LedgerParams,
-    /// The rules for stakes; `None` unless the chain uses proof of stake.
+    /// The rules for stakes; `None` unless the chain uses proof of stake, or did in an earlier era.
     pub stake: Option<StakeRules>,
 }
 

@@ -82,6 +82,13 @@ impl Stakes {
         }
     }
 
+    /// Returns the stakes after the block at `height` of a chain on which nobody has staked yet.
+    pub(crate) fn empty(rules: StakeRules, height: Height) -> Self {
+        let StakesEdit { table, slash_heights, slashed_coins, locked } = StakesEdit::default();
+        let tables = alloc::vec![table; height.0.min(rules.depth.into()) as usize + 1];
+        Self { rules, height, tables, slash_heights, slashed_coins, locked }
+    }
+
     /// Returns the height of the last block.
     pub(crate) const fn height(&self) -> Height {
         self.height
@@ -92,10 +99,12 @@ impl Stakes {
         amount_of(self.newest(), owner)
     }
 
-    /// Returns the stake with which an address can win the next block.
-    pub(crate) fn eligible(&self, owner: &Address) -> Amount {
-        let mut minimum = amount_of(self.oldest(), owner);
-        for pair in self.tables.windows(2).filter(|pair| !Arc::ptr_eq(&pair[0], &pair[1])) {
+    /// Returns the stake with which an address can win the next block of the era that began at
+    /// the height `since`.
+    pub(crate) fn eligible(&self, owner: &Address, since: Height) -> Amount {
+        let tables = &self.tables[since.0.saturating_sub(self.oldest_height()) as usize..];
+        let mut minimum = amount_of(&tables[0], owner);
+        for pair in tables.windows(2).filter(|pair| !Arc::ptr_eq(&pair[0], &pair[1])) {
             minimum = minimum.min(amount_of(&pair[1], owner));
         }
         minimum
@@ -104,15 +113,17 @@ impl Stakes {
     /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the
     /// height `parent`. That block may be on another branch, which has the blocks up to the height
     /// `shared` in common with this one. Returns `None` if no table covers the relevant heights.
+    /// The era began at the height `since`.
     pub(crate) fn eligible_max(
         &self,
         owner: &Address,
+        since: Height,
         shared: Height,
         parent: Height,
     ) -> Option<Amount> {
-        let oldest_height = self.height.0 + 1 - self.tables.len() as u64;
+        let oldest_height = self.oldest_height();
         let from = parent.0.saturating_sub(u64::from(self.rules.depth)).max(oldest_height);
-        let heights = from..=shared.0.min(parent.0).min(self.height.0);
+        let heights = from.max(since.0)..=shared.0.min(parent.0).min(self.height.0);
         heights
             .map(|height| amount_of(&self.tables[(height - oldest_height) as usize], owner))
             .min()
@@ -220,6 +231,10 @@ impl Stakes {
 
     fn newest(&self) -> &Arc<StakeTable> {
         self.tables.last().expect("the table after the last block is never dropped")
+    }
+
+    const fn oldest_height(&self) -> u64 {
+        self.height.0 + 1 - self.tables.len() as u64
     }
 
     fn oldest(&self) -> &Arc<StakeTable> {

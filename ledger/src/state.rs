@@ -3,6 +3,7 @@
 //! States share their common data. The states after many blocks, or the same state in thousands of
 //! simulated nodes, therefore need little more memory than one state.
 
+mod eras;
 mod slashing;
 mod snapshot;
 
@@ -20,8 +21,8 @@ use crate::check::{check_coins, check_form, check_signatures_batched, has_zero_a
 use crate::coins::{Coins, CoinsEdit};
 use crate::stake::Stakes;
 use crate::{
-    Address, Amount, BLOCK_BYTES_MAX, Block, BlockError, BlockId, CoinView, Height, OUTPUTS_MAX,
-    OutPoint, Output, OutputKind, Rules, SlashedStake, VersionedGenesis,
+    Address, Amount, BLOCK_BYTES_MAX, Block, BlockError, BlockId, CoinView, Era, Height,
+    OUTPUTS_MAX, OutPoint, Output, OutputKind, Rules, SlashedStake, VersionedGenesis,
 };
 
 /// An unspent transaction output (UTXO).
@@ -32,7 +33,7 @@ pub struct Coin {
     /// The height of the block that created the UTXO.
     pub height: Height,
     /// Whether a coinbase created the UTXO, which must then mature before it can be spent. False
-    /// for UTXOs of the genesis.
+    /// for UTXOs of the genesis and of era blocks.
     pub coinbase: bool,
 }
 
@@ -89,8 +90,10 @@ pub struct State {
     height: Height,
     supply: Amount,
     tip: BlockId,
-    /// `None` unless the chain uses proof of stake.
+    /// `None` until the first era of proof of stake begins.
     stakes: Option<Arc<Stakes>>,
+    /// `None` in the first era.
+    era: Option<Era>,
 }
 
 impl State {
@@ -112,6 +115,7 @@ impl State {
         let supply =
             block.coinbase().total().expect("a valid genesis has at most the maximum supply");
         let stakes = genesis
+            .first_era()
             .engine
             .stake_rules()
             .map(|rules| Stakes::genesis(rules, block.coinbase().created_outputs()));
@@ -121,6 +125,7 @@ impl State {
             supply,
             tip: block.id(),
             stakes: stakes.map(Arc::new),
+            era: None,
         }
     }
 
@@ -193,7 +198,8 @@ impl State {
     /// Validates `block` and returns the state after it, with the undo data for
     /// [`disconnect`](Self::disconnect).
     ///
-    /// On a proof-of-stake chain, this is for [`Lottery::Parent`](crate::Lottery) only.
+    /// On a proof-of-stake chain, this is for [`Lottery::Parent`](crate::Lottery) only. An era
+    /// block needs [`connect_in`](Self::connect_in).
     pub fn connect(
         &self,
         rules: &Rules,
@@ -212,8 +218,23 @@ impl State {
         signatures: Signatures,
         seed: &Bytes<32>,
     ) -> Result<(Self, Arc<Undo>), BlockError> {
+        self.extend_era(rules, block, signatures, Some(seed))
+    }
+
+    /// Connects a block of the tip's era. Without a seed, the draw of its stake is not checked.
+    fn extend_era(
+        &self,
+        rules: &Rules,
+        block: &Block,
+        signatures: Signatures,
+        seed: Option<&Bytes<32>>,
+    ) -> Result<(Self, Arc<Undo>), BlockError> {
+        // The rules of stake do not apply before the era that brings them.
+        let rules = &Rules { stake: self.stakes.as_ref().and(rules.stake), ..*rules };
         self.check_header(rules, block)?;
-        self.check_stake_seal(block, seed)?;
+        if let Some(seed) = seed {
+            self.check_stake_seal(block, seed)?;
+        }
         check_coinbase(rules, block)?;
         let mut stakes = self.stakes.as_ref().map(|stakes| stakes.edit());
         let mut coins = self.coins.edit(count_changes(block));
@@ -250,7 +271,8 @@ impl State {
         let losses = self.slashed_by(rules, &coins, stakes.as_ref(), block)?;
         let supply = self.supply_after(rules, block, fees, &losses)?;
         let (stakes, forgotten) = self.stakes_after(block.height(), stakes, &losses);
-        let after = Self { coins, height: block.height(), supply, tip: block.id(), stakes };
+        let era = self.era.clone();
+        let after = Self { coins, height: block.height(), supply, tip: block.id(), stakes, era };
         Ok((after, Arc::new(Undo { spent, losses, forgotten })))
     }
 
@@ -268,6 +290,9 @@ impl State {
                 removed.checked_add(output.amount).expect("the coinbase is part of the supply");
             assert!(!coins.is_spent(&outpoint), "the tip's coinbase must be unspent");
             coins.remove(&outpoint);
+            if let Some(stakes) = &mut stakes {
+                stakes.remove_locked(outpoint, &output);
+            }
         }
         let mut end = undo.spent.len();
         let mut supply =
@@ -307,14 +332,29 @@ impl State {
             supply,
             tip: block.header().parent,
             stakes,
+            era: self.era.clone(),
         }
+        .in_era_of_tip()
     }
 
     fn check_header(&self, rules: &Rules, block: &Block) -> Result<(), BlockError> {
-        let header = block.header();
-        if header.chain != rules.chain {
-            return Err(BlockError::Chain { expected: rules.chain, got: header.chain });
+        let expected = self.era_id(rules);
+        if block.header().chain != expected {
+            return Err(BlockError::Chain { expected, got: block.header().chain });
         }
+        self.check_place_and_root(block)?;
+        // The header commits to this content. If a check fails from here on, no valid block has
+        // this id.
+        let bytes_max = rules.params.block_bytes_max as usize;
+        let got = block.len_without_votes();
+        if got > bytes_max {
+            return Err(BlockError::Size { expected: bytes_max, got });
+        }
+        Ok(())
+    }
+
+    fn check_place_and_root(&self, block: &Block) -> Result<(), BlockError> {
+        let header = block.header();
         if header.parent != self.tip {
             return Err(BlockError::Parent { expected: self.tip, got: header.parent });
         }
@@ -324,13 +364,6 @@ impl State {
         let root = block.merkle_root();
         if header.root != root {
             return Err(BlockError::Root { expected: header.root, got: root });
-        }
-        // The header commits to this content. If a check fails from here on, no valid block has
-        // this id.
-        let bytes_max = rules.params.block_bytes_max as usize;
-        let got = block.len_without_votes();
-        if got > bytes_max {
-            return Err(BlockError::Size { expected: bytes_max, got });
         }
         Ok(())
     }

@@ -186,7 +186,7 @@ pub(crate) fn block(
 pub(crate) fn header(rules: &Rules, parent: &State) -> Header {
     let height = parent.height().next();
     Header {
-        chain: rules.chain,
+        chain: parent.era_id(rules),
         parent: parent.tip(),
         height,
         time: Time::from_secs(height.0),

@@ -1,6 +1,10 @@
 //! The version of the rules by which a chain's blocks are valid, and a genesis that names it.
 
+mod eras;
+
+use alloc::format;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Deref;
@@ -9,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use synod_machine::Bytes;
 
 use super::other::canonical_params;
-use super::{Balance, Engine, EngineFields, Genesis, chain_id_of};
+use super::{Balance, Engine, EngineFields, Era, EraEntry, Genesis, GenesisError, chain_id_of};
 use crate::{Block, ChainId, LedgerParams, Rules, digest};
 
 /// A version of the rules by which blocks are valid.
@@ -92,14 +96,18 @@ pub struct UnknownRules {
     pub got: u32,
 }
 
-/// A genesis and the version of the rules for its chain.
+/// A genesis, the version of the rules for its chain, and the chain's [eras](Era).
 ///
 /// In a genesis file, the version is the field `rules`. The version is not a field of [`Genesis`],
 /// because programs build that struct field by field. A plain `Genesis` converts into one of the
 /// [first](RulesVersion::FIRST) version.
 ///
 /// The fields of the genesis are read through `Deref`. The methods of this type replace those of
-/// `Genesis` with the same names, whose results are only right for the first version.
+/// `Genesis` with the same names, whose results are only right for the first version and era.
+///
+/// The engine, the lottery and the further parameters are those of the current era. The digest, the
+/// chain's id and the genesis block stay those of the first. The methods that would change them
+/// panic once there is a second era.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "GenesisFile", into = "GenesisFile")]
 pub struct VersionedGenesis {
@@ -108,13 +116,25 @@ pub struct VersionedGenesis {
     lottery: Lottery,
     is_play: bool,
     further_params: EngineFields,
+    /// The eras after the first.
+    eras: Vec<Era>,
+    /// The genesis as it was in the first era, if there are later ones.
+    first: Option<Arc<Self>>,
 }
 
 impl VersionedGenesis {
     /// Returns the genesis of a chain with this version of the rules.
     pub const fn new(genesis: Genesis, version: RulesVersion) -> Self {
         let further_params = EngineFields::new();
-        Self { genesis, version, lottery: version.lottery(), is_play: false, further_params }
+        Self {
+            genesis,
+            version,
+            lottery: version.lottery(),
+            is_play: false,
+            further_params,
+            eras: Vec::new(),
+            first: None,
+        }
     }
 
     /// Returns the genesis of a new chain, which has the newest version of the rules.
@@ -125,6 +145,7 @@ impl VersionedGenesis {
     /// Returns the same genesis with another lottery. The first version of the rules has
     /// [`Lottery::Parent`] only.
     pub const fn with_lottery(mut self, lottery: Lottery) -> Self {
+        self.assert_first_era();
         if !self.version.is_first() {
             self.lottery = lottery;
         }
@@ -133,6 +154,7 @@ impl VersionedGenesis {
 
     /// Returns the same genesis for a devnet.
     pub const fn for_play(mut self) -> Self {
+        self.assert_first_era();
         self.is_play = true;
         self
     }
@@ -141,8 +163,18 @@ impl VersionedGenesis {
     /// [`Engine`] has no field. These structs cannot grow, because programs build them field by
     /// field. In a genesis file, the parameters are the section `params`.
     pub fn with_further_params(mut self, params: EngineFields) -> Self {
+        self.assert_first_era();
         self.further_params = params;
         self
+    }
+
+    const fn assert_first_era(&self) {
+        assert!(self.first.is_none(), "a genesis must not change once an era depends on its id");
+    }
+
+    /// Checks that the genesis is valid. Later eras are checked when they are added.
+    pub fn check(&self) -> Result<(), GenesisError> {
+        self.first_era().genesis.check()
     }
 
     /// Returns the parameters of [`with_further_params`](Self::with_further_params).
@@ -169,6 +201,9 @@ impl VersionedGenesis {
     /// Returns the digest of all fields, the version, the lottery, the further parameters, and
     /// whether it is a devnet.
     pub fn digest(&self) -> Bytes<32> {
+        if let Some(first) = &self.first {
+            return first.digest();
+        }
         let mut digest = self.rules_digest();
         if !self.further_params.is_empty() {
             let params = canonical_params(&self.further_params);
@@ -190,12 +225,12 @@ impl VersionedGenesis {
 
     /// Returns the chain's id: the first eight bytes of the digest.
     pub fn chain_id(&self) -> ChainId {
-        chain_id_of(&self.digest())
+        self.era().map_or_else(|| chain_id_of(&self.digest()), Era::chain_id)
     }
 
     /// Returns the rules for connecting blocks of this chain.
     pub fn rules(&self) -> Rules {
-        self.genesis.rules_of(self.chain_id())
+        Rules { stake: self.stake_rules(), ..self.genesis.rules_of(self.chain_id()) }
     }
 
     /// Returns the genesis block. Its coinbase creates the balances, in order.
@@ -248,12 +283,14 @@ struct GenesisFile {
     params: EngineFields,
     ledger: LedgerParams,
     balances: Vec<Balance>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    eras: Vec<EraEntry>,
 }
 
 impl TryFrom<GenesisFile> for VersionedGenesis {
-    type Error = &'static str;
+    type Error = String;
 
-    fn try_from(file: GenesisFile) -> Result<Self, &'static str> {
+    fn try_from(file: GenesisFile) -> Result<Self, String> {
         let GenesisFile {
             rules,
             lottery,
@@ -264,23 +301,50 @@ impl TryFrom<GenesisFile> for VersionedGenesis {
             params,
             ledger,
             balances,
+            eras,
         } = file;
         if rules.is_first() && lottery == Some(Lottery::Epoch) {
-            return Err("`lottery = \"epoch\"` needs `rules = 2`");
+            return Err("`lottery = \"epoch\"` needs `rules = 2`".into());
         }
         let genesis = Self::new(Genesis { name, time_unix_ms, engine, ledger, balances }, rules);
         let genesis = genesis.with_lottery(lottery.unwrap_or_else(|| rules.lottery()));
         let genesis = genesis.with_further_params(params);
-        Ok(if play { genesis.for_play() } else { genesis })
+        let mut genesis = if play { genesis.for_play() } else { genesis };
+        if !eras.is_empty() {
+            genesis.check().map_err(|error| format!("era 1: {error}"))?;
+        }
+        for (number, entry) in (2..).zip(eras) {
+            genesis = genesis.with_era(entry).map_err(|error| format!("era {number}: {error}"))?;
+        }
+        Ok(genesis)
     }
 }
 
 impl From<VersionedGenesis> for GenesisFile {
-    fn from(versioned: VersionedGenesis) -> Self {
-        let VersionedGenesis { genesis, version, lottery, is_play: play, further_params: params } =
-            versioned;
+    fn from(mut versioned: VersionedGenesis) -> Self {
+        let eras = versioned.eras.iter().map(|era| EraEntry::clone(era)).collect();
+        let first = versioned.first.take().map_or(versioned, Arc::unwrap_or_clone);
+        let VersionedGenesis {
+            genesis,
+            version,
+            lottery,
+            is_play: play,
+            further_params: params,
+            ..
+        } = first;
         let Genesis { name, time_unix_ms, engine, ledger, balances } = genesis;
         let lottery = Some(lottery).filter(|lottery| *lottery != version.lottery());
-        Self { rules: version, lottery, play, name, time_unix_ms, engine, params, ledger, balances }
+        Self {
+            rules: version,
+            lottery,
+            play,
+            name,
+            time_unix_ms,
+            engine,
+            params,
+            ledger,
+            balances,
+            eras,
+        }
     }
 }

@@ -69,9 +69,13 @@ impl StakeHistory {
     /// Updates the history after a block was connected or disconnected. `state` is the state after
     /// that step.
     pub fn set_tip(&mut self, state: &State) {
-        let Some(stakes) = state.stake_tables() else { return };
+        let Some(stakes) = state.stake_tables() else {
+            self.last = None;
+            return;
+        };
         let height = stakes.height();
-        if height < self.first {
+        // The stakes of earlier eras do not limit those that are eligible in this one.
+        if self.last.is_none() || !(state.era_height()..=height).contains(&self.first) {
             self.amounts.clear();
             self.first = height;
             self.last = None;

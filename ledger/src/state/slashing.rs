@@ -21,9 +21,12 @@ impl State {
     }
 
     /// Returns the stake with which `owner` can win the next block: the lowest amount that the
-    /// owner had staked after any of the last `stake_depth` + 1 blocks.
+    /// owner had staked after any of the last `stake_depth` + 1 blocks. Blocks of earlier eras do
+    /// not count, so all stakes can win the block after an era block.
     pub fn eligible_stake(&self, owner: &Address) -> Amount {
-        self.stakes.as_ref().map_or(Amount::ZERO, |stakes| stakes.eligible(owner))
+        self.stakes
+            .as_ref()
+            .map_or(Amount::ZERO, |stakes| stakes.eligible(owner, self.era_height()))
     }
 
     /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the
@@ -39,7 +42,7 @@ impl State {
         shared: Height,
         parent: Height,
     ) -> Option<Amount> {
-        self.stakes.as_ref()?.eligible_max(owner, shared, parent)
+        self.stakes.as_ref()?.eligible_max(owner, self.era_height(), shared, parent)
     }
 
     /// Returns the sum of all stakes.
@@ -107,20 +110,20 @@ impl State {
         self.stakes.as_ref().is_some_and(|stakes| stakes.is_slashed(coin))
     }
 
-    /// Validates that the stake of a block's producer has won the block, if the chain uses proof of
+    /// Validates that the stake of a block's producer has won the block, if the era uses proof of
     /// stake.
     pub(super) fn check_stake_seal(
         &self,
         block: &Block,
         seed: &Bytes<32>,
     ) -> Result<(), BlockError> {
-        let Some(stakes) = &self.stakes else { return Ok(()) };
+        let Some(stakes) = self.producing_stakes() else { return Ok(()) };
         let header = block.header();
         let Seal::Stake { key, difficulty, .. } = header.seal else {
             return Err(BlockError::Stake { difficulty: 0, got: Amount::ZERO });
         };
         let owner = key.address();
-        let got = stakes.eligible(&owner);
+        let got = stakes.eligible(&owner, self.era_height());
         let kernel = stake_draw(seed, &owner, header.time.as_secs());
         let has_won = stake_threshold(got, difficulty).is_some_and(|threshold| kernel <= threshold);
         if has_won { Ok(()) } else { Err(BlockError::Stake { difficulty, got }) }
@@ -183,7 +186,7 @@ impl State {
         let Some(stake) = rules.stake.filter(|stake| stake.slasher) else {
             return Err(EvidenceError::Off);
         };
-        let (Some(stakes), Some(edit)) = (&self.stakes, edit) else {
+        let (Some(stakes), Some(edit)) = (self.producing_stakes(), edit) else {
             return Err(EvidenceError::Off);
         };
         let signed_at = evidence.height();
@@ -214,7 +217,8 @@ impl State {
         if slashed.coins == 0 {
             return Err(EvidenceError::NoStake);
         }
-        evidence.check(rules.chain)?;
+        // A producer forgets what it has signed when an era ends, and heights can then repeat.
+        evidence.check(self.era_id(rules))?;
         Ok(slashed)
     }
 }

@@ -13,7 +13,10 @@ use serde::{Deserialize, Serialize};
 use super::State;
 use crate::coins::Coins;
 use crate::stake::Stakes;
-use crate::{Address, Amount, BlockId, Coin, Height, OutPoint, Rules, StoredStakes};
+use crate::{
+    Address, Amount, BlockId, ChainId, Coin, Era, Height, OutPoint, Rules, StakeRules,
+    StoredStakes, VersionedGenesis,
+};
 
 /// A state without its UTXOs and stakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,22 +51,45 @@ pub struct SnapshotUpdate {
 }
 
 impl State {
-    /// Returns the state of a snapshot, whose UTXOs are on disk.
+    /// Returns the state of a snapshot, whose UTXOs are on disk. A chain with several eras needs
+    /// [`on_disk_in`](Self::on_disk_in).
     pub fn on_disk(rules: &Rules, snapshot: Snapshot, stakes: Option<StoredStakes>) -> Self {
+        Self::restore(None, rules.stake, snapshot, stakes)
+    }
+
+    /// Returns the state of a snapshot of any era of `genesis`. `era` is the id in the header of
+    /// the snapshot's last block.
+    pub fn on_disk_in(
+        genesis: &VersionedGenesis,
+        era: ChainId,
+        snapshot: Snapshot,
+        stakes: Option<StoredStakes>,
+    ) -> Self {
+        let era = genesis.find_era(era);
+        let rules = era.map_or(genesis.first_era().stake_rules(), Era::stake_rules);
+        Self::restore(era.cloned(), rules, snapshot, stakes)
+    }
+
+    fn restore(
+        era: Option<Era>,
+        rules: Option<StakeRules>,
+        snapshot: Snapshot,
+        stakes: Option<StoredStakes>,
+    ) -> Self {
         let Snapshot { tip, height, supply, coin_count } = snapshot;
         let len =
             usize::try_from(coin_count).expect("the number of UTXOs fits into an address space");
         let mut coins = Coins::on_disk(snapshot, len);
         let locked = stakes.iter().flat_map(StoredStakes::locked);
         coins.load(locked.map(|(outpoint, coin)| (*outpoint, Some(*coin))));
-        let stakes = rules.stake.map(|rules| {
+        let stakes = rules.map(|rules| {
             Arc::new(Stakes::restore(
                 rules,
                 height,
                 stakes.expect("the stakes are written with their snapshot"),
             ))
         });
-        Self { coins, height, supply, tip, stakes }
+        Self { coins, height, supply, tip, stakes, era }
     }
 
     /// Returns what has to be written to an empty disk to keep the UTXOs there.

@@ -1,6 +1,7 @@
 //! Tests of the state: each kind of invalid block or transaction, and random blocks compared with a
 //! simple model.
 
+mod eras;
 mod stakes;
 
 use alloc::collections::BTreeMap;

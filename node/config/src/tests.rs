@@ -287,6 +287,41 @@ fn a_genesis_file_is_read_and_checked() {
     assert!(error.to_string().starts_with("net/genesis.toml:11:12: "), "{error}");
 }
 
+const ERA: &str = r#"
+[[eras]]
+terminal = "0707070707070707070707070707070707070707070707070707070707070707"
+terminal_height = 12
+time_ms = 25000
+engine = { name = "pos", difficulty = 800, block_time_ms = 2000, retarget = { rule = "off" } }
+stakes = [{ name = "peer1", address = "ADDRESS", amount = 400 }]
+"#;
+
+#[test]
+fn the_eras_of_a_genesis_file_are_read_checked_and_written() {
+    let read = |text: &str| {
+        parse_genesis(&text.replace("ADDRESS", &address().to_string()), Path::new("genesis.toml"))
+    };
+    let write = |genesis| synod_formats::to_toml(genesis).expect("it can be written");
+    let first = read(GENESIS).expect("valid");
+    assert!(!write(&first).contains("eras"));
+    let second = read(&[GENESIS, ERA].concat()).expect("valid");
+    assert_eq!((second.chain_id(), second.engine.as_str()), (first.chain_id(), "pos"));
+    assert_eq!(read(&write(&second)).expect("valid"), second);
+    // Stored chains depend on this id.
+    assert_eq!(
+        second.era_block().id().to_string(),
+        "2191dffaecafe48f7ca8d93421ceb3d6d8c5e76742e68c9b06238dc9126d29a8"
+    );
+    for (eras, message) in [
+        (ERA.repeat(2), "era 3: the terminal block at height 12 is not in the era that it ends"),
+        (ERA.replace("= 800", "= 0"), "era 2: `difficulty` is 0"),
+        (ERA.replace("stakes", "balances"), "unknown field `balances`"),
+    ] {
+        let error = read(&[GENESIS, &eras].concat()).expect_err("not valid").to_string();
+        assert!(error.contains(message), "{error}");
+    }
+}
+
 fn run_file() -> RunFile {
     RunFile {
         pid: 12,
